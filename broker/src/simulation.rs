@@ -223,7 +223,7 @@ impl SimulatedBroker {
             node.join(&addresses, &Handle::current()).await?;
             node.live(&Handle::current());
             node.may_serve().await?;
-            node.services.tier.wait_until_open().await;
+            node.services.tier.wait_until_open(|_| ()).await;
             Ok(())
         };
         node.unless_disk_fails(steps).await?;

@@ -15,6 +15,7 @@ use odradek_storage::{
 use prometheus_client::registry::Registry;
 
 use super::start_error::StartError;
+use crate::liveness::removals::disks::Disks;
 use crate::{
     api::{
         self,
@@ -106,6 +107,7 @@ pub(super) fn start(
     );
     let tier = Tier::new(config, machine, &metadata, &replicas, &disk, registry);
     let services = Arc::new(Services {
+        disks: Disks::new(dialler.clone(), config.listeners.inter_broker.clone()),
         mirrors: Mirrors::new(
             machine,
             &metadata,

@@ -455,10 +455,8 @@ async fn join(
     readiness.starting("waiting until the controller unfences this broker");
     node.live(apart.handle());
     node.may_serve().await?;
-    if node.services.tier.is_restoring() {
-        readiness.starting("restoring the backup");
-    }
-    node.services.tier.wait_until_open().await;
+    let tier = &node.services.tier;
+    tier.wait_until_open(|why| readiness.starting(why)).await;
     Ok(())
 }
 

@@ -45,6 +45,16 @@ pub(crate) async fn prepare_cuts(replicas: &Arc<Replicas>, cuts: &[PlannedCut<'_
     is_written
 }
 
+/// Prepares a compacted log for older records from `offset` on. Returns whether that is durable.
+pub(crate) async fn compact_again_from(
+    replicas: &Arc<Replicas>,
+    partition: &Partition,
+    offset: i64,
+) -> bool {
+    partition.cleaning().begin_again_at(offset);
+    replicas.checkpoint(Checkpoint::Cleaned).await
+}
+
 /// The lowest end of the log during `cut`. If the log cannot be read, the truncation itself reports
 /// that.
 pub(crate) async fn end_after_truncation(

@@ -1,10 +1,19 @@
 //! Deleted files, which are removed some time later, so that reads can finish.
 
+use std::{collections::VecDeque, sync::Arc};
+
+use odradek_metadata::{MetadataImage, TopicImage};
+use odradek_protocol::LeaderEpoch;
 use odradek_storage::retention::PendingDeletion;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::{sync::Notify, time::Instant};
+use uuid::Uuid;
 
+use super::partition::Partition;
 use crate::machine::clock::Clock;
+
+/// The time between two looks at files that a backup still needs.
+const HELD_MS: i64 = 200;
 
 /// Files to be removed later. If the broker stops first, the next start removes them.
 #[derive(Debug)]
@@ -12,7 +21,25 @@ pub(super) struct Deletions {
     clock: Clock,
     /// Their times are on the monotonic clock.
     pending: Mutex<Vec<PendingDeletion>>,
+    topics: Mutex<VecDeque<DeletedTopic>>,
+    has_topic: Notify,
+    /// Each [`DeletedTopic`] has a clone.
+    hold: Arc<()>,
     added: Notify,
+}
+
+/// A topic whose backup must be finished. Until this is dropped, deleted files are removed only
+/// from a full disk.
+#[derive(Debug)]
+pub(crate) struct DeletedTopic {
+    pub(crate) id: Uuid,
+    pub(crate) name: Arc<str>,
+    /// The last metadata with the topic.
+    pub(crate) image: Arc<MetadataImage>,
+    /// The closed partitions that this broker has led.
+    pub(crate) led: Vec<(Arc<Partition>, LeaderEpoch)>,
+    pub(crate) deleted_at: Instant,
+    _hold: Arc<()>,
 }
 
 impl Deletions {
@@ -20,6 +47,9 @@ impl Deletions {
         Self {
             clock,
             pending: Mutex::default(),
+            topics: Mutex::default(),
+            has_topic: Notify::new(),
+            hold: Arc::default(),
             added: Notify::new(),
         }
     }
@@ -43,9 +73,43 @@ impl Deletions {
         pending.iter().map(|deletion| deletion.due_ms).min()
     }
 
-    /// Takes the files that are due.
+    /// Keeps the files of a topic for its backup. `image` is the last one that has the topic.
+    pub(super) fn finish_backup(
+        &self,
+        image: &Arc<MetadataImage>,
+        topic: &TopicImage,
+        led: Vec<(Arc<Partition>, LeaderEpoch)>,
+    ) {
+        self.topics.lock().push_back(DeletedTopic {
+            id: topic.id,
+            name: Arc::clone(&topic.name),
+            image: Arc::clone(image),
+            led,
+            deleted_at: Instant::now(),
+            _hold: Arc::clone(&self.hold),
+        });
+        self.has_topic.notify_one();
+    }
+
+    /// Cancellation safe.
+    pub(super) async fn next_topic(&self) -> DeletedTopic {
+        loop {
+            let next = self.topics.lock().pop_front();
+            match next {
+                Some(topic) => return topic,
+                None => self.has_topic.notified().await,
+            }
+        }
+    }
+
+    /// Takes the files that are due. With `i64::MAX` it takes all, even those that a backup needs.
     pub(super) fn take_due(&self, now_ms: i64) -> Vec<PendingDeletion> {
         let mut pending = self.pending.lock();
+        if now_ms < i64::MAX && 1 < Arc::strong_count(&self.hold) {
+            for deletion in pending.iter_mut() {
+                deletion.due_ms = deletion.due_ms.max(now_ms + HELD_MS);
+            }
+        }
         pending
             .extract_if(.., |deletion| deletion.due_ms <= now_ms)
             .collect()

@@ -228,6 +228,7 @@ impl Manager {
                 biased; // Shutdown first.
                 () = shutdown.cancelled() => return,
                 () = sleep(REPAIR_INTERVAL) => self.applier.look_for_unusable().await,
+                () = self.replicas.has_unusable.notified() => self.applier.look_for_unusable().await,
             }
         }
     }

@@ -3,6 +3,7 @@
 //! Requests find a partition here, and the loops in [`background`](super::background) go through
 //! all of them. Only [`apply`](super::apply) adds and removes partitions.
 
+use std::sync::atomic::AtomicBool;
 use std::{
     sync::{
         Arc, OnceLock,
@@ -21,8 +22,10 @@ use odradek_storage::{
     recovery::Recovery,
 };
 use parking_lot::RwLock;
+use tokio::sync::Notify;
 use uuid::Uuid;
 
+use super::deletions::DeletedTopic;
 use super::{
     backlog::Backlog,
     catalog::{Catalog, OfflinePartition, PartitionError, Slot},
@@ -59,6 +62,10 @@ pub(crate) struct Replicas {
     pub(super) catalog: RwLock<Catalog>,
     pub(super) checkpoints: CheckpointWriter,
     pub(super) deletions: Deletions,
+    /// Asks for a look at the open logs before the next regular one.
+    pub(super) has_unusable: Notify,
+    /// Whether a log with tiered records may have been set aside.
+    pub(super) has_tiered_strays: AtomicBool,
     pub(super) backlog: Backlog,
     pub(crate) lost_leaders: LostLeaders,
     /// The number of registered brokers.
@@ -125,6 +132,8 @@ impl Replicas {
             catalog: RwLock::default(),
             checkpoints: CheckpointWriter::default(),
             deletions: Deletions::new(clock),
+            has_unusable: Notify::new(),
+            has_tiered_strays: AtomicBool::new(true),
             backlog: Backlog::default(),
             lost_leaders: LostLeaders::default(),
             brokers: parking_lot::Mutex::new(1),
@@ -325,6 +334,16 @@ impl Replicas {
             }
         }
         outcomes
+    }
+
+    /// Waits for a deleted topic whose backup this broker must finish. Cancellation safe.
+    pub(crate) async fn next_deleted_topic(&self) -> DeletedTopic {
+        self.deletions.next_topic().await
+    }
+
+    /// An open log must be set aside.
+    pub(crate) fn look_for_unusable_logs(&self) {
+        self.has_unusable.notify_one();
     }
 
     /// Writes a checkpoint file. Returns whether the write succeeded. A failure is logged.

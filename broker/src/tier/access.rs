@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Tier,
-    problems::{TierError, Work},
+    problems::{Reason, TierError, Work},
 };
 
 /// A look allows uploads for twice this long.
@@ -43,7 +43,7 @@ pub(super) async fn run(tier: &Tier) {
                 .bucket
                 .as_ref()
                 .and_then(|it| it.store().credentials_error());
-            let error = error.map(|it| TierError::Refused("BadCredentials", it));
+            let error = error.map(|it| TierError::Refused(Reason::BadCredentials, it));
             tier.note(Work::Credentials, &error.map_or(Ok(()), Err));
             // Only a store that fails is asked again soon.
             let is_settled = looked.map_or_else(|it| !it.stops_all(), |()| true);
@@ -74,22 +74,22 @@ async fn look(tier: &Tier, claim: &BucketRecord, began: Instant) -> Result<(), T
     let (reason, cause) = match standing {
         _ if is_owner => return Ok(()),
         Standing::Superseded(id) => (
-            "Superseded",
+            Reason::Superseded,
             format!("the cluster {id} was restored from it, and has taken it over"),
         ),
         Standing::Stranger => {
             let cause = "tier.url names a prefix without the objects of this cluster. Correct \
                          tier.url, or bring the objects back";
-            ("NotOurs", cause.to_owned())
+            (Reason::NotOurs, cause.to_owned())
         }
         Standing::Owner if phase == Phase::Twin => {
             let cause = "it has a checkpoint that this cluster does not know. A cluster with \
                          copies of the same data folders has written it, or all data folders are \
                          from an older snapshot. A restore from the bucket has the newer state";
-            ("Twin", cause.to_owned())
+            (Reason::Twin, cause.to_owned())
         }
         Standing::Owner => (
-            "Superseded",
+            Reason::Superseded,
             "a restored cluster has taken it over".to_owned(),
         ),
     };
@@ -107,14 +107,14 @@ pub(super) fn prefix_in_use(owner: &str) -> TierError {
         "the prefix in tier.url belongs to the cluster {owner}. Choose another prefix. To restore \
          that cluster, start a new one with tier.restore.cluster.id={owner}"
     );
-    TierError::Refused("PrefixInUse", message)
+    TierError::Refused(Reason::PrefixInUse, message)
 }
 
 /// The problem of a cluster that had a topic before its restore could begin.
 pub(super) fn not_restored() -> TierError {
     let message = "tier.restore.cluster.id has no effect, because this cluster has topics. Start \
                    all brokers on empty data folders, each with that key";
-    TierError::Refused("PrefixInUse", message.to_owned())
+    TierError::Refused(Reason::PrefixInUse, message.to_owned())
 }
 
 impl Tier {
@@ -127,6 +127,15 @@ impl Tier {
         let valid = LOOK_VALID_MIN.max(2 * self.look_interval());
         let is_recent = |(id, at): (_, Instant)| id == claim.claim && at.elapsed() < valid;
         claim.phase() == Phase::Owner && self.owned.lock().is_some_and(is_recent)
+    }
+
+    /// Like [`may_write`](Self::may_write), for the newest claim.
+    pub(super) fn is_owner(&self) -> bool {
+        self.metadata
+            .image()
+            .tier
+            .bucket()
+            .is_some_and(|it| self.may_write(it))
     }
 
     /// Checks that a write has gone to the cluster's prefix. A write to a share that is not mounted

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Tier,
-    problems::{TierError, Work},
+    problems::{Reason, TierError, Work},
     upload::repair,
 };
 use crate::replica::Partition;
@@ -96,13 +96,7 @@ pub(super) async fn run(tier: &Tier) {
     let mut tails_at = None;
     loop {
         sleep(PAUSE_INTERVALS * tier.config.tier.interval).await;
-        if tier
-            .metadata
-            .image()
-            .tier
-            .bucket()
-            .is_some_and(|it| tier.may_write(it))
-        {
+        if tier.is_owner() {
             let of_tails = audit_tails(tier, &mut tails_at).await;
             let of_partitions = audit_partitions(tier).await;
             tier.note(Work::Audit, &report(tier).and(of_tails).and(of_partitions));
@@ -252,7 +246,7 @@ fn report(tier: &Tier) -> Result<(), TierError> {
          upload again what they still have. `odradek backup verify` lists all losses",
         names.join(", ")
     );
-    Err(TierError::Refused("ObjectLost", message))
+    Err(TierError::Refused(Reason::ObjectLost, message))
 }
 
 #[cfg(test)]

@@ -3,20 +3,25 @@
 //! **Invariant:** a replica evicts by its own local retention, and only after this broker has just
 //! read from each object that replaces the segments, and from the manifest that lists them.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use futures_util::{StreamExt, stream};
 use odradek_metadata::tier_records::Pointer;
 use odradek_protocol::LeaderEpoch;
 use odradek_replication::{ReplicaState, state::tiered_copy::Objects};
-use odradek_tier::{bucket::folder_of, names::Kind, store::StoreError};
+use odradek_tier::{
+    bucket::folder_of,
+    names::Kind,
+    plan::eviction::{self, Replica},
+    store::StoreError,
+};
 use tokio::time::{Instant, sleep};
 
 use super::{
     Tier,
     problems::{TierError, Work},
 };
-use crate::replica::Partition;
+use crate::replica::{Partition, tiered_strays};
 
 /// The most partitions that evict at the same time.
 const EVICTIONS_MAX: usize = 4;
@@ -33,23 +38,23 @@ pub(super) async fn run(tier: &Tier) {
         due.retain(|(_, pointer, _)| !failed.contains_key(&folder_of(pointer)));
         let evictions: Vec<_> = due
             .into_iter()
-            .map(|(partition, pointer, end)| async move {
-                let mut seen_end = partition.local_start().0.max(pointer.start);
-                // Another owner may delete the objects.
-                let is_owner = tier
-                    .metadata
-                    .image()
-                    .tier
-                    .bucket()
-                    .is_some_and(|it| tier.may_write(it));
-                let end = if is_owner { end } else { seen_end };
-                let seen = see(tier, &pointer, &mut seen_end, end).await;
-                if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
-                    tier.losses.lock().suspect(folder_of(&pointer), seen_end);
-                }
-                tier.replicas.evict(partition, seen_end).await;
-                (folder_of(&pointer), seen)
-            })
+            .map(
+                |(
+                    partition,
+                    pointer,
+                    Range {
+                        start: mut seen_end,
+                        end,
+                    },
+                )| async move {
+                    let seen = see(tier, &pointer, &mut seen_end, end).await;
+                    if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
+                        tier.losses.lock().suspect(folder_of(&pointer), seen_end);
+                    }
+                    tier.replicas.evict(partition, seen_end).await;
+                    (folder_of(&pointer), seen)
+                },
+            )
             .collect();
         let mut results = stream::iter(evictions).buffered(EVICTIONS_MAX);
         while let Some((folder, seen)) = results.next().await {
@@ -71,10 +76,27 @@ pub(super) async fn release_followers(tier: &Tier) {
         waiting.retain(|it| it.state(ReplicaState::awaits_objects));
         let looks: Vec<_> = waiting.iter().map(|it| release(tier, it)).collect();
         let released: Vec<_> = stream::iter(looks).buffered(EVICTIONS_MAX).collect().await;
-        if released.contains(&None) {
+        if !(release_strays(tier).await && released.iter().all(Option::is_some)) {
             sleep(TICKS_AFTER_FAILURE * tier.tick()).await;
         }
     }
+}
+
+/// Deletes the logs that were set aside, if the bucket has their tiered records. Returns whether
+/// none is left.
+async fn release_strays(tier: &Tier) -> bool {
+    let mut are_gone = true;
+    for stray in tiered_strays(&tier.replicas, tier.metadata.image()).await {
+        let (mut seen_end, end) = (stray.offsets.start, stray.offsets.end);
+        let is_seen = stray.is_spare
+            && tier.is_owner()
+            && see(tier, &stray.pointer, &mut seen_end, end).await.is_ok();
+        are_gone &= is_seen;
+        if is_seen {
+            stray.delete(&tier.replicas).await;
+        }
+    }
+    are_gone
 }
 
 /// `None` unless the objects are there.
@@ -112,28 +134,31 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
         Err(_) => Objects::Unreachable,
     };
     partition.update(|it| it.looked_for_objects(objects));
+    if partition.state(ReplicaState::is_in_the_way) {
+        tier.replicas.look_for_unusable_logs();
+    }
     (objects == Objects::Seen).then_some(())
 }
 
-/// The replicas with segments to delete, and the end of those that need evidence.
-async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, i64)> {
+/// The replicas with segments to delete, and the offsets that need evidence.
+async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, Range<i64>)> {
     let online = tier.replicas.online().into_iter();
     let mut tiered: Vec<_> = online.filter_map(|it| Some((it.pointer()?, it))).collect();
-    tiered.retain(|(pointer, it)| {
-        pointer.rules_log_start() && it.local_start().0 < pointer.start.max(pointer.tiered_end)
-    });
+    tiered.retain(|(pointer, it)| eviction::may_be_due(pointer, it.local_start().0));
     if tiered.is_empty() {
         return Vec::new();
     }
+    let is_owner = tier.is_owner();
     let find = move || {
         let each = tiered.into_iter().filter_map(|(pointer, partition)| {
-            // The regular check of retention reports a log that cannot be read.
-            let end = partition
-                .evictable_end()
-                .unwrap_or(0)
-                .min(pointer.tiered_end);
-            let deleted = pointer.start.min(partition.high_watermark());
-            (partition.local_start().0 < end.max(deleted)).then_some((partition, pointer, end))
+            let replica = Replica {
+                // The regular check of retention reports a log that cannot be read.
+                evictable_end: partition.evictable_end().unwrap_or(0),
+                local_start: partition.local_start().0,
+                committed: partition.high_watermark(),
+            };
+            let offsets = eviction::due(&pointer, replica, is_owner)?;
+            Some((partition, pointer, offsets))
         });
         each.collect()
     };

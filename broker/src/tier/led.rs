@@ -1,17 +1,19 @@
 //! The partitions that this broker leads, and the commit of their changes in the metadata.
 
-use std::sync::Arc;
+use std::{ops::Deref, sync::Arc};
 
 use odradek_config::topic::{IS_COPY_DISABLED, IS_TIERED, is_on};
-use odradek_metadata::{
-    MetadataImage, decide::tier::restore::TRANSACTIONS_TOPIC, tier_records::Pointer,
-};
+use odradek_metadata::{MetadataImage, decide::tier::restore::TRANSACTIONS_TOPIC};
 use odradek_protocol::{
-    ErrorCode, LeaderEpoch,
-    messages::alter_tier::{AlterTierRequest, ObjectId, PointerChange, RAISE_START},
+    ErrorCode,
+    messages::alter_tier::{AlterTierRequest, ObjectId, ProgressReport},
 };
 use odradek_replication::{Purpose, ReplicaState};
-use odradek_tier::{bucket::folder_of, names::Folder};
+use odradek_tier::formats::ending::LastTail;
+use odradek_tier::plan::{
+    Leadership, Uploads,
+    change::{Change, Proposal},
+};
 
 use super::{Tier, problems::TierError};
 use crate::replica::Partition;
@@ -19,48 +21,22 @@ use crate::replica::Partition;
 /// The most changes in one entry of the metadata log.
 const CHANGES_MAX: usize = 2000;
 
-/// A partition that this broker leads or holds. Its pointer and its keys are from one image: with
-/// an older configuration, a new leader would turn the tiering of its predecessor off.
+/// A partition that this broker leads or holds.
 #[derive(Debug, Clone)]
 pub(super) struct Led {
     pub(super) partition: Arc<Partition>,
-    pub(super) epoch: LeaderEpoch,
-    pub(super) pointer: Arc<Pointer>,
-    pub(super) uploads: Uploads,
-    /// `remote.storage.enable`.
-    pub(super) wants_tiering: bool,
-    pub(super) is_held: bool,
+    leadership: Leadership,
 }
 
-/// Which records of a partition go to the bucket.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Uploads {
-    /// All committed records, for the backup.
-    All,
-    /// Closed segments, if the topic is tiered.
-    OnlyTiered,
-    /// None, because of `remote.log.copy.disable`.
-    Disabled,
+impl Deref for Led {
+    type Target = Leadership;
+
+    fn deref(&self) -> &Leadership {
+        &self.leadership
+    }
 }
 
 impl Led {
-    pub(super) fn folder(&self) -> Folder {
-        folder_of(&self.pointer)
-    }
-
-    /// A change of this kind, with `offset`.
-    pub(super) fn change(&self, kind: i8, offset: i64) -> PointerChange {
-        PointerChange {
-            topic_id: self.pointer.topic_id,
-            partition: self.pointer.partition,
-            leader_epoch: self.epoch.0,
-            sequence: self.pointer.sequence,
-            kind,
-            offset,
-            ..PointerChange::default()
-        }
-    }
-
     /// Whether this broker still leads in the same epoch, or still copies a restored topic.
     pub(super) fn is_current(&self) -> bool {
         if self.pointer.is_copying() {
@@ -100,14 +76,17 @@ impl Tier {
             Uploads::OnlyTiered
         };
         let pointer = image.tier.pointer(topic_id, index).cloned();
-        Some(Led {
+        let leadership = Leadership {
             pointer: pointer
                 .unwrap_or_else(|| Arc::new(image.tier.pointer_or_new(topic_id, index))),
             wants_tiering: is_on(&configs, IS_TIERED),
             is_held: leads.is_none(),
-            partition,
             epoch,
             uploads,
+        };
+        Some(Led {
+            partition,
+            leadership,
         })
     }
 
@@ -125,8 +104,29 @@ impl Tier {
         })
     }
 
-    /// Commits a request. Fails unless the controller accepts all its parts.
-    pub(super) async fn commit(&self, request: AlterTierRequest) -> Result<(), TierError> {
+    /// Commits a tail with all its chunks.
+    pub(super) async fn commit_tail(
+        &self,
+        LastTail { object, chunks }: LastTail,
+    ) -> Result<(), TierError> {
+        self.commit(AlterTierRequest {
+            tail: Some(object),
+            chunks,
+            ..Default::default()
+        })
+        .await
+    }
+
+    pub(super) async fn commit_progress(&self, report: ProgressReport) -> Result<(), TierError> {
+        self.commit(AlterTierRequest {
+            progress: Some(report),
+            ..Default::default()
+        })
+        .await
+    }
+
+    /// Fails unless the controller accepts all parts of the request.
+    async fn commit(&self, request: AlterTierRequest) -> Result<(), TierError> {
         let image = self.metadata.image();
         let request = AlterTierRequest {
             broker_id: self.config.node_id.0,
@@ -139,10 +139,10 @@ impl Tier {
     }
 
     /// Commits changes of different partitions. Each is accepted or refused on its own.
-    pub(super) async fn commit_changes(&self, changes: &[PointerChange]) -> Result<(), TierError> {
+    pub(super) async fn commit_changes(&self, changes: &[Proposal]) -> Result<(), TierError> {
         let mut result = Ok(());
         for changes in changes.chunks(CHANGES_MAX) {
-            let changes = changes.to_vec();
+            let changes = changes.iter().cloned().map(Into::into).collect();
             let committed = self
                 .commit(AlterTierRequest {
                     changes,
@@ -159,16 +159,19 @@ impl Tier {
         &self,
         wanted: &[(Arc<Partition>, i64)],
     ) -> Vec<Result<(), ErrorCode>> {
-        let lacking =
-            |(partition, offset): &(Arc<Partition>, i64)| -> Result<_, ErrorCode> {
-                if self.metadata.image().tier.bucket().is_none() {
-                    return Ok(None);
-                }
-                let led = self.led(partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
-                let is_tiered = led.wants_tiering || led.pointer.rules_log_start();
-                Ok((is_tiered && led.pointer.start < *offset)
-                    .then(|| led.change(RAISE_START, *offset)))
-            };
+        let lacking = |(partition, offset): &(Arc<Partition>, i64)| -> Result<_, ErrorCode> {
+            if self.metadata.image().tier.bucket().is_none() {
+                return Ok(None);
+            }
+            let led = self.led(partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
+            let is_tiered = led.wants_tiering || led.pointer.rules_log_start();
+            if !is_tiered || *offset <= led.pointer.start {
+                return Ok(None);
+            }
+            let permit = partition.state(|it| it.permit_delete_records(*offset));
+            let permit = permit.ok_or(ErrorCode::NotLeaderOrFollower)?;
+            Ok(Some(led.propose(Change::RaiseStart(permit.into(), None))))
+        };
         let changes: Vec<_> = wanted.iter().filter_map(|it| lacking(it).ok()?).collect();
         // The pointers show which changes were committed.
         let _ = self.commit_changes(&changes).await;

@@ -1,4 +1,5 @@
-//! Tiered storage and the backup: moves records between the partitions and the bucket.
+//! Tiered storage and the backup: moves records between the partitions and the bucket. The
+//! decisions are in [`odradek_tier::plan`], and this module carries them out.
 //!
 //! Everything runs on the thread `tier`, which a broker without a bucket never starts. No start, no
 //! produce and no replication waits for it, except for a leader that has lost records.
@@ -9,6 +10,7 @@
 //! - [`expiry`]: retention over both tiers
 //! - [`reads`], [`search`]: fetches and searches by time below the local start
 //! - [`catch_up`]: a leader gets back the records that its log lacks, as after a restore
+//! - [`last_copy`]: repairs a log whose records no other replica has
 //! - [`topic_restore`]: brings one topic back into the running cluster
 //! - [`access`]: whether this cluster still owns its prefix
 //!
@@ -19,6 +21,7 @@
 //! - [`cluster_clock`]: the time on which the age of the backup is measured
 //! - [`led`]: the led partitions, and the commit of their changes
 //! - [`problems`], [`status`]: failures, and the figures for people
+//! - [`stored`]: reads the blocks of a partition
 //! - [`start`]: the part of a broker's start that waits for a restore
 
 mod access;
@@ -28,12 +31,14 @@ mod cluster_clock;
 mod control;
 mod eviction;
 mod expiry;
+mod last_copy;
 mod led;
 mod problems;
 mod reads;
 mod search;
 mod start;
 mod status;
+mod stored;
 mod topic_restore;
 mod upload;
 
@@ -50,6 +55,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub(crate) use self::topic_restore::Wanted;
 use self::{
     problems::{Problems, TierError},
     search::Search,
@@ -156,19 +162,20 @@ impl Tier {
             return Box::pin(self.work_without_partitions()).await;
         }
         tokio::join!(
-            biased; // The simulation must be repeatable.
-            reads::run(self),
-            search::run(self),
-            access::run(self),
-            control::run(self),
-            catch_up::run(self),
-            upload::run(self),
-            expiry::run(self),
-            audit::run(self),
-            eviction::run(self),
-            Box::pin(eviction::release_followers(self)),
-            topic_restore::run(self),
-        );
+                    biased; // The simulation must be repeatable.
+                    reads::run(self),
+                    search::run(self),
+                    access::run(self),
+                    control::run(self),
+                    catch_up::run(self),
+        last_copy::run(self),
+                    upload::run(self),
+                    expiry::run(self),
+                    audit::run(self),
+                    eviction::run(self),
+                    Box::pin(eviction::release_followers(self)),
+                    topic_restore::run(self),
+                );
     }
 
     async fn work_without_partitions(&self) {

@@ -3,10 +3,11 @@
 //! All work is repeated until it succeeds. So a failure is a state that people must see, and is
 //! logged only when it changes.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, error::Error, sync::Arc};
 
-use odradek_storage::error::{IoError, ReadError};
-use odradek_tier::store::StoreError;
+use odradek_metadata::completeness::Cause;
+use odradek_storage::error::{IoError, LogError, ReadError};
+use odradek_tier::{plan::draft::Gap, store::StoreError};
 use parking_lot::Mutex;
 
 use crate::{
@@ -31,11 +32,63 @@ pub(super) enum TierError {
     )]
     NoUrl,
     /// The local log cannot be read or written.
-    #[error("{0}")]
-    Log(String),
-    /// A reason in one word, and a message with the remedy.
+    #[error("{}", ErrorChain(&**.0))]
+    Log(Arc<dyn Error + Send + Sync>),
+    /// A partition, and the offset of its first corrupt record.
+    #[error("{0} is damaged at offset {1}, so the bucket keeps what it has")]
+    Damaged(String, i64),
+    #[error("cannot write the checkpoint files")]
+    Checkpoints,
+    #[error(transparent)]
+    Gap(#[from] Gap),
+    /// With a message that has the remedy.
     #[error("{1}")]
-    Refused(&'static str, String),
+    Refused(Reason, String),
+}
+
+/// Why the broker does not go on. The status shows the name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reason {
+    BadCredentials,
+    Behind(Cause),
+    ConfigMismatch,
+
+    FeatureLevel,
+    FirstBackup,
+    NoBackup,
+    NoCreateOnly,
+    NotConfigured,
+    NotOurs,
+    ObjectLost,
+    OtherCluster,
+    OwnerActive,
+    PrefixInUse,
+    RestoreMismatch,
+    Superseded,
+    Twin,
+}
+
+impl Reason {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::BadCredentials => "BadCredentials",
+            Self::Behind(cause) => cause.reason(),
+            Self::ConfigMismatch => "ConfigMismatch",
+            Self::FeatureLevel => "FeatureLevel",
+            Self::FirstBackup => "FirstBackup",
+            Self::NoBackup => "NoBackup",
+            Self::NoCreateOnly => "NoCreateOnly",
+            Self::NotConfigured => "NotConfigured",
+            Self::NotOurs => "NotOurs",
+            Self::ObjectLost => "ObjectLost",
+            Self::OtherCluster => "OtherCluster",
+            Self::OwnerActive => "OwnerActive",
+            Self::PrefixInUse => "PrefixInUse",
+            Self::RestoreMismatch => "RestoreMismatch",
+            Self::Superseded => "Superseded",
+            Self::Twin => "Twin",
+        }
+    }
 }
 
 impl TierError {
@@ -64,8 +117,8 @@ impl TierError {
             Self::Store(StoreError::Unsupported(_)) => "NotSupported",
             Self::Store(StoreError::Misconfigured(_)) => "Misconfigured",
             Self::NoUrl => "NotConfigured",
-            Self::Log(_) => "LogFailed",
-            Self::Refused(reason, _) => reason,
+            Self::Log(_) | Self::Damaged(..) | Self::Checkpoints | Self::Gap(_) => "LogFailed",
+            Self::Refused(reason, _) => reason.name(),
         })
     }
 }
@@ -86,13 +139,19 @@ impl From<JobLost> for TierError {
 
 impl From<ReadError> for TierError {
     fn from(error: ReadError) -> Self {
-        Self::Log(ErrorChain(&error).to_string())
+        Self::Log(Arc::new(error))
+    }
+}
+
+impl From<LogError> for TierError {
+    fn from(error: LogError) -> Self {
+        Self::Log(Arc::new(error))
     }
 }
 
 impl From<IoError> for TierError {
     fn from(error: IoError) -> Self {
-        Self::Log(ErrorChain(&error).to_string())
+        Self::Log(Arc::new(error))
     }
 }
 
@@ -100,7 +159,7 @@ impl From<FollowError> for TierError {
     fn from(error: FollowError) -> Self {
         match error {
             FollowError::EpochOver | FollowError::Closed => Self::Outdated,
-            error => Self::Log(ErrorChain(&error).to_string()),
+            error => Self::Log(Arc::new(error)),
         }
     }
 }
@@ -111,6 +170,7 @@ pub(super) enum Work {
     Control,
     Access,
     CatchUp,
+    Repair,
     Adoption,
     Uploads,
     Tails,
@@ -121,6 +181,7 @@ pub(super) enum Work {
     Sweep,
     Credentials,
     Backup,
+    Config,
 }
 
 impl Work {
@@ -128,6 +189,8 @@ impl Work {
         match self {
             Self::Control | Self::Access => "The cluster cannot use its bucket",
             Self::CatchUp => "Partitions wait for their records from the bucket",
+            Self::Repair => "A damaged log waits for its records from the bucket",
+            Self::Config => "The nodes disagree about the bucket",
             Self::Adoption => "A topic cannot be tiered yet",
             Self::Uploads => "Segments are not uploaded",
             Self::Tails => "The newest records are not backed up",
@@ -179,6 +242,14 @@ impl Problems {
         {
             tracing::info!("the bucket has no problem any more");
         }
+    }
+
+    /// Whether any work fails for this reason.
+    pub(super) fn has(&self, reason: Reason) -> bool {
+        self.failures
+            .lock()
+            .values()
+            .any(|it| it.reason == reason.name())
     }
 
     /// The most basic failure.

@@ -1,15 +1,19 @@
-//! The part of a broker's start that waits for the bucket. Only a restore waits for the store.
+//! The part of a broker's start that waits for the bucket. Only a new cluster waits for the store.
 
 use std::time::Duration;
 
 use odradek_metadata::{MetadataImage, Phase, features::TIERING};
 use odradek_replication::ReplicaState;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::Tier;
+use super::{Tier, problems::Reason};
 
 /// A controller with `tier.url` begins the claim within this time. It needs no store for that.
 const CLAIM_BEGINS_WITHIN: Duration = Duration::from_secs(3);
+
+/// A new cluster serves after this time, even if its store has not answered.
+const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(10);
+const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How often a restoring broker looks whether its partitions are complete.
 const RESTORED_INTERVAL: Duration = Duration::from_millis(50);
@@ -31,21 +35,22 @@ impl Tier {
     }
 
     /// Whether clients must wait, because the topics and the ACLs of a backup are not there yet.
-    pub(crate) fn is_restoring(&self) -> bool {
+    pub(super) fn is_restoring(&self) -> bool {
         self.is_restore_due(&self.metadata.image())
     }
 
     /// Waits until clients can be served: the first of them can create a tiered topic, and after a
     /// restore the partitions of this broker have their records.
-    pub(crate) async fn wait_until_open(&self) {
+    pub(crate) async fn wait_until_open(&self, waits: impl Fn(&'static str)) {
         let mut images = self.metadata.watch();
         if !self.is_restoring() {
             let is_begun =
                 |it: &MetadataImage| it.tier.bucket().is_some() || it.metadata_version() < TIERING;
             let begun = images.wait_for(|it| self.bucket.is_none() || is_begun(it));
             let _ = timeout(CLAIM_BEGINS_WITHIN, begun).await;
-            return;
+            return self.wait_for_own_prefix(waits).await;
         }
+        waits("restoring the backup");
         while self.is_restoring() {
             sleep(RESTORED_INTERVAL).await;
         }
@@ -54,6 +59,30 @@ impl Tier {
         self.has_held.notify_one();
         while 0 < self.held_partitions() {
             sleep(RESTORED_INTERVAL).await;
+        }
+    }
+
+    /// A cluster without topics whose prefix belongs to another one may be that very cluster, on a
+    /// volume that is not mounted. It must acknowledge nothing.
+    async fn wait_for_own_prefix(&self, waits: impl Fn(&'static str)) {
+        // Whoever bootstraps a node has chosen a new cluster.
+        let is_checked = self.bucket.is_some() && !self.config.admin_bootstrap;
+        let is_new = || {
+            let image = self.metadata.image();
+            is_checked && image.topics.is_empty() && image.tier.phase() == Some(Phase::Claiming)
+        };
+        let until = Instant::now() + FIRST_LOOK_WITHIN;
+        while is_new() && self.problems.first().is_none() && Instant::now() < until {
+            sleep(LOOK_INTERVAL).await;
+        }
+        if is_new() && self.problems.has(Reason::PrefixInUse) {
+            waits(
+                "the data folder is new, but tier.url belongs to another cluster: mount its \
+                 volume, restore it, or choose another prefix",
+            );
+            while is_new() {
+                sleep(self.tick()).await;
+            }
         }
     }
 

@@ -1,12 +1,12 @@
 //! The figures about the bucket, for `/v1/broker` and `/metrics`.
 
 use odradek_metadata::{Phase, features::RESTORE_POINTS};
+use odradek_tier::plan::Uploads;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
 use super::{
     Tier,
-    led::Uploads,
-    problems::{TierError, Work},
+    problems::{Reason, TierError, Work},
 };
 use crate::{
     diagnostics::gauge::Gauge,
@@ -79,7 +79,7 @@ impl Tier {
                  tier.restore.* keys. Set the same on all brokers, and restore onto empty disks",
                 done.checkpoint
             );
-            return Err(TierError::Refused("RestoreMismatch", message));
+            return Err(TierError::Refused(Reason::RestoreMismatch, message));
         }
         let copying = image.tier.pointers().filter(|it| it.is_copying());
         let stuck = copying
@@ -90,7 +90,7 @@ impl Tier {
                 "the restore of the topic {} waits: run restore-topic to see why",
                 it.name
             );
-            Err(TierError::Refused("FirstBackup", message))
+            Err(TierError::Refused(Reason::FirstBackup, message))
         })
     }
 

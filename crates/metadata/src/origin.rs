@@ -34,6 +34,8 @@ message! {
         pub problem: String;
         /// Sentences about the records that the backup lacked.
         pub losses: Vec<String>;
+        /// From level 31 on: the first restore point of a range of time, in the same generation.
+        pub first_checkpoint: i64 = -1, tag 0 in 0..;
     }
 }
 

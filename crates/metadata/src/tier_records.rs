@@ -46,6 +46,16 @@ message! {
         pub complete_ms: i64, tag 6 in 0..;
         /// The number of the next tail at that checkpoint. The unneeded tails before it are gone.
         pub next_tail: i64, tag 7 in 0..;
+/// From level 31 on: the `tier.*` configs in the file of the last active controller.
+pub controller_configs: Vec<FileConfig>, tag 8 in 0..;
+    }
+
+        /// One line of a config file.
+    pub struct FileConfig {
+        /// The key.
+        pub name: String;
+        /// The value.
+        pub value: String;
     }
 
     /// Keeps the checkpoint of a restore, and suspends retention for what came back.

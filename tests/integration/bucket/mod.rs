@@ -3,13 +3,16 @@
 //! - [`tiering`]: clients notice nothing of where records are
 //! - [`deletion`]: retention, DeleteRecords, and the objects that they free
 //! - [`losses`]: the bucket loses objects
+//! - [`last_copy`]: the broker loses files
 //! - [`restore`]: a new cluster from the bucket alone
 //! - [`topic_restore`]: one topic comes back into the running cluster
+//! - [`undo`]: such a restore is whole, or says what it lacks
 //! - [`owners`]: two clusters and one prefix
 //! - [`points`]: restore points, and the hold after a restore
 //! - [`tool`](mod@tool): `odradek backup`
 
 mod deletion;
+mod last_copy;
 mod losses;
 mod owners;
 mod points;
@@ -17,6 +20,7 @@ mod restore;
 mod tiering;
 mod tool;
 mod topic_restore;
+mod undo;
 
 use std::{
     fs,

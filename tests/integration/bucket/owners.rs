@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use odradek_harness::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::messages::list_offsets::LATEST_TIERED_TIMESTAMP;
 
 use super::{
@@ -22,11 +22,32 @@ async fn original(bucket: &Bucket) -> Broker {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_on_a_used_prefix_serves_but_writes_nothing() {
+async fn a_broker_whose_volume_is_not_mounted_serves_nobody() {
+    let bucket = Bucket::new();
+    let id = cluster_id(&original(&bucket).await);
+    let mut empty = bucket.setup().launch_on(|_| {});
+    for _ in 0..2 {
+        wait::until("the broker says why it is not ready", || {
+            let (code, why) = http::get(empty.admin_port(), "/readyz").ok()?;
+            assert_ne!(code, 200);
+            why.contains("mount its volume").then_some(())
+        });
+        assert!(problem(&empty, "PrefixInUse").contains(&id));
+        assert!(empty.stop().success());
+        empty.launch_again();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_with_topics_on_a_used_prefix_serves_but_writes_nothing() {
     let bucket = Bucket::new();
     let id = cluster_id(&original(&bucket).await);
     let before = bucket.objects("");
-    let stranger = bucket.setup().set("tier.delete.delay.ms", "100").start();
+    let mut stranger = Broker::start_with(&[("tier.delete.delay.ms", "100")]);
+    create_topic(&stranger, "first", 1, &[]).await;
+    stranger.stop();
+    stranger.set("tier.url", &bucket.url());
+    stranger.start_again();
     create_topic(&stranger, "t", 1, TIERED).await;
     append(&stranger, "t", 0..3);
     assert!(problem(&stranger, "PrefixInUse").contains(&id));

@@ -30,14 +30,14 @@ use crate::{
     },
 };
 
-const RESTORE: &str = "backup restore-topic --topic t";
+pub(super) const RESTORE: &str = "backup restore-topic --topic t";
 
 fn admin(broker: &Broker) -> Admin {
     Admin::new(ClientConfig::new(vec![broker.bootstrap().parse().unwrap()]))
 }
 
 #[track_caller]
-fn fails(broker: &Broker, arguments: &str, text: &str) {
+pub(super) fn fails(broker: &Broker, arguments: &str, text: &str) {
     let (code, out, error) = said(broker, arguments, "");
     assert!(
         code != 0 && error.contains(text),
@@ -46,7 +46,7 @@ fn fails(broker: &Broker, arguments: &str, text: &str) {
 }
 
 /// The time of a restore point that has everything from before this call.
-fn restore_point(broker: &Broker) -> String {
+pub(super) fn restore_point(broker: &Broker) -> String {
     wait_for_backup(broker);
     let said = tool(broker, &format!("{RESTORE} --dry-run"));
     let mut words = said.split(' ').filter_map(|it| it.strip_suffix(':'));

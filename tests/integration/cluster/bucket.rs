@@ -11,6 +11,7 @@ use crate::{
     bucket::{Bucket, QUICK, TIERED, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
     librdkafka::client::{read_to_end, send_all, values},
 };
+use crate::{bucket::files_in, cli::said};
 
 pub(super) fn start(bucket: &Bucket, more: &[(&'static str, &'static str)]) -> Cluster {
     let keys = [QUICK, &[("tier.url", &*bucket.url().leak())], more].concat();
@@ -148,6 +149,66 @@ async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_was_away_uploads_the_last_copy_before_it_drops_its_log() {
     repair_from_a_follower(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_sets_its_log_aside_until_the_store_shows_the_objects() {
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket, &[("log.local.retention.ms", "3600000")]);
+    let topic = NewTopic {
+        assignments: vec![vec![1, 2]],
+        ..NewTopic::new("t").config("remote.storage.enable", "true")
+    };
+    let created = cluster.admin().create_topics(vec![topic]).await;
+    created.unwrap().remove(0).1.unwrap();
+    send_all(&cluster.producer(), "t", Some(0), &values("t", 20)).await;
+    cluster.broker_mut(2).kill();
+    let configure = |cluster: &Cluster, keys: &str| {
+        let arguments = format!("configs --alter --topic t --add-config {keys}");
+        assert_eq!(said(cluster.broker(1), &arguments, "").0, 0);
+    };
+    configure(&cluster, "min.insync.replicas=1,local.retention.ms=1");
+    send_all(&cluster.producer(), "t", Some(0), &values("new", 5)).await;
+    wait_until_tiered(cluster.broker(1), "t", 25);
+    configure(&cluster, "min.insync.replicas=2");
+    bucket.fail();
+    cluster.broker_mut(2).start_again();
+    cluster.wait_for("t", |it| it.isr.len() == 2).await;
+    let set_aside = || {
+        let mut files = files_in(&cluster.broker(2).log_dir()).into_iter();
+        files.any(|it| {
+            it.to_string_lossy()
+                .ends_with("-stray/00000000000000000000.log")
+        })
+    };
+    send_all(&cluster.producer(), "t", Some(0), &values("last", 1)).await;
+    assert!(set_aside());
+    bucket.repair();
+    wait::until("the old log is deleted", || (!set_aside()).then_some(()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn brokers_show_the_configs_of_the_active_controller_and_name_their_own() {
+    let bucket = Bucket::new();
+    let url = &*bucket.url().leak();
+    let files = [(1, "1000000"), (2, "2000000"), (3, "3000000")];
+    let keys = files.map(|(node, ms)| {
+        [
+            (node, "tier.url", url),
+            (node, "tier.backup.interval.ms", "100"),
+            (node, "tier.backup.retention.ms", ms),
+        ]
+    });
+    let cluster = Cluster::start_with(keys.as_flattened());
+    wait::until("all show one time, and two show a problem", || {
+        let tiers = NODES.map(|it| tier_when(cluster.broker(it), "a bucket", |it| it.is_object()));
+        let delay = &tiers[0]["deletion"]["delay_ms"];
+        let warning = tiers
+            .iter()
+            .filter(|it| it["problem"]["reason"] == "ConfigMismatch");
+        (tiers.iter().all(|it| it["deletion"]["delay_ms"] == *delay) && warning.count() == 2)
+            .then_some(())
+    });
 }
 
 async fn repair_from_a_follower(is_away: bool) {

@@ -41,9 +41,9 @@ const LAYERS: &[(&str, &[&str])] = &[
             "cuts",
             "replicas",
             "checkpoints",
-            "catalog",
+            "catalog deletions",
             "partition",
-            "log_dirs backlog cold_cache deletions lost_leaders",
+            "log_dirs backlog cold_cache lost_leaders",
         ],
     ),
     (

@@ -5,7 +5,8 @@ use odradek_protocol::{
     ErrorCode,
     acl::{Operation, ResourceType},
     messages::topic_restore::{
-        BackupAnswer, BackupQuery, DELETED_TOPICS, GROUP_OFFSETS, NewRestore, RESTORES,
+        ALL_GROUP_OFFSETS, BackupAnswer, BackupQuery, DELETED_TOPICS, GROUP_OFFSETS, NewRestore,
+        RESTORES,
     },
 };
 
@@ -29,14 +30,26 @@ impl Judge {
         let topic = &*query.topic.name;
         match query.kind {
             RESTORES | DELETED_TOPICS => self.refuse_without(Operation::Describe, &[]),
-            GROUP_OFFSETS => self.refuse_without(Operation::Alter, &[(Operation::Describe, topic)]),
+            GROUP_OFFSETS | ALL_GROUP_OFFSETS => {
+                self.refuse_without(Operation::Alter, &[(Operation::Describe, topic)])
+            }
             _ => self.refuse_without(Operation::Alter, &[(Operation::Read, topic)]),
         }
     }
 
     /// Removes the topics, configs and groups that the client may not describe.
-    pub(super) fn filter_backup(&self, answer: &mut BackupAnswer) {
+    pub(super) fn filter_backup(&self, kind: i8, answer: &mut BackupAnswer) {
         let sees = |kind, name: &str| self.could(Operation::Describe, kind, name);
+        if kind == ALL_GROUP_OFFSETS
+            && !answer
+                .offsets
+                .iter()
+                .all(|it| sees(ResourceType::Group, &it.group_id))
+        {
+            let message =
+                "Group authorization failed: Describe on each group of the topic is needed.";
+            *answer = BackupAnswer::refused(ErrorCode::GroupAuthorizationFailed, message);
+        }
         answer
             .offsets
             .retain(|it| sees(ResourceType::Group, &it.group_id));

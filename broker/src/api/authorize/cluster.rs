@@ -260,12 +260,12 @@ impl Guarded for DescribeClusterRequest {
                 ..Default::default()
             });
         }
-        let judge = judge.clone();
+        let (judge, query) = (judge.clone(), self.backup.as_ref().map(|it| it.kind));
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
-            if let Some(answer) = &mut response.backup {
-                judge.filter_backup(answer);
+            if let Some((answer, kind)) = response.backup.as_mut().zip(query) {
+                judge.filter_backup(kind, answer);
             }
             if let Some(answer) = &mut response.mirrors {
                 judge.filter_mirrors(answer);

@@ -29,6 +29,7 @@ use tokio::{
 };
 use uuid::Uuid;
 
+use crate::liveness::removals::disks::Disks;
 use crate::{
     coordinator::{
         Coordinator, share_offsets::ShareOffsets, share_state::ShareStates,
@@ -90,6 +91,8 @@ pub(crate) struct Services {
     pub(crate) metadata: MetadataHandle,
     /// The records in the bucket.
     pub(crate) tier: Arc<Tier>,
+    /// Asks the brokers for their free space.
+    pub(crate) disks: Disks,
     /// Copies other clusters.
     pub(crate) mirrors: Mirrors,
     /// Consumer groups.

@@ -5,11 +5,14 @@ use odradek_protocol::{
     ErrorCode,
     messages::{
         create_topics::{CreateTopicsRequest, CreateTopicsResponse},
-        topic_restore::{BackupAnswer, NewRestore},
+        topic_restore::{BackupAnswer, NewRestore, UNTIL},
     },
 };
 
-use crate::api::{context::RequestContext, error_code, topic_log};
+use crate::{
+    api::{context::RequestContext, error_code, topic_log},
+    tier::Wanted,
+};
 
 /// Starts the restore, and does not wait for it. `rest` is the request without that field.
 pub(super) async fn handle(
@@ -32,11 +35,22 @@ pub(super) async fn handle(
 async fn start(ctx: &RequestContext, request: NewRestore) -> Result<BackupAnswer, Refusal> {
     let (metadata, name) = (&ctx.services.metadata, request.name.clone());
     if !topic_restore::check(&metadata.image(), &request)? {
-        let source = ctx
-            .services
-            .tier
-            .find_source(request.source.clone())
-            .await?;
+        let until = request.configs.iter().find(|it| it.name == UNTIL);
+        let invalid = |_| {
+            Refusal::new(
+                ErrorCode::InvalidConfig,
+                format!("{UNTIL} must be a number."),
+            )
+        };
+        let wanted = Wanted {
+            topic: request.source.clone(),
+            until_ms: until
+                .map(|it| it.value.parse())
+                .transpose()
+                .map_err(invalid)?,
+        };
+        let mut source = ctx.services.tier.find_source(wanted).await?;
+        source.free_bytes = ctx.services.disks.free_bytes(&metadata.image()).await;
         let what = format!(
             "created from {} in checkpoint {}",
             source.topic.name, source.checkpoint

@@ -1,6 +1,7 @@
-//! Asks the brokers for their free space and their replicas, so that a removal fills no disk.
+//! Asks the brokers for their free space and their replicas, so that neither a removal nor a
+//! restore fills a disk.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use odradek_metadata::{
@@ -87,17 +88,29 @@ impl Disks {
         }
     }
 
-    async fn ask_all(&self, image: &MetadataImage) -> Survey {
+    /// The bytes that records may still use, on each broker that answers.
+    pub(crate) async fn free_bytes(&self, image: &MetadataImage) -> BTreeMap<i32, u64> {
+        let answers = self.answers(image).await.into_iter();
+        answers
+            .filter_map(|(id, it)| Some((id.0, it.free_bytes()?)))
+            .collect()
+    }
+
+    async fn answers(&self, image: &MetadataImage) -> Vec<(BrokerId, DescribeLogDirsResponse)> {
         let running = image.brokers.values().filter(|it| !it.fenced);
-        let ids: Vec<_> = running.map(|it| it.id).collect();
-        let answers = join_all(
-            ids.iter()
-                .map(|id| timeout(ANSWER_TIME_MAX, self.ask(image, *id))),
-        );
-        let answers = answers.await;
+        let ask = async |id| {
+            Some((
+                id,
+                timeout(ANSWER_TIME_MAX, self.ask(image, id)).await.ok()??,
+            ))
+        };
+        let answers = join_all(running.map(|it| ask(it.id)).collect::<Vec<_>>()).await;
+        answers.into_iter().flatten().collect()
+    }
+
+    async fn ask_all(&self, image: &MetadataImage) -> Survey {
         let mut survey = Survey::default();
-        for (id, answer) in ids.iter().zip(answers) {
-            let Ok(Some(answer)) = answer else { continue };
+        for (id, answer) in self.answers(image).await {
             let topics = answer.results.iter().flat_map(|it| &it.topics);
             let replicas = topics.flat_map(|topic| {
                 topic.partitions.iter().map(|it| {

@@ -143,7 +143,13 @@ pub(in crate::replica) fn put_away(
             }
             PartitionDir::Live(partition) => set_aside(logs, &partition)?,
             PartitionDir::Stray(name) => {
-                let spare = PartitionDir::partition_of_stray(&name).filter(|it| may_go(&name, it));
+                let is_tiered = |it: &TopicPartition| {
+                    image
+                        .topic(&it.topic)
+                        .is_some_and(|topic| strays::needs_objects(image, topic.id, it.partition))
+                };
+                let spare = PartitionDir::partition_of_stray(&name)
+                    .filter(|it| may_go(&name, it) && !is_tiered(it));
                 paths.extend(spare.and_then(|it| strays::delete(logs, &name, &it)));
             }
         }
@@ -161,7 +167,13 @@ pub(in crate::replica) fn put_away(
 /// Whether other brokers have every committed record of the stray in the directory `name`. The
 /// topic id must match, another broker must lead, and all other replicas must be in sync. A leader
 /// from which only this replica copies may be corrupt, so it is not enough.
-fn is_spare(log_dir: &LogDir, name: &str, index: i32, image: &MetadataImage, me: BrokerId) -> bool {
+pub(super) fn is_spare(
+    log_dir: &LogDir,
+    name: &str,
+    index: i32,
+    image: &MetadataImage,
+    me: BrokerId,
+) -> bool {
     let stored = PartitionMetadata::read(&**log_dir.disk(), &log_dir.path().join(name));
     let topic = stored
         .ok()

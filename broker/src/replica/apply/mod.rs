@@ -38,7 +38,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_metadata::{ConfigMap, Duty, MetadataImage, TopicImage};
+use odradek_metadata::{ConfigMap, Duty, MetadataImage, Phase, TopicImage};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, assignment::Assignment, follower::FollowerIdentity};
 use odradek_storage::{config::LogConfig, recovery::Recovery, retention::PendingDeletion};
@@ -140,6 +140,7 @@ impl Applier {
         } = changes;
         for topic in &deleted {
             let slots = replicas.catalog.write().remove_topic(&topic.name);
+            self.finish_backup(&before, topic, &slots);
             for (index, slot) in slots {
                 state
                     .logs
@@ -182,6 +183,24 @@ impl Applier {
             .reconfigured
             .extend(internal.into_iter().chain(reconfigured));
         self.work.notify_one();
+    }
+
+    /// Hands the partitions of a deleted topic that this broker has led to the backup.
+    fn finish_backup(
+        &self,
+        before: &Arc<MetadataImage>,
+        topic: &TopicImage,
+        slots: &[(i32, Slot)],
+    ) {
+        let led = slots.iter().filter_map(|(_, slot)| match slot {
+            Slot::Online(it) => Some((Arc::clone(it), it.leads_in()?)),
+            Slot::Offline(_) | Slot::NotHere => None,
+        });
+        let (led, config): (Vec<_>, _) = (led.collect(), &self.replicas.config.tier);
+        let is_backed_up = config.store.is_some() && config.is_backup_enabled;
+        if is_backed_up && before.tier.phase() == Some(Phase::Owner) && !led.is_empty() {
+            self.replicas.deletions.finish_backup(before, topic, led);
+        }
     }
 
     /// Gives partitions their new roles. Busy partitions come first, because clients wait for them.

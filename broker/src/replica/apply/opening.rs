@@ -41,8 +41,15 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
             // An eviction leaves no other trace until the next checkpoint of the log starts.
             let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
             let is_evicted = partition.local_start().0 <= tiered_end;
-            if let Some(offset) = recovery.missing_from.filter(|_| !is_evicted) {
-                if to_open.assignment.others.is_empty() {
+            // Without other replicas to ask, only the checkpoint proves that a backup is expired.
+            let is_alone = to_open.assignment.others.is_empty();
+            let backup = partition.pointer().filter(|it| it.start < it.backup_end());
+            let in_backup = backup
+                .filter(|_| is_alone)
+                .map(|it| it.start.max(to_open.stored.log_start));
+            let in_backup = in_backup.filter(|it| *it < partition.local_start().0);
+            if let Some(offset) = in_backup.or(recovery.missing_from).filter(|_| !is_evicted) {
+                if is_alone && in_backup.is_none() {
                     tracing::warn!(
                         partition = %to_open.identity,
                         offset,

@@ -1,10 +1,10 @@
 //! Opens offline logs again, and takes open logs offline if they have become unusable.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use odradek_metadata::MetadataImage;
 use odradek_protocol::TopicPartition;
-use odradek_replication::Failure;
+use odradek_replication::{Failure, ReplicaState};
 use odradek_storage::retention::PendingDeletion;
 
 use super::{
@@ -90,6 +90,12 @@ impl Applier {
         };
         let released: Vec<_> = self.state.lock().kept.extract_if(.., is_in_sync).collect();
         for (place, folder) in released {
+            if strays::needs_objects(image, place.topic.id, place.index) {
+                self.replicas
+                    .has_tiered_strays
+                    .store(true, Ordering::Relaxed);
+                continue;
+            }
             let partition = TopicPartition::new(&*place.topic.name, place.index);
             let deleted = self
                 .replicas
@@ -132,9 +138,10 @@ impl Applier {
         }
     }
 
-    /// Takes two kinds of open logs offline, and marks them as damaged. A log without a folder
+    /// Takes three kinds of open logs offline, and marks them as damaged. A log without a folder
     /// would still accept records, but the next start would not find these records. A log whose
-    /// truncation has failed would accept no records until the next start.
+    /// truncation has failed would accept no records until the next start. A follower's log may be
+    /// [in the way](ReplicaState::is_in_the_way).
     pub(in crate::replica) async fn look_for_unusable(&self) {
         let unusable = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;
@@ -142,7 +149,9 @@ impl Applier {
             let mut partitions = replicas.online();
             partitions.retain(|it| {
                 let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
-                is_healthy && it.failure() == Some(Failure::Truncation)
+                is_healthy
+                    && (it.failure() == Some(Failure::Truncation)
+                        || it.state(ReplicaState::is_in_the_way))
                     || matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
             });
             for partition in partitions.iter().filter(|it| !it.is_deleted()) {
@@ -164,12 +173,19 @@ impl Applier {
         let Some(topic) = topic.cloned() else {
             return;
         };
-        let reason = if partition.failure() == Some(Failure::Truncation) {
+        let is_in_the_way = partition.state(ReplicaState::is_in_the_way);
+        let reason = if is_in_the_way {
+            "the log is set aside until the bucket shows its tiered records".to_owned()
+        } else if partition.failure() == Some(Failure::Truncation) {
             "a truncation of the log has failed".to_owned()
         } else {
             OpenLogError::Missing.to_string()
         };
-        tracing::error!(partition = %partition.identity(), reason, "partition is offline");
+        if is_in_the_way {
+            tracing::warn!(partition = %partition.identity(), "{reason}");
+        } else {
+            tracing::error!(partition = %partition.identity(), reason, "partition is offline");
+        }
         let slot = Slot::Offline(Arc::new(OfflinePartition {
             reason,
             needs_space: false,

@@ -128,6 +128,13 @@ impl PartitionCleaning {
         progress.truncations += 1;
     }
 
+    /// Notes that the records from `offset` on may have older values again.
+    pub(in crate::replica) fn begin_again_at(&self, offset: i64) {
+        let mut progress = self.progress.lock();
+        progress.cleaned_to = progress.cleaned_to.min(offset);
+        progress.truncations += 1;
+    }
+
     /// Notes that a pass has compacted the log below `cleaned_to`.
     pub(crate) fn succeeded(&self, planned: Progress, cleaned_to: i64) {
         *self.failure.lock() = None;

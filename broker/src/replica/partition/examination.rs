@@ -14,6 +14,7 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc};
 use odradek_metadata::loss::Cause;
 use odradek_protocol::records::RecordBatch;
 use odradek_replication::state::permits::WriteOffPermit;
+use odradek_storage::restored::{Aborted, RestoredSegment};
 use odradek_storage::{error::LogError, scrub::CorruptRange};
 use rustix::io::Errno;
 use tokio::time::Instant;
@@ -86,6 +87,20 @@ impl Partition {
             self.has_lost(Cause::Corruption, permit.offsets().clone());
         }
         Ok(was_there)
+    }
+
+    /// Makes records from the bucket a part of the log. Returns whether they fit. Blocks.
+    pub(crate) fn put_restored(
+        &self,
+        new: RestoredSegment,
+        aborted: &[Aborted],
+    ) -> Result<bool, LogError> {
+        let now_ms = self.services.clock.now_ms();
+        let fits = self
+            .lock_log()
+            .map_or(Ok(false), |mut log| log.put_restored(new, aborted, now_ms))?;
+        self.services.metrics.scrub_repairs.inc_by(fits.into());
+        Ok(fits)
     }
 
     /// Keeps new records out of a deleted file. Blocks.

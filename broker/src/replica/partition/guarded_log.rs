@@ -10,6 +10,7 @@ use odradek_replication::state::{
     follow::Source,
     permits::{Cut, DeletionPermit, LogStartPermit, RetentionPermit, Truncation, WriteOffPermit},
 };
+use odradek_storage::restored::{Aborted, RestoredSegment};
 use odradek_storage::{
     append::{AppendContext, AppendOutcome, AppendRequest},
     config::LogConfig,
@@ -99,6 +100,15 @@ impl GuardedLog {
 
 /// The other changes. See [`Log`].
 impl GuardedLog {
+    pub(super) fn put_restored(
+        &mut self,
+        new: RestoredSegment,
+        aborted: &[Aborted],
+        now_ms: i64,
+    ) -> Result<bool, LogError> {
+        self.0.put_restored(new, aborted, now_ms)
+    }
+
     pub(super) fn append_group(
         &mut self,
         requests: &[AppendRequest],

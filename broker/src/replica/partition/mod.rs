@@ -392,7 +392,7 @@ impl Partition {
     }
 
     /// The partition's state for compaction.
-    pub(super) fn cleaning(&self) -> &PartitionCleaning {
+    pub(crate) fn cleaning(&self) -> &PartitionCleaning {
         &self.cleaning
     }
 

@@ -22,6 +22,7 @@ use odradek_storage::{
     history::HistoryState, producer_state::ProducerSummary, purge_point::PurgePoint,
 };
 use odradek_tier::cut::apply;
+use odradek_tier::plan::Uploads;
 
 use crate::{
     replica::{
@@ -29,11 +30,7 @@ use crate::{
         cuts::{end_after_truncation, prepare_cuts},
         has_backup,
     },
-    tier::{
-        Tier,
-        led::{Led, Uploads},
-        problems::TierError,
-    },
+    tier::{Tier, led::Led, problems::TierError},
 };
 
 /// See the module's documentation.
@@ -190,9 +187,7 @@ impl Refill {
         if end < self.log_end()
             && !prepare_cuts(&tier.replicas, &[(&partition, &permit, end)]).await
         {
-            return Err(TierError::Log(
-                "cannot write the checkpoint files".to_owned(),
-            ));
+            return Err(TierError::Checkpoints);
         }
         let changed = tier
             .disk

@@ -7,7 +7,7 @@ use super::commit;
 use crate::tier::{
     Tier,
     access::{not_restored, prefix_in_use},
-    problems::TierError,
+    problems::{Reason, TierError},
 };
 
 /// Claims a prefix that no cluster has used.
@@ -46,7 +46,7 @@ pub(super) async fn create(
         let message = "the store refuses or ignores create-only writes, so two clusters could \
                        delete each other's records. Use a store with conditional writes \
                        (If-None-Match), or a directory with hard links";
-        return Err(TierError::Refused("NoCreateOnly", message.to_owned()));
+        return Err(TierError::Refused(Reason::NoCreateOnly, message.to_owned()));
     }
     let owner = Owner {
         claim: claim.claim,

@@ -1,9 +1,11 @@
 //! Ends the holds of restores, and shows what keeps the cluster from deleting.
 
 use odradek_metadata::decide::tier::{claim::Step, holds};
+use odradek_metadata::{MetadataImage, features::DURABILITY};
 use tokio::time::sleep;
 
 use super::{commit, now_for_expiry};
+use crate::tier::problems::{Reason, TierError, Work};
 use crate::{
     diagnostics::gauge::Gauge,
     telemetry::status::{DeletionStatus, HoldStatus},
@@ -27,6 +29,7 @@ pub(super) async fn run(tier: &Tier) {
             (true, false) => tracing::info!("deletion in the bucket has resumed"),
             _ => {}
         }
+        compare_configs(tier, &image).await;
         let hold_ms = deletion.hold_ms;
         if tier.metadata.is_active_controller()
             && let Some(claim) = image.tier.bucket()
@@ -41,10 +44,29 @@ pub(super) async fn run(tier: &Tier) {
     }
 }
 
+/// The active controller publishes its configs, and every other node compares its own with them.
+async fn compare_configs(tier: &Tier, image: &MetadataImage) {
+    let mut mismatch = None;
+    if !tier.metadata.is_active_controller() {
+        mismatch = tier.config.controller_mismatch(image);
+    } else if let Some(claim) = image
+        .tier
+        .bucket()
+        .filter(|_| DURABILITY <= image.metadata_version())
+        && let configs = tier.config.controller_configs()
+        && claim.controller_configs != configs
+    {
+        // The next tick repeats a step that fails.
+        let _ = commit(tier, claim, Step::Configure(configs)).await;
+    }
+    let mismatch = mismatch.map(|it| TierError::Refused(Reason::ConfigMismatch, it));
+    tier.note(Work::Config, &mismatch.map_or(Ok(()), Err));
+}
+
 impl Tier {
     pub(in crate::tier) fn deletion_status(&self) -> DeletionStatus {
         let image = self.metadata.image();
-        let deletion = self.config.deletion(&image);
+        let deletion = self.config.deletion_in_force(&image);
         let holds = holds::of(&image).iter().map(|hold| HoldStatus {
             topic: (!hold.is_of_cluster()).then(|| {
                 let topic = image.topic_by_id(hold.topic_id);

@@ -31,7 +31,7 @@ use tokio::time::{Instant, sleep};
 use self::{checkpoints::Checkpoints, restore::Silence};
 use super::{
     Tier,
-    problems::{TierError, Work},
+    problems::{Reason, TierError, Work},
 };
 
 /// The pause between the steps for which a start may wait.
@@ -62,7 +62,7 @@ pub(super) async fn run(tier: &Tier) {
             let is_awaited = is_starting && stepped.is_ok() && tier.metadata.is_active_controller();
             sleep(if is_awaited {
                 START_PAUSE
-            } else if matches!(stepped, Err(TierError::Refused("NoCreateOnly", _))) {
+            } else if matches!(stepped, Err(TierError::Refused(Reason::NoCreateOnly, _))) {
                 UNFIT_STORE_INTERVALS * tier.config.tier.interval
             } else {
                 tier.tick().min(checkpoints.pause())
@@ -83,7 +83,10 @@ fn check_claimed(image: &MetadataImage, began: Instant) -> Result<(), TierError>
         return Ok(());
     }
     let message = "the active controller has no tier.url. Set the tier.* keys on all controllers";
-    Err(TierError::Refused("NotConfigured", message.to_owned()))
+    Err(TierError::Refused(
+        Reason::NotConfigured,
+        message.to_owned(),
+    ))
 }
 
 /// The time for deletions; `None` while the clock is in doubt. A controller-only node can compare
@@ -103,7 +106,7 @@ async fn step(
         let message = format!(
             "a bucket needs {METADATA_VERSION} {TIERING}. Raise the level with kafka-features.sh"
         );
-        return Err(TierError::Refused("FeatureLevel", message));
+        return Err(TierError::Refused(Reason::FeatureLevel, message));
     }
     let Some(claim) = image.tier.bucket() else {
         let claim = BucketRecord {

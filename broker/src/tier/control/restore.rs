@@ -26,7 +26,11 @@ use tokio::time::{Instant, sleep};
 use super::{claim, commit};
 use crate::{
     metadata::initial_users,
-    tier::{Tier, access::REREAD_PAUSE, problems::TierError},
+    tier::{
+        Tier,
+        access::REREAD_PAUSE,
+        problems::{Reason, TierError},
+    },
 };
 
 /// The clocks of this broker and of the store may differ by this much. S3 allows no more.
@@ -62,7 +66,7 @@ impl Silence {
              tier.restore.force=true ends its backup at once",
             needed.as_secs().max(1)
         );
-        Err(TierError::Refused("OwnerActive", message))
+        Err(TierError::Refused(Reason::OwnerActive, message))
     }
 }
 
@@ -150,7 +154,7 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
                 "the backup in tier.url is from the cluster {found}, but tier.restore.cluster.id \
                  is {asked}. Correct one of them"
             );
-            return Err(TierError::Refused("OtherCluster", message));
+            return Err(TierError::Refused(Reason::OtherCluster, message));
         }
         let earlier = image.tier.bucket().and_then(|it| it.restore.as_ref());
         notes.truncate(1);
@@ -172,7 +176,7 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
     );
     let message =
         format!("tier.url has {lacking}. `odradek backup list` shows the backups of a prefix");
-    Err(TierError::Refused("NoBackup", message))
+    Err(TierError::Refused(Reason::NoBackup, message))
 }
 
 async fn newest_point(tier: &Tier) -> Result<Option<RestorePoint>, TierError> {
@@ -191,7 +195,7 @@ async fn point_at(tier: &Tier, time_ms: i64) -> Result<CheckpointName, TierError
         "tier.restore.time is {}, which is {cause}",
         format_time(time_ms)
     );
-    Err(TierError::Refused("NoBackup", message))
+    Err(TierError::Refused(Reason::NoBackup, message))
 }
 
 /// Commits the remaining entries of the restore.

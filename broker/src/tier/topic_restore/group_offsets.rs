@@ -21,8 +21,7 @@ use odradek_tier::{
     store::StoreError,
 };
 
-use super::tails;
-use crate::tier::{Tier, problems::TierError};
+use crate::tier::{Tier, problems::TierError, stored};
 
 /// The offsets in the first partition of the offsets topic, from `cursor` on, that has records. No
 /// offset is above the end of its partition's backup.
@@ -72,7 +71,7 @@ async fn replay(tier: &Tier, source: &Source, log: &Pointer) -> Result<Commits, 
                 .map(|it| (key.clone(), object.start, it.clone())),
         );
     }
-    let chunks = tails::chunks(tier, &source.image, log).await?;
+    let chunks = stored::chunks(tier, &source.image, log).await?;
     blocks.extend(
         chunks
             .into_iter()

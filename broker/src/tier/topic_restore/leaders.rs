@@ -7,11 +7,14 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use odradek_metadata::{MetadataImage, origin::Origin};
-use odradek_protocol::messages::alter_tier::{PointerChange, RestoreReport};
-use odradek_tier::names::CheckpointName;
+use odradek_protocol::messages::alter_tier::RestoreReport;
+use odradek_tier::{
+    bucket::folder_of, formats::ending, names::CheckpointName, plan::change::Proposal,
+    restore_points,
+};
 use tokio::time::sleep;
 
-use super::{change, segments, tails};
+use super::{change, report_loss, segments, tails};
 use crate::tier::{Tier, led::Led, problems::TierError};
 
 /// The memory that the copy of one partition needs.
@@ -65,7 +68,7 @@ async fn round(tier: &Tier) -> bool {
 }
 
 /// The news about a partition that has its own objects.
-fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<PointerChange> {
+fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<Proposal> {
     let problem = tier.problems.first().filter(|_| led.is_held);
     let report = RestoreReport {
         is_done: !led.is_held && led.partition.in_sync_replicas_have(origin.end),
@@ -87,16 +90,7 @@ async fn step(
     origin: &Origin,
     image: &Result<MetadataImage, TierError>,
 ) -> bool {
-    let copy = async {
-        let image = image.as_ref().map_err(TierError::clone)?;
-        let source = image
-            .tier
-            .pointer_or_new(origin.topic_id, led.pointer.partition);
-        if led.pointer.tails.is_empty() && segments::copy_next(tier, led, &source).await? {
-            return Ok(false);
-        }
-        tails::copy(tier, led, image, &source).await.map(|()| true)
-    };
+    let copy = async { copy(tier, led, origin, image.as_ref().map_err(TierError::clone)?).await };
     let copied = Box::pin(copy).await;
     let problem = match &copied {
         Ok(_) => None,
@@ -115,4 +109,51 @@ async fn step(
     let reported = tier.commit_changes(&[change(led, report)]).await;
     tier.has_held.notify_one();
     copied.is_ok() && reported.is_ok()
+}
+
+/// Copies the next objects, or else all the rest. Returns whether the copy is complete. `last` is
+/// the metadata of the origin's restore point.
+async fn copy(
+    tier: &Tier,
+    led: &Led,
+    origin: &Origin,
+    last: &MetadataImage,
+) -> Result<bool, TierError> {
+    let bucket = tier.bucket()?;
+    let source_in = |image: &MetadataImage| {
+        image
+            .tier
+            .pointer_or_new(origin.topic_id, led.pointer.partition)
+    };
+    let (mut from, mut last, mut earlier) = (led.pointer.backup_end(), last.clone(), Vec::new());
+    if source_in(&last).backup_end() < origin.end {
+        last = ending::continued(
+            &last,
+            origin.topic_id,
+            &bucket.endings(origin.topic_id).await?,
+        )
+        .0;
+    }
+    let source = source_in(&last);
+    if from < source.start {
+        earlier.extend(bucket.checkpoints().await?.into_iter().map(|it| it.0));
+        let range = origin.first_checkpoint..origin.checkpoint;
+        earlier.retain(|it| it.generation == origin.generation && range.contains(&it.sequence));
+    }
+    loop {
+        earlier.retain(|_| from < source.start);
+        let point = restore_points::continuing(bucket, &earlier, folder_of(&source), from).await?;
+        let image = point.as_ref().map_or(&last, |it| &it.image);
+        let source = source_in(image);
+        if from == led.pointer.end && segments::copy_next(tier, led, &source).await? {
+            return Ok(false);
+        }
+        tails::copy(tier, led, image, &source, from).await?;
+        if point.is_none() {
+            // The restore has promised more than the bucket has now.
+            report_loss(tier, led, source.backup_end()..origin.end).await?;
+            return Ok(true);
+        }
+        from = source.backup_end();
+    }
 }

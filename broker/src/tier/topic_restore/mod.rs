@@ -2,6 +2,7 @@
 //!
 //! - [`requests`]: answers the questions of clients
 //! - [`catalog`]: finds a topic in the restore points
+//! - [`sources`]: adds the end of a deleted topic, or a range of time
 //! - [`group_offsets`]: reads committed offsets from a restore point
 //! - [`leaders`]: takes each led partition through its stages
 //! - [`segments`], [`tails`]: copy the records of the source into objects of the new topic
@@ -13,13 +14,16 @@ mod group_offsets;
 mod leaders;
 mod requests;
 mod segments;
+mod sources;
 mod tails;
 
 use std::ops::Range;
 
-use odradek_protocol::messages::alter_tier::{PointerChange, RESTORE, RestoreReport};
+use odradek_protocol::messages::alter_tier::RestoreReport;
+use odradek_tier::plan::change::{Change, Proposal};
 
 pub(super) use self::requests::Lookups;
+pub(crate) use self::sources::Wanted;
 use super::{Tier, led::Led, problems::TierError};
 
 pub(super) async fn run(tier: &Tier) {
@@ -27,11 +31,8 @@ pub(super) async fn run(tier: &Tier) {
     tokio::join!(biased; Box::pin(requests::run(tier)), Box::pin(leaders::run(tier)));
 }
 
-fn change(led: &Led, report: RestoreReport) -> PointerChange {
-    PointerChange {
-        restore: Some(report),
-        ..led.change(RESTORE, 0)
-    }
+fn change(led: &Led, report: RestoreReport) -> Proposal {
+    led.propose(Change::Restore(report))
 }
 
 /// Commits the loss of `offsets`, if there are any. Call this before the copy passes them.
@@ -40,7 +41,9 @@ async fn report_loss(tier: &Tier, led: &Led, offsets: Range<i64>) -> Result<(), 
         return Ok(());
     }
     let (first, last) = (offsets.start, offsets.end - 1);
-    let loss = format!("the offsets {first} to {last} are lost: an object is missing or corrupt");
+    let loss = format!(
+        "the offsets {first} to {last} are lost: the backup lacks them, or an object is missing or corrupt"
+    );
     tracing::warn!(partition = %led.partition.identity(), "restore: {loss}");
     let report = RestoreReport {
         loss,

@@ -2,23 +2,22 @@
 //!
 //! Only the bucket's thread may use the store, so each lookup waits in a queue.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use odradek_metadata::{
-    EntryId, MetadataImage, TopicImage,
+    MetadataImage, TopicImage,
     decide::{
         Refusal,
-        tier::restore::{Cut, TRANSACTIONS_TOPIC},
+        tier::restore::Cut,
         topic_restore::{self, Source},
     },
-    records::RemoveTopicRecord,
     tier_records::RestoredEnd,
 };
 use odradek_protocol::{
     ErrorCode,
     messages::topic_restore::{
-        BackupAnswer, BackupQuery, BackupTopic, DELETED_TOPICS, GROUP_OFFSETS, RESTORES, SOURCE,
-        TopicConfig, TopicSelector,
+        ALL_GROUP_OFFSETS, BackupAnswer, BackupQuery, BackupTopic, DELETED_TOPICS, GROUP_OFFSETS,
+        RESTORES, SOURCE, TopicConfig, TopicSelector,
     },
 };
 use odradek_tier::{
@@ -35,8 +34,9 @@ use tokio::{
 use super::{
     catalog::{Catalog, describe, selects},
     group_offsets,
+    sources::{self, Wanted},
 };
-use crate::tier::{Tier, control::cut, problems::TierError};
+use crate::tier::{Tier, problems::TierError};
 
 /// A lookup ends before the default `request.timeout.ms` of a client.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
@@ -54,7 +54,7 @@ enum Lookup {
     Deleted(Reply<Vec<BackupTopic>>),
     Source(TopicSelector, Reply<Source>),
     /// Like `Source`, with the consistent cut.
-    Restore(TopicSelector, Reply<Source>),
+    Restore(Wanted, Reply<Source>),
     Offsets(BackupQuery, Reply<BackupAnswer>),
 }
 
@@ -91,7 +91,9 @@ impl Tier {
                     .await?;
                 answer.topics.extend(with_configs(&source));
             }
-            GROUP_OFFSETS => answer = self.look_up(|reply| Lookup::Offsets(query, reply)).await?,
+            GROUP_OFFSETS | ALL_GROUP_OFFSETS => {
+                answer = self.look_up(|reply| Lookup::Offsets(query, reply)).await?
+            }
             kind => {
                 let message = format!("Unknown kind {kind} of a query about the backup.");
                 return Err(Refusal::new(ErrorCode::InvalidRequest, message));
@@ -101,7 +103,7 @@ impl Tier {
     }
 
     /// Finds a topic in the restore points, and its consistent cut. Cancellation safe.
-    pub(crate) async fn find_source(&self, wanted: TopicSelector) -> Result<Source, Refusal> {
+    pub(crate) async fn find_source(&self, wanted: Wanted) -> Result<Source, Refusal> {
         self.look_up(|reply| Lookup::Restore(wanted, reply)).await
     }
 
@@ -131,7 +133,7 @@ pub(super) async fn run(tier: &Tier) {
         return;
     };
     let catalog = &mut Catalog::default();
-    let mut unclaimed = None::<(TopicSelector, Instant, Source)>;
+    let mut unclaimed = None::<(Wanted, Instant, Source)>;
     while let Some(lookup) = queue.recv().await {
         let image = &tier.metadata.image();
         match lookup {
@@ -152,7 +154,7 @@ pub(super) async fn run(tier: &Tier) {
                     unclaimed.take_if(|it| it.0 == wanted && it.1.elapsed() < UNCLAIMED_MAX);
                 let source = match known {
                     Some((.., source)) => Ok(source),
-                    None => Box::pin(with_cut(tier, catalog, image, &wanted)).await,
+                    None => Box::pin(sources::of(tier, catalog, image, &wanted)).await,
                 };
                 if let Err(Ok(source)) = reply.send(source) {
                     unclaimed = Some((wanted, Instant::now(), source));
@@ -178,7 +180,7 @@ async fn refresh(tier: &Tier, catalog: &mut Catalog, image: &MetadataImage) -> R
     catalog.refresh(bucket, image).await.map_err(refusal)
 }
 
-async fn find(
+pub(super) async fn find(
     tier: &Tier,
     catalog: &mut Catalog,
     image: &MetadataImage,
@@ -191,28 +193,6 @@ async fn find(
     let name = catalog.choose(wanted, image.topic(&wanted.name).map(|it| it.id))?;
     let name = name.ok_or_else(|| not_found("No restore point has this topic."))?;
     point_named(tier, name).await
-}
-
-/// The cut sees only this topic, so the backups of other topics abort none of its transactions.
-async fn with_cut(
-    tier: &Tier,
-    catalog: &mut Catalog,
-    image: &MetadataImage,
-    wanted: &TopicSelector,
-) -> Result<Source, Refusal> {
-    let point = find(tier, catalog, image, wanted).await?;
-    let source = source_in(&point, wanted)?;
-    let others = source.image.topics.iter();
-    let others = others.filter(|it| it.id != source.topic.id && &*it.name != TRANSACTIONS_TOPIC);
-    let removals: Vec<_> = others
-        .map(|it| RemoveTopicRecord { topic_id: it.id }.into())
-        .collect();
-    let alone = point.image.after_entry(EntryId::default(), removals);
-    let alone = alone.expect("the image has these topics");
-    let cut = cut::find(tier, &point.checkpoint, &alone)
-        .await
-        .map_err(refusal)?;
-    Ok(Source { cut, ..source })
 }
 
 /// The offsets of an existing topic: its own if it existed at that time, or those of its source.
@@ -292,7 +272,7 @@ fn common_end(one: &[RestoredEnd], other: &[RestoredEnd]) -> i64 {
     apart.map(|it| it.end).min().unwrap_or(i64::MAX)
 }
 
-async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {
+pub(super) async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {
     let time = format_time(time_ms);
     if tier.clock.now_ms() + SKEW_MS_MAX < time_ms {
         let message = format!("{time} is in the future. Check its time zone.");
@@ -314,7 +294,7 @@ async fn point_named(tier: &Tier, name: CheckpointName) -> Result<RestorePoint, 
     })
 }
 
-fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Refusal> {
+pub(super) fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Refusal> {
     let (image, time_ms) = (point.image.clone(), point.checkpoint.created_ms);
     let topic = image.topic(&wanted.name);
     let topic =
@@ -333,6 +313,10 @@ fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Ref
         topic: TopicImage::clone(topic),
         image,
         cut: Cut::default(),
+        first: None,
+        unfinished: Vec::new(),
+        local_bytes: Vec::new(),
+        free_bytes: BTreeMap::new(),
     })
 }
 
@@ -354,7 +338,7 @@ fn not_found(message: impl Into<String>) -> Refusal {
 }
 
 /// Clients repeat a request only after `KafkaStorageError`.
-fn refusal(error: impl Into<TierError>) -> Refusal {
+pub(super) fn refusal(error: impl Into<TierError>) -> Refusal {
     let (code, cause) = match error.into() {
         TierError::NoUrl => (
             ErrorCode::InvalidConfig,

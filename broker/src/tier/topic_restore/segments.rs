@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use odradek_metadata::tier_records::Pointer;
+use odradek_storage::purge_point::PurgePoint;
 use odradek_tier::{
     bucket::folder_of,
     formats::{
@@ -15,6 +16,7 @@ use odradek_tier::{
         segment::{Block, SegmentIndex},
     },
     names::Kind,
+    plan::draft::Draft,
     store::Upload,
 };
 
@@ -54,11 +56,17 @@ pub(super) async fn copy_next(tier: &Tier, led: &Led, source: &Pointer) -> Resul
         report_loss(tier, led, end..copy.start).await?;
         end = copy.end;
     }
-    let mut manifest = Arc::unwrap_or_clone(bucket.manifest(&led.pointer).await?);
-    let original = bucket.manifest(source).await?;
-    (manifest.purge_offset, manifest.purge_id) = (original.purge_offset, original.purge_id);
-    manifest.objects.append(&mut copies);
-    commit(tier, led, manifest, end, last_epoch)
+    let previous = Arc::unwrap_or_clone(bucket.manifest(&led.pointer).await?);
+    let (mut draft, original) = (
+        Draft::extending(previous, &led.pointer),
+        bucket.manifest(source).await?,
+    );
+    draft.set_purge_point(PurgePoint {
+        offset: original.purge_offset,
+        id: original.purge_id,
+    });
+    draft.add(copies);
+    commit(tier, led, draft, end, last_epoch)
         .await
         .map(|()| true)
 }

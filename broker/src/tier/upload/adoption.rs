@@ -2,27 +2,26 @@
 //!
 //! Replicas then delete their records. So the objects must exist, and must be equal to the log.
 
-use odradek_protocol::messages::alter_tier::{FORGET, PointerChange};
-use odradek_tier::audit::Audit;
+use odradek_tier::{
+    audit::Audit,
+    plan::{change::Change, upload},
+};
 
+use super::snapshot;
 use crate::tier::{Tier, led::Led, problems::TierError};
 
 /// The network can spoil one answer, so two audits must show a loss.
 const AUDITS_MAX: usize = 2;
 
 /// Returns `enable`, or the change that drops a copy that is unfit. It is then uploaded again.
-pub(super) async fn check(
-    tier: &Tier,
-    led: &Led,
-    enable: PointerChange,
-) -> Result<PointerChange, TierError> {
+pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Change, TierError> {
     let (pointer, partition) = (&*led.pointer, &led.partition);
     if pointer.manifest.is_none() || pointer.end <= pointer.tiered_end {
         return Ok(enable);
     }
     // The copy of a compacted log may have values that the log has lost.
     if partition.was_compacted() && !pointer.rules_log_start() {
-        return Ok(led.change(FORGET, 0));
+        return drop_copy(led);
     }
     tier.new_id(0, 0)?;
     // A history is never given up. Eviction finds its losses, and a repair follows.
@@ -35,5 +34,11 @@ pub(super) async fn check(
         }
         tier.check_place().await?;
     }
-    Ok(led.change(FORGET, 0))
+    drop_copy(led)
+}
+
+/// A damaged log waits for its repair, which may need the copy.
+fn drop_copy(led: &Led) -> Result<Change, TierError> {
+    let (log, sound_end) = (snapshot::log(&led.partition), led.partition.sound_end());
+    upload::drop_unfit_copy(led, &log, sound_end).ok_or(TierError::Outdated)
 }

@@ -35,10 +35,10 @@ pub(super) fn read(
         if let Some(damaged) = chunk.damaged {
             partition.examine(damaged.start);
             if batches.is_empty() {
-                let (partition, offset) = (partition.identity(), damaged.start);
-                return Err(TierError::Log(format!(
-                    "{partition} is damaged at offset {offset}"
-                )));
+                return Err(TierError::Damaged(
+                    partition.identity().to_string(),
+                    damaged.start,
+                ));
             }
             break;
         }

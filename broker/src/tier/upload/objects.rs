@@ -6,7 +6,7 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use odradek_protocol::messages::alter_tier::{ObjectId, PointerChange, UPLOAD, Upload};
+use odradek_protocol::messages::alter_tier::{ObjectId, Upload};
 use odradek_storage::purge_point::PurgePoint;
 use odradek_tier::{
     formats::{
@@ -15,6 +15,7 @@ use odradek_tier::{
         segment::{Aborted, BLOCK_BYTES, Block, BlockBuilder, SegmentIndex, SegmentState},
     },
     names::{Folder, Kind},
+    plan::{change::Change, draft::Draft},
     store::StoreError,
 };
 
@@ -71,22 +72,24 @@ pub(super) async fn append(
     // A tiered log is no longer compacted, and has no other source than this one.
     let copied_from = (is_new || pointer.rules_log_start()).then(|| view.purge_point());
     let from = if is_new { pointer.start } else { pointer.end };
-    let mut manifest = previous.map_or_else(Manifest::default, Arc::unwrap_or_clone);
-    manifest.trim(pointer.start);
-    if let Some(PurgePoint { offset, id }) = copied_from {
-        (manifest.purge_offset, manifest.purge_id) = (offset, id);
+    let mut draft = match previous {
+        Some(previous) => Draft::extending(Arc::unwrap_or_clone(previous), pointer),
+        None => Draft::rewriting(pointer),
+    };
+    if let Some(point) = copied_from {
+        draft.set_purge_point(point);
     }
     let source = Source {
         partition: &led.partition,
         folder: led.folder(),
-        purge_point: PurgePoint {
-            offset: manifest.purge_offset,
-            id: manifest.purge_id,
-        },
+        purge_point: draft.purge_point(),
         copied_from,
     };
     let (mut next, mut bytes, mut last) = (from.max(view.local_start().0), 0, None);
-    if from < next && pointer.rules_log_start() {
+    if from < next && is_new {
+        // The higher start is committed first, if retention has moved it.
+        return Err(TierError::Outdated);
+    } else if from < next && pointer.rules_log_start() {
         let partition = led.partition.identity();
         tracing::warn!(%partition, from, to = next, "records were removed before their upload");
     }
@@ -107,23 +110,24 @@ pub(super) async fn append(
             bytes + entry.bytes as u64,
             Some(entry.last_epoch),
         );
-        manifest.objects.push(entry);
+        draft.add([entry]);
     }
     check_source()?;
     let Some(last_epoch) = last else {
         return Ok(());
     };
-    commit(tier, led, manifest, next, last_epoch).await
+    commit(tier, led, draft, next, last_epoch).await
 }
 
 /// Writes the manifest, whose objects end at `end`, and commits it.
 pub(in crate::tier) async fn commit(
     tier: &Tier,
     led: &Led,
-    mut manifest: Manifest,
+    draft: Draft,
     end: i64,
     last_epoch: i32,
 ) -> Result<(), TierError> {
+    let (mut manifest, verified) = draft.verify(end)?;
     let upload = Upload {
         manifest: write_manifest(tier, led, &mut manifest).await?,
         last_epoch,
@@ -137,12 +141,8 @@ pub(in crate::tier) async fn commit(
             .high_watermark()
             .max(led.pointer.inherited_end()),
     };
-    let change = PointerChange {
-        bytes: manifest.entries().map(Entry::retained_bytes).sum(),
-        upload: Some(upload),
-        ..led.change(UPLOAD, end)
-    };
-    tier.commit_changes(&[change]).await
+    tier.commit_changes(&[led.propose(Change::Upload(verified, upload))])
+        .await
 }
 
 /// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key
@@ -150,9 +150,7 @@ pub(in crate::tier) async fn commit(
 fn check_sound(led: &Led, end: i64) -> Result<(), TierError> {
     let (partition, offset) = (led.partition.identity(), led.partition.sound_end());
     if offset < end {
-        return Err(TierError::Log(format!(
-            "{partition} is damaged at offset {offset}, so the bucket keeps its old copy"
-        )));
+        return Err(TierError::Damaged(partition.to_string(), offset));
     }
     Ok(())
 }

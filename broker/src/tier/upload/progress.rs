@@ -10,9 +10,7 @@ use odradek_metadata::{
     completeness::{Cause, Completeness, late_after_ms},
     features::RESTORE_POINTS,
 };
-use odradek_protocol::messages::alter_tier::{
-    AlterTierRequest, BrokerReport, PartitionProgress, ProgressReport,
-};
+use odradek_protocol::messages::alter_tier::{BrokerReport, PartitionProgress, ProgressReport};
 use odradek_replication::{Purpose, Unserved};
 use odradek_tier::names::Folder;
 use tokio::time::{Instant, sleep, timeout};
@@ -20,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::tier::{
     Tier,
     led::Led,
-    problems::{TierError, Work},
+    problems::{Reason, TierError, Work},
 };
 
 /// A silent controller delays a shutdown, or the next look for problems, by at most this long.
@@ -113,25 +111,14 @@ pub(super) async fn report(tier: &Tier, last: &mut Reported) -> Result<(), TierE
             complete_ms: clock.earliest_ms(at),
         });
     let (partitions, is_stopping) = (partitions.collect(), false);
-    send(
-        tier,
-        ProgressReport {
-            broker,
-            is_stopping,
-            partitions,
-        },
-    )
+    tier.commit_progress(ProgressReport {
+        broker,
+        is_stopping,
+        partitions,
+    })
     .await?;
     *last = Some((round, behind));
     Ok(())
-}
-
-async fn send(tier: &Tier, report: ProgressReport) -> Result<(), TierError> {
-    tier.commit(AlterTierRequest {
-        progress: Some(report),
-        ..Default::default()
-    })
-    .await
 }
 
 fn takes_reports(image: &MetadataImage) -> bool {
@@ -162,7 +149,7 @@ impl Tier {
             partitions: last_led.collect(),
         };
         if takes_reports(&image) && !report.partitions.is_empty() {
-            let _ = timeout(ANSWER_WITHIN, send(self, report)).await;
+            let _ = timeout(ANSWER_WITHIN, self.commit_progress(report)).await;
         }
     }
 
@@ -219,11 +206,11 @@ impl Tier {
         let lagging = Completeness::of(&image, now_ms).lagging;
         if let Some(first) = lagging.first() {
             let message = format!("{} partition(s) hold it up. {first}", lagging.len());
-            return Err(TierError::Refused(first.cause.reason(), message));
+            return Err(TierError::Refused(Reason::Behind(first.cause), message));
         }
         if millis(late_after_ms(interval.as_millis() as i64)) < age {
             let message = "the active controller has written no recent checkpoint".to_owned();
-            return Err(TierError::Refused(Cause::Late.reason(), message));
+            return Err(TierError::Refused(Reason::Behind(Cause::Late), message));
         }
         Ok(())
     }

@@ -11,8 +11,13 @@ use std::{
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_metadata::Phase;
-use odradek_protocol::messages::alter_tier::{ENABLE, PointerChange, RAISE_START};
-use odradek_tier::names::Folder;
+use odradek_tier::{
+    names::Folder,
+    plan::{
+        change::Change,
+        upload::{self as plan, Cause, Due},
+    },
+};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -21,8 +26,8 @@ use tokio::{
 
 use super::{
     adoption, objects,
-    plan::{self, Cause, Due, Since},
     repair::{Repaired, repair},
+    snapshot::{self, Since},
 };
 use crate::tier::{
     Tier,
@@ -98,19 +103,19 @@ impl Queue {
             let rests = failed.is_some_and(|(_, error)| {
                 !error.stops_all() && !matches!(error, TierError::Outdated)
             }) && known.tried_at.elapsed() < TICKS_AFTER_FAILURE * tier.tick();
-            let change = plan::change(led, tier.bucket.is_some(), has_orphans);
+            let change = plan::change(led, snapshot::upkeep(tier, led, has_orphans));
             // A higher start does not conflict with an upload. Every other change comes first.
-            let may_run = !rests && change.as_ref().is_none_or(|it| it.kind == RAISE_START);
+            let may_run = !rests && matches!(change, None | Some(Change::RaiseStart(..)));
             let change = match change {
                 Some(change) => confirmed(tier, led, change, &mut adopted).await,
                 None => None,
             };
-            let change = change.or_else(|| plan::lateness(tier, led, age?));
+            let change = change.or_else(|| snapshot::lateness(tier, led, age?));
             waiting.extend(
                 due.filter(|_| may_run)
                     .map(|due| (known.tried_at, led.clone(), *due)),
             );
-            changes.extend(change);
+            changes.extend(change.map(|it| led.propose(it)));
         }
         tier.note(Work::Adoption, &adopted);
         if due.is_empty() && !known.iter().any(|it| it.is_running) {
@@ -151,7 +156,7 @@ impl Queue {
         state.known = before;
         state
             .known
-            .extend(led.iter().map(Led::folder).zip(known.iter().cloned()));
+            .extend(led.iter().map(|it| it.folder()).zip(known.iter().cloned()));
         known
     }
 
@@ -230,14 +235,14 @@ impl Queue {
 async fn confirmed(
     tier: &Tier,
     led: &Led,
-    change: PointerChange,
+    change: Change,
     adopted: &mut Result<(), TierError>,
-) -> Option<PointerChange> {
+) -> Option<Change> {
     if led.is_held {
         let (partition, end) = (led.partition.identity(), led.pointer.backup_end());
         tracing::warn!(%partition, end, "remote.log.copy.disable: a partition gives up its backup");
     }
-    if change.kind != ENABLE {
+    if !matches!(change, Change::Enable(_)) {
         return Some(change);
     }
     if adopted.as_ref().is_err_and(TierError::stops_all) {
@@ -249,10 +254,10 @@ async fn confirmed(
 
 /// The uploads that are due, without those that run.
 async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Folder, Due> {
-    let idle = led
-        .iter()
-        .zip(known)
-        .filter(|(led, known)| !known.is_running && plan::may_upload(tier, led));
+    let idle = led.iter().zip(known).filter(|(led, known)| {
+        let has_lost_objects = tier.losses.lock().wants_repair(led.folder());
+        !known.is_running && plan::may_be_due(led, &snapshot::log(&led.partition), has_lost_objects)
+    });
     let idle: Vec<_> = idle
         .map(|(led, known)| {
             let rewrite = known.rewritten_at.elapsed();
@@ -266,7 +271,9 @@ async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Fo
     let planner = Arc::clone(tier);
     let find = move || {
         let each = idle.iter().filter_map(|(led, since)| {
-            let due = plan::upload(&planner, led, *since);
+            let log = snapshot::log(&led.partition);
+            let due =
+                snapshot::backlog(&planner, led, &log, *since).map(|it| plan::due(led, &log, &it));
             if due.is_err() {
                 planner.note(Work::Uploads, &due);
             }

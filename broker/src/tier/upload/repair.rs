@@ -13,10 +13,7 @@ use odradek_config::topic::{IS_COPY_DISABLED, is_on};
 use odradek_protocol::messages::alter_tier::ObjectId;
 use odradek_replication::ReplicaState;
 use odradek_tier::{
-    audit::Audit,
-    bucket::folder_of,
-    formats::manifest::{Entry, Manifest},
-    names::Kind,
+    audit::Audit, bucket::folder_of, formats::manifest::Entry, names::Kind, plan::draft::Draft,
     rebuild::cover,
 };
 
@@ -82,11 +79,8 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
     let new_id = || objects::new_id(tier, led);
     let spares = audit.spares(bucket, pointer, &new_id()?).await?;
     let (source, mut bytes) = (Source::whole(partition, led.folder()), 0);
-    let mut manifest = Manifest {
-        purge_offset: source.purge_point.offset,
-        purge_id: source.purge_point.id,
-        ..Manifest::default()
-    };
+    let mut draft = Draft::repairing(&audit.named.objects, pointer);
+    draft.set_purge_point(source.purge_point);
     for object in &audit.named.objects {
         let is_lost = audit.is_lost(object);
         let sources = if is_lost && bytes < BYTES_MAX {
@@ -94,7 +88,7 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
         } else if !is_lost && audit.named.unconfirmed.contains(&object.id.unique) {
             std::slice::from_ref(object)
         } else {
-            manifest.objects.push(object.clone());
+            draft.add([object.clone()]);
             continue;
         };
         for part in parts(object, pointer.start, partition.local_start().0, sources) {
@@ -109,11 +103,11 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
                 return Ok(Repaired::NeedsRewrite);
             }
             bytes += new.iter().map(|it| it.bytes).sum::<i64>();
-            manifest.objects.extend(new.into_iter().chain(rest));
+            draft.add(new.into_iter().chain(rest));
         }
     }
     if 0 < bytes || !audit.lost_manifests.is_empty() {
-        objects::commit(tier, led, manifest, pointer.end, pointer.last_epoch).await?;
+        objects::commit(tier, led, draft, pointer.end, pointer.last_epoch).await?;
         tier.losses.lock().end_repair(led.folder());
         let partition = partition.identity();
         tracing::warn!(%partition, bytes, "replaced objects that the bucket had lost");

@@ -7,30 +7,32 @@ use std::{collections::VecDeque, sync::Arc};
 
 use odradek_protocol::{
     LeaderEpoch,
-    messages::alter_tier::{AlterTierRequest, ObjectId, TailChunk, TailObject},
+    messages::alter_tier::{ObjectId, TailChunk, TailObject},
 };
 use odradek_tier::{
     formats::{
+        ending::LastTail,
         seal,
         segment::BLOCK_BYTES,
         tail::{Chunk, TailBuilder},
     },
     names,
+    plan::{Uploads, upload::FOLD_BYTES},
 };
 use tokio::time::{Instant, sleep_until};
 
-use super::{FOLD_BYTES, batches, progress};
+use super::{batches, progress};
 use crate::{
     replica::Partition,
     tier::{
         Tier,
-        led::{Led, Uploads},
+        led::Led,
         problems::{TierError, Work},
     },
 };
 
 /// A tail ends with the chunk that reaches this size.
-const TAIL_BYTES_MAX: u64 = 16 << 20;
+pub(super) const TAIL_BYTES_MAX: u64 = 16 << 20;
 
 /// A partition whose committed records below `end` are not all in the bucket.
 #[derive(Debug, Clone)]
@@ -44,7 +46,7 @@ impl Goal {
     /// `None` if the bucket has all committed records.
     fn of(led: Led) -> Option<Self> {
         let (epoch, end) = (led.epoch, led.partition.high_watermark());
-        let partition = led.partition;
+        let partition = Arc::clone(&led.partition);
         (!led.is_held && led.pointer.backup_end() < end).then_some(Self {
             partition,
             epoch,
@@ -104,6 +106,15 @@ pub(in crate::tier) async fn write(
     id: ObjectId,
     tail: TailBuilder,
 ) -> Result<(), TierError> {
+    tier.commit_tail(put(tier, id, tail).await?).await
+}
+
+/// Writes a tail, which does not count yet.
+pub(super) async fn put(
+    tier: &Tier,
+    id: ObjectId,
+    tail: TailBuilder,
+) -> Result<LastTail, TierError> {
     let (index, index_position) = (seal(&tail.index), tail.bytes() as i64);
     let object = TailObject {
         size: index_position + index.len() as i64,
@@ -124,13 +135,10 @@ pub(in crate::tier) async fn write(
         end: chunk.block.end,
         last_epoch: chunk.block.last_epoch,
     });
-    let (tail, chunks) = (Some(object), chunks.collect());
-    tier.commit(AlterTierRequest {
-        tail,
-        chunks,
-        ..Default::default()
+    Ok(LastTail {
+        chunks: chunks.collect(),
+        object,
     })
-    .await
 }
 
 /// The partition with its newest pointer, if the next tail should have a chunk of it.

@@ -16,6 +16,9 @@ use odradek_protocol::{
 use super::{Admin, group_offsets::CommittedOffset, offsets::ByPartition};
 use crate::{cluster::Target, error::Error};
 
+const NO_OFFSETS: &str =
+    "the restore point has no offsets of this group, or this client may not describe it";
+
 /// Selects a topic in the backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RestoreSource {
@@ -116,6 +119,20 @@ impl Admin {
         started.ok_or_else(|| Error::Incomplete(name.to_owned()))
     }
 
+    /// Like [`restore_topic`](Self::restore_topic), with the records of all restore points from the
+    /// time of `source` up to `until_ms`. Needs `metadata.version` 31.
+    pub async fn restore_topic_until(
+        &self,
+        source: &RestoreSource,
+        until_ms: i64,
+        name: &str,
+        configs: &BTreeMap<String, String>,
+    ) -> Result<TopicRestore, Error> {
+        let mut configs = configs.clone();
+        configs.insert(wire::UNTIL.to_owned(), until_ms.to_string());
+        self.restore_topic(source, name, &configs).await
+    }
+
     /// The running and the finished restores, from the metadata. Needs Describe on the cluster.
     pub async fn topic_restores(&self) -> Result<Vec<TopicRestore>, Error> {
         let query = query(wire::RESTORES, &RestoreSource::default());
@@ -142,18 +159,46 @@ impl Admin {
 
     /// The offsets that each consumer group had at `time_ms` in the existing topic `name`, or in
     /// its source. Without a time, they are from the restore point of the topic's restore. Commits
-    /// nothing. Needs Alter on the cluster.
+    /// nothing. Needs Alter on the cluster, and Describe on each of these groups.
     pub async fn backup_group_offsets(
         &self,
         name: &str,
         time_ms: Option<i64>,
     ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
+        self.backup_offsets_of(name, time_ms, &[]).await
+    }
+
+    /// The [`backup_group_offsets`](Self::backup_group_offsets) of `groups`, or of all groups if that
+    /// is empty.
+    pub async fn backup_offsets_of(
+        &self,
+        name: &str,
+        time_ms: Option<i64>,
+        wanted: &[String],
+    ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
         let (topic, name, id) = (Arc::<str>::from(name), name.to_owned(), None);
-        let mut query = query(wire::GROUP_OFFSETS, &RestoreSource { name, id, time_ms });
+        let kind = if wanted.is_empty() {
+            wire::ALL_GROUP_OFFSETS
+        } else {
+            wire::GROUP_OFFSETS
+        };
+        let mut query = query(kind, &RestoreSource { name, id, time_ms });
         let mut groups = BTreeMap::<_, ByPartition<_>>::new();
         while 0 <= query.cursor {
             let what = "read the offsets of groups from the backup";
-            let page = self.ask_backup(what, query.clone()).await?;
+            let mut page = match self.ask_backup(what, query.clone()).await {
+                // An older broker knows only the kind that leaves groups out.
+                Err(error)
+                    if query.kind != wire::GROUP_OFFSETS
+                        && error.code() == Some(ErrorCode::InvalidRequest) =>
+                {
+                    query.kind = wire::GROUP_OFFSETS;
+                    continue;
+                }
+                page => page?,
+            };
+            page.offsets
+                .retain(|it| wanted.is_empty() || wanted.contains(&it.group_id));
             for found in page.offsets {
                 let (topic, partition) = (Arc::clone(&topic), found.partition);
                 let committed = CommittedOffset {
@@ -179,12 +224,11 @@ impl Admin {
         time_ms: Option<i64>,
         groups: &[String],
     ) -> Result<BTreeMap<String, GroupRestore>, Error> {
-        let mut found = self.backup_group_offsets(name, time_ms).await?;
-        found.retain(|group, _| groups.is_empty() || groups.contains(group));
+        let found = self.backup_offsets_of(name, time_ms, groups).await?;
         let missing = GroupRestore::Failed(Error::Refused {
             what: name.to_owned(),
             code: ErrorCode::GroupIdNotFound,
-            message: Some("the restore point has no offsets of this group".to_owned()),
+            message: Some(NO_OFFSETS.to_owned()),
         });
         let mut results: BTreeMap<_, _> = groups
             .iter()

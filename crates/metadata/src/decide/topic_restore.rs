@@ -6,9 +6,11 @@
 //! - A partition serves only after its backup reaches the end of its source. So no offset of the
 //!   source is given out again, even if its record is lost.
 
+use std::collections::BTreeMap;
+
 use odradek_protocol::{
     ErrorCode,
-    messages::topic_restore::{BackupTopic, NewRestore, RestoreProgress},
+    messages::topic_restore::{BackupTopic, NewRestore, RestoreProgress, UNTIL},
 };
 use uuid::Uuid;
 
@@ -49,6 +51,14 @@ pub struct Source {
     pub topic: TopicImage,
     /// The transactions that only some partitions of the topic have.
     pub cut: Cut,
+    /// For a range of time: its first restore point, and the log start of each partition there.
+    pub first: Option<(i64, Vec<i64>)>,
+    /// The partitions of a deleted topic whose last leader has not finished their backup.
+    pub unfinished: Vec<i32>,
+    /// The bytes that each partition needs on a disk; empty if they are not known.
+    pub local_bytes: Vec<u64>,
+    /// The free bytes of the brokers that have told them.
+    pub free_bytes: BTreeMap<i32, u64>,
 }
 
 /// The checks that need no restore point. Returns whether an equal request has started this
@@ -60,7 +70,10 @@ pub fn check(image: &MetadataImage, request: &NewRestore) -> Result<bool, Refusa
         let message = "An internal topic comes back only with its whole cluster.";
         (ErrorCode::InvalidTopicException, message.to_owned())
     } else if let Some(topic) = image.topic(name) {
-        if origins(image, topic).any(|(_, it)| it.is_from(source)) {
+        let is_range = request.configs.iter().any(|it| it.name == UNTIL);
+        if origins(image, topic)
+            .any(|(_, it)| it.is_from(source) && is_range == (0 <= it.first_checkpoint))
+        {
             return Ok(true);
         }
         let message = format!(
@@ -103,6 +116,7 @@ pub fn start(
     };
     let mut created =
         create_topics(image, &[new_topic(request, source)], rules, new_id).remove(0)?;
+    check_space(&created.records, source)?;
     let mut pointers = Vec::new();
     for record in &mut created.records {
         if let Record::Partition(new) = record {
@@ -112,26 +126,62 @@ pub fn start(
                 .map_or(0, |it| it.leader_epoch.0);
             new.leader_epoch = epoch.saturating_add(EPOCHS_SKIPPED);
             let old = source.image.tier.pointer_or_new(old.id, new.partition);
+            let origin = origin(image, request, source, &old);
             pointers.push(Record::from(Pointer {
                 topic_id: created.id,
                 partition: new.partition,
                 is_tiered: old.is_tiered && configs::is_tiered(&created.configs),
-                start: old.start,
-                end: old.start,
+                start: origin.start,
+                end: origin.start,
                 known_end: old.backup_end(),
                 restored_ends: vec![restored_end(source, &old)],
-                origin: Some(origin(request, source, &old)),
+                origin: Some(origin),
                 ..Pointer::default()
             }));
         }
     }
-    let hold = Hold {
+    let hold = |checkpoint| Hold {
         topic_id: created.id,
         generation: source.generation,
-        checkpoint: source.checkpoint,
+        checkpoint,
         since_ms: 0,
     };
-    Ok([vec![holds::add(image, hold)?], created.records, pointers].concat())
+    let checkpoints = source
+        .first
+        .iter()
+        .map(|it| it.0)
+        .filter(|it| *it < source.checkpoint);
+    let holds = holds::add_all(image, checkpoints.chain([source.checkpoint]).map(hold))?;
+    Ok([vec![holds], created.records, pointers].concat())
+}
+
+/// Refuses a topic whose replicas would take the last tenth of a broker's free space.
+fn check_space(created: &[Record], source: &Source) -> Result<(), Refusal> {
+    let mut needed = BTreeMap::<i32, u64>::new();
+    for record in created {
+        let Record::Partition(new) = record else {
+            continue;
+        };
+        for broker in &new.replicas {
+            *needed.entry(*broker).or_default() +=
+                source.local_bytes.get(new.partition as usize).unwrap_or(&0);
+        }
+    }
+    for (broker, bytes) in needed {
+        if let Some(free) = source
+            .free_bytes
+            .get(&broker)
+            .filter(|it| **it / 10 * 9 < bytes)
+        {
+            let (bytes, free) = (bytes.div_ceil(1 << 20), free >> 20);
+            let message = format!(
+                "The restored topic needs {bytes} MiB on broker {broker}, which has only {free} MiB \
+                 free. Add disk space or delete records, and try again."
+            );
+            return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+        }
+    }
+    Ok(())
 }
 
 /// The copies have the original markers, so the aborts of earlier restores still apply. The number
@@ -152,7 +202,7 @@ fn new_topic(request: &NewRestore, source: &Source) -> NewTopic {
     let is_kept = |key: &str| key != COPY_DISABLE && !key.ends_with(".throttled.replicas");
     let old = old.iter().filter(|(key, _)| is_kept(key));
     let old = old.map(|(key, value)| (key.to_string(), Some(value.to_string())));
-    let new = request.configs.iter();
+    let new = request.configs.iter().filter(|it| it.name != UNTIL);
     let new = new.map(|it| (it.name.clone(), Some(it.value.clone())));
     NewTopic {
         name: request.name.clone(),
@@ -163,7 +213,22 @@ fn new_topic(request: &NewRestore, source: &Source) -> NewTopic {
     }
 }
 
-fn origin(request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
+/// A sentence about the records that the existing source has deleted since the restore point.
+fn deleted_since(image: &MetadataImage, old: &Pointer) -> Option<String> {
+    let (end, start) = (
+        old.backup_end(),
+        image.tier.pointer(old.topic_id, old.partition)?.start,
+    );
+    (end < start).then(|| {
+        format!(
+            "the offsets {end} to {} were written later, and are deleted in the original too. To \
+             get them, restore with --until now",
+            start - 1
+        )
+    })
+}
+
+fn origin(image: &MetadataImage, request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
     let (end, known_end) = (old.backup_end(), old.known_end.max(old.late_end));
     let configs = source.image.configs.of_topic(&source.topic.name);
     let is_disabled = configs.get(COPY_DISABLE).is_some_and(|it| &**it == "true");
@@ -174,17 +239,27 @@ fn origin(request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
             format!("its backup ends at offset {end}, but it had reached {known_end} or more")
         })
     };
+    let unfinished = source.unfinished.contains(&old.partition).then(|| {
+        format!(
+            "its backup was not finished at the deletion, so records from offset {end} on may \
+             be missing"
+        )
+    });
+    let deleted = deleted_since(image, old).filter(|_| source.first.is_none());
+    let first = source.first.as_ref();
+    let start = first.map(|it| it.1.get(old.partition as usize).copied().unwrap_or(0));
     Origin {
+        first_checkpoint: first.map_or(-1, |it| it.0),
         name: source.topic.name.to_string(),
         topic_id: source.topic.id,
         generation: source.generation,
         checkpoint: source.checkpoint,
         time_ms: source.time_ms,
         requested_ms: request.source.time_ms,
-        start: old.start,
+        start: start.map_or(old.start, |it| it.min(old.start)),
         end,
         last_epoch: old.backup_epoch(),
-        losses: loss.into_iter().collect(),
+        losses: loss.or(unfinished).into_iter().chain(deleted).collect(),
         ..Origin::default()
     }
 }

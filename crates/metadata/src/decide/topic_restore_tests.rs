@@ -56,6 +56,10 @@ fn restore(cluster: &Cluster, name: &str, time_ms: i64) -> Result<Vec<Record>, E
         cut: Cut::default(),
         image: image.clone(),
         topic: TopicImage::clone(image.topic("t").unwrap()),
+        first: None,
+        unfinished: Vec::new(),
+        local_bytes: Vec::new(),
+        free_bytes: std::collections::BTreeMap::new(),
     };
     start(image, &request, &source, &SampleSchema, || NEW).map_err(|it| it.code)
 }

@@ -15,6 +15,12 @@ pub const DELETED_TOPICS: i8 = 1;
 pub const SOURCE: i8 = 2;
 /// Asks for the committed offsets that fit an existing topic.
 pub const GROUP_OFFSETS: i8 = 3;
+/// Like [`GROUP_OFFSETS`], but fails if the client may not describe one of the groups.
+pub const ALL_GROUP_OFFSETS: i8 = 4;
+
+/// Among the configs of a [`NewRestore`]: the topic gets the records of all restore points from the
+/// selected one up to this time, in milliseconds since 1970. An older broker refuses the key.
+pub const UNTIL: &str = "restore.until.ms";
 
 message! {
     /// Selects a topic in a restore point.

@@ -13,6 +13,7 @@
 //! - [`gate`]: whether the replica serves a purpose.
 //! - [`permits`]: the only way to remove records.
 //! - [`repair`]: the remedy for a damaged log.
+//! - `last_copy`: the records that only the bucket may still have.
 //! - `loss`: the records that the last stop has cost.
 //!
 //! **Invariants:**
@@ -24,6 +25,7 @@
 
 pub mod follow;
 pub mod gate;
+mod last_copy;
 pub mod lead;
 mod loss;
 pub mod mirror;
@@ -88,6 +90,7 @@ pub struct ReplicaState {
     source_high_watermark: i64,
     truncations: permits::Truncations,
     tiered_copy: tiered_copy::TieredCopy,
+    last_copy: last_copy::LastCopy,
     is_under_min_in_sync: bool,
     effects: Effects,
 }
@@ -197,6 +200,7 @@ impl ReplicaState {
             },
             was_synced: false,
             has_asked_others: false,
+            last_copy: last_copy::LastCopy::Unneeded,
             log_end: log.end(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),
@@ -310,7 +314,7 @@ impl ReplicaState {
         Some(self.missing_start.clone()).filter(|it| !it.is_empty() && it.end == log.local_start())
     }
 
-    /// No other replica has the [missing start](Self::missing_start).
+    /// The [missing start](Self::missing_start) was deleted on purpose, or no copy of it is left.
     pub fn give_up_start(&mut self) {
         self.missing_start = 0..0;
         self.effects.push(Effect::WakeReaders);

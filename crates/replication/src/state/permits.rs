@@ -194,8 +194,8 @@ impl ReplicaState {
             .then_some(WriteOffPermit(offsets))
     }
 
-    /// The first part of `hole` that nobody has. `next_held` has an entry for each other replica:
-    /// the first offset from the start of the hole on that it may have.
+    /// The first part of `hole` that neither a replica nor the bucket has. `next_held` has an entry
+    /// for each other replica: the first offset from the start of the hole on that it may have.
     pub fn permit_hole_write_off(
         &self,
         hole: Range<i64>,
@@ -203,7 +203,10 @@ impl ReplicaState {
     ) -> Option<WriteOffPermit> {
         let pointer = self.in_bucket.pointer.as_ref();
         let is_tiered = pointer.is_some_and(|it| it.is_tiered && hole.start < it.tiered_end);
-        let end = next_held.iter().copied().fold(hole.end, i64::min);
+        let end = next_held
+            .iter()
+            .copied()
+            .fold(hole.end.min(self.next_in_bucket(hole.start)), i64::min);
         (hole.start < end && !is_tiered).then_some(WriteOffPermit(hole.start..end))
     }
 

@@ -260,6 +260,18 @@ fn offsets_that_the_bucket_has_lost_are_given_up_only_after_a_comparison_of_the_
 }
 
 #[test]
+fn an_eviction_is_no_reason_for_a_higher_start_in_the_bucket() {
+    let mut assignment = led_by(1);
+    let pointer = Pointer {
+        start: -5,
+        tiered_end: 0,
+        ..Pointer::default()
+    };
+    assignment.in_bucket.pointer = Some(Arc::new(pointer));
+    assert_eq!(replica(&assignment).permit_decided_start(&Log).offset(), -5);
+}
+
+#[test]
 fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_one() {
     for (live_epoch, yields) in [(1, true), (2, false)] {
         let mut assignment = Assignment {

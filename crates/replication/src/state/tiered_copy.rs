@@ -1,8 +1,8 @@
 //! A returning follower may have tiered records that its leader has evicted. It must drop them to
 //! continue at the tiered end.
 //!
-//! **Invariant:** it drops them only after its broker has seen their objects, or if the store is
-//! unreachable while the partition refuses writes without this replica.
+//! **Invariant:** it drops them only after its broker has seen their objects. If the store is
+//! unreachable while the partition refuses writes without this replica, the log is set aside.
 
 use std::ops::Range;
 
@@ -26,6 +26,8 @@ pub(super) enum TieredCopy {
     InUse,
     Unchecked,
     Dispensable,
+    /// The partition needs this replica, and the objects cannot be seen.
+    InTheWay,
 }
 
 impl ReplicaState {
@@ -36,9 +38,16 @@ impl ReplicaState {
 
     /// The broker has looked for the objects of the log's stable records.
     pub fn looked_for_objects(&mut self, objects: Objects) {
-        if self.awaits_objects() && (objects == Objects::Seen || self.is_under_min_in_sync) {
+        if self.awaits_objects() && objects == Objects::Seen {
             self.tiered_copy = TieredCopy::Dispensable;
+        } else if self.awaits_objects() && self.is_under_min_in_sync {
+            self.tiered_copy = TieredCopy::InTheWay;
         }
+    }
+
+    /// Whether the broker should set the log aside, and give this replica an empty one.
+    pub fn is_in_the_way(&self) -> bool {
+        self.tiered_copy == TieredCopy::InTheWay && self.following().is_some()
     }
 
     /// The metadata names an object that ends at `end`, in `epoch`. The records that the leader of
@@ -65,6 +74,8 @@ impl ReplicaState {
             || self.tiered_offsets(log).is_empty();
         self.tiered_copy = if may_go {
             TieredCopy::InUse
+        } else if self.tiered_copy == TieredCopy::InTheWay {
+            TieredCopy::InTheWay
         } else {
             TieredCopy::Unchecked
         };

@@ -1,7 +1,8 @@
 //! Decides about logs whose first segment files were missing at the start.
 //!
-//! If another replica has those records, the log is replicated again. If none has, a person has
-//! deleted the files everywhere, or retention was interrupted. Then the log keeps its new start.
+//! If another replica has those records, the log is replicated again. If none has, they come from
+//! the bucket. Otherwise a person has deleted the files everywhere, or retention was interrupted.
+//! Then the log keeps its new start.
 //!
 //! **Invariant:** silence proves nothing, however long. The other replicas would follow the new
 //! start, and delete the last copy.
@@ -12,34 +13,50 @@ use odradek_replication::ReplicaState;
 
 use super::repair::{NoCopy, Repair};
 
+/// What the other replicas know about a missing record.
+enum Fate {
+    /// A replica has it, or does not answer.
+    Unknown,
+    /// It was deleted on purpose.
+    Deleted,
+    /// No replica has it.
+    Lost,
+}
+
 impl Repair<'_> {
-    /// Gives the missing start up if that is safe. Returns what is still missing.
+    /// Returns the offsets whose fate is still open.
     pub(super) async fn settle_start(&mut self) -> Option<Range<i64>> {
-        if let Some(offsets) = self.partition.missing_start() {
-            if !self.is_gone(offsets.end - 1).await {
-                return Some(offsets);
-            }
+        let Some(offsets) = self.partition.missing_start() else {
+            self.partition.update(ReplicaState::give_up_start);
+            return None;
+        };
+        match self.fate(offsets.end - 1).await {
+            Fate::Unknown => return Some(offsets),
+            Fate::Deleted => self.partition.update(ReplicaState::give_up_start),
+            Fate::Lost => self.partition.update(ReplicaState::replicas_lack_start),
+        }
+        let left = self.partition.missing_start();
+        let offsets = offsets.start..left.as_ref().map_or(offsets.end, |it| it.start);
+        if !offsets.is_empty() {
             tracing::warn!(
                 partition = %self.partition.identity(),
                 ?offsets,
                 "scrub: the first segment files are missing: no replica has them"
             );
         }
-        self.partition.update(ReplicaState::give_up_start);
-        None
+        left
     }
 
-    /// Whether `offset` was deleted on purpose, or all other replicas lack it.
-    async fn is_gone(&mut self, offset: i64) -> bool {
-        let mut is_gone = true;
+    async fn fate(&mut self, offset: i64) -> Fate {
+        let mut fate = Fate::Lost;
         for peer in self.peers() {
             match self.fetch(peer, offset).await {
-                Err(NoCopy::Deleted(_)) => return true,
-                Err(NoCopy::OutOfRange) if self.follows(peer) => return true,
+                Err(NoCopy::Deleted(_)) => return Fate::Deleted,
+                Err(NoCopy::OutOfRange) if self.follows(peer) => return Fate::Deleted,
                 Err(NoCopy::Lost(_) | NoCopy::OutOfRange) => {}
-                _ => is_gone = false,
+                _ => fate = Fate::Unknown,
             }
         }
-        is_gone
+        fate
     }
 }

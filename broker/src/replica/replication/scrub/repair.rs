@@ -4,7 +4,8 @@
 //! 2. A hole that all replicas have is written off. So are corrupt batches of internal topics.
 //! 3. If the leader has the records intact from the damage on, this replica leaves the ISR, drops
 //!    them, and replicates them again. A leader first hands over to a follower that has them.
-//! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it.
+//! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it. The broker
+//!    fetches the damaged records from the bucket, and nothing is written off that it has.
 
 use std::{
     collections::BTreeMap,
@@ -200,7 +201,10 @@ impl Repair<'_> {
                 return;
             }
         }
-        if let Some((_, problem)) = problems.pop_first() {
+        let is_in_bucket = |first: &i64| partition.update(|it| it.ask_bucket(*first));
+        if !problems.keys().any(is_in_bucket)
+            && let Some((_, problem)) = problems.pop_first()
+        {
             self.report(problem, missing.is_some());
         }
     }

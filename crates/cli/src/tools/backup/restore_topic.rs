@@ -44,6 +44,9 @@ pub(super) struct TopicOptions {
     /// the last restore point that has the topic.
     #[arg(long, value_parser = parse_time)]
     time: Option<i64>,
+    /// Also restore the records of all later restore points up to this time, or up to `now`.
+    #[arg(long, value_name = "TIME", value_parser = parse_until, requires = "time")]
+    until: Option<i64>,
     /// The name of the restored topic. The default is its old name.
     #[arg(long, value_name = "NAME")]
     new_name: Option<String>,
@@ -90,6 +93,14 @@ pub(super) struct OffsetOptions {
 
 fn parse_id(text: &str) -> Result<Uuid, &'static str> {
     parse_uuid(text).ok_or("a topic id has 22 characters of URL-safe base64")
+}
+
+/// The broker takes a time in the future for its present.
+fn parse_until(text: &str) -> Result<i64, String> {
+    if text.trim().eq_ignore_ascii_case("now") {
+        return Ok(i64::MAX);
+    }
+    parse_time(text)
 }
 
 fn parse_config(text: &str) -> Result<(String, String), &'static str> {
@@ -154,7 +165,14 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
         return Ok(true);
     }
     let configs = options.config.into_iter().collect();
-    let restore = admin.restore_topic(&source, &name, &configs).await?;
+    let restore = match options.until {
+        Some(until_ms) => {
+            admin
+                .restore_topic_until(&source, until_ms, &name, &configs)
+                .await?
+        }
+        None => admin.restore_topic(&source, &name, &configs).await?,
+    };
     say(&format!(
         "Restoring {name} from {}.",
         describe(&restore.source)
@@ -232,9 +250,7 @@ pub(super) async fn restore_offsets(options: OffsetOptions) -> Result<bool, Erro
     }
     let titles = ["GROUP", "PARTITION", "NEW-OFFSET"];
     let mut table = Table::new(titles.map(|it| Column::growing(it, 0)).into());
-    let mut found = admin.backup_group_offsets(topic, time).await?;
-    found.retain(|group, _| groups.is_empty() || groups.contains(group));
-    for (group, offsets) in found {
+    for (group, offsets) in admin.backup_offsets_of(topic, time, groups).await? {
         for (at, it) in offsets {
             table.push(vec![
                 printable(&group),

@@ -9,10 +9,10 @@ use uuid::Uuid;
 use super::{holds, pointers::forget};
 use crate::{
     decide::Refusal,
-    features::{RESTORE_POINTS, TIERING},
+    features::{DURABILITY, RESTORE_POINTS, TIERING},
     image::{MetadataImage, Phase},
     records::Record,
-    tier_records::{BucketRecord, Hold, Pointer, Restore},
+    tier_records::{BucketRecord, FileConfig, Hold, Pointer, Restore},
 };
 
 /// The claim remembers this many attempts to write one checkpoint. Each attempt first looks
@@ -51,6 +51,8 @@ pub enum Step {
         /// `tier.restore.hold.ms`.
         hold_ms: i64,
     },
+    /// The active controller shows the configs by which it works.
+    Configure(Vec<FileConfig>),
     /// Another cluster writes to the bucket.
     Fence(Phase),
     /// The cluster gives up all its objects, and begins the claim with this id.
@@ -78,8 +80,10 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
         return Ok(vec![begin(image, change.claim).into()]);
     };
     // These steps run beside the checkpoints, and hold whichever is the newest.
-    let is_current = matches!(change.step, Step::Sweep(_) | Step::AgeHolds { .. })
-        || bucket.checkpoint == change.checkpoint;
+    let is_current = matches!(
+        change.step,
+        Step::Sweep(_) | Step::AgeHolds { .. } | Step::Configure(_)
+    ) || bucket.checkpoint == change.checkpoint;
     if bucket.claim != change.claim || !is_current {
         return Err(outdated());
     }
@@ -120,6 +124,9 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             bucket.swept_to = bucket.swept_to.max(base);
         }
         (Step::AgeHolds { now_ms, hold_ms }, _) => bucket.holds = holds::at(image, now_ms, hold_ms),
+        (Step::Configure(configs), _) if DURABILITY <= image.metadata_version() => {
+            bucket.controller_configs = configs;
+        }
         (Step::Fence(phase @ (Phase::Superseded | Phase::Twin)), Phase::Owner) => {
             bucket.phase = phase as i8;
         }

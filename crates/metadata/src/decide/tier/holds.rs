@@ -17,13 +17,25 @@ use crate::{
 
 /// The record that adds `hold`. It sets the revision, so it must be the first of its entry.
 pub fn add(image: &MetadataImage, hold: Hold) -> Result<Record, Refusal> {
-    let is_kept = |it: &BucketRecord| it.swept_to == 0 || !hold.is_below(it, it.swept_to);
-    let Some(mut bucket) = image.tier.bucket_record().filter(is_kept) else {
-        let message = format!("The restore point {} has expired.", hold.checkpoint);
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    };
-    bucket.holds.push(hold);
-    Ok(bucket.into())
+    add_all(image, [hold])
+}
+
+/// Like [`add`], for the holds of one restore.
+pub fn add_all(
+    image: &MetadataImage,
+    holds: impl IntoIterator<Item = Hold>,
+) -> Result<Record, Refusal> {
+    let mut bucket = image.tier.bucket_record();
+    for hold in holds {
+        let is_kept = |it: &&mut BucketRecord| it.swept_to == 0 || !hold.is_below(it, it.swept_to);
+        let Some(bucket) = bucket.as_mut().filter(is_kept) else {
+            let message = format!("The restore point {} has expired.", hold.checkpoint);
+            return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        };
+        bucket.holds.push(hold);
+    }
+    let missing = || Refusal::new(ErrorCode::InvalidConfig, "The cluster has no bucket.");
+    bucket.map(Record::from).ok_or_else(missing)
 }
 
 /// Whether the restore of `hold` still needs its checkpoint. The time of a hold begins afterwards.

@@ -164,7 +164,8 @@ fn is_recent(bucket: &BucketRecord, tail: &ObjectId) -> bool {
     bucket.checkpoint <= tail.checkpoint.saturating_add(TAIL_CHECKPOINTS_MAX)
 }
 
-fn changed(
+/// The pointer after one change of its leader.
+pub fn changed(
     mut pointer: Pointer,
     change: &PointerChange,
     bucket: &BucketRecord,

@@ -1,0 +1,233 @@
+//! Repairs a log from the bucket, if the scrub has found no other replica with its records.
+//!
+//! Corrupt batches are overwritten in place if the bucket's batches fit. Otherwise a new segment
+//! fills the hole, or replaces the damaged segment.
+
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+
+use odradek_metadata::{MetadataImage, tier_records::Pointer};
+use odradek_protocol::{
+    LeaderEpoch,
+    records::{
+        BatchRecords, Batches, RecordBatch,
+        control::{EndTransactionMarker, Outcome},
+    },
+};
+use odradek_replication::ReplicaState;
+use odradek_storage::{
+    error::LogError,
+    restored::{Aborted, RestoredSegment},
+    scrub::Finding,
+};
+use odradek_tier::cut::apply;
+use tokio::time::sleep;
+
+use super::{
+    Tier,
+    problems::{TierError, Work},
+    stored::Blocks,
+};
+use crate::replica::{Partition, cuts::compact_again_from};
+
+/// The repair of one log. Compaction leaves the log alone meanwhile.
+struct Repair<'a> {
+    tier: &'a Tier,
+    image: &'a MetadataImage,
+    pointer: Pointer,
+    partition: &'a Arc<Partition>,
+}
+
+/// The aborted transactions among consecutive batches.
+#[derive(Default)]
+struct Transactions {
+    /// The first offset of each producer's open transaction.
+    open: BTreeMap<i64, i64>,
+    aborted: Vec<Aborted>,
+}
+
+pub(super) async fn run(tier: &Tier) {
+    loop {
+        sleep(tier.tick()).await;
+        let mut result = Ok(());
+        for partition in &tier.replicas.online() {
+            if let Some(offset) = partition.state(ReplicaState::wanted_from_bucket)
+                && partition.cleaning().take()
+            {
+                let image = &*tier.metadata.image();
+                let pointer = image
+                    .tier
+                    .pointer_or_new(partition.identity().topic_id, partition.index());
+                let repair = Repair {
+                    tier,
+                    image,
+                    pointer,
+                    partition,
+                };
+                result = result.and(Box::pin(repair.at(offset)).await);
+            }
+        }
+        tier.note(Work::Repair, &result);
+    }
+}
+
+impl Drop for Repair<'_> {
+    fn drop(&mut self) {
+        self.partition.cleaning().release();
+    }
+}
+
+impl Repair<'_> {
+    /// Answers the replica's question about `offset`, unless the store or the disk fails.
+    async fn at(&self, offset: i64) -> Result<(), TierError> {
+        let (partition, view) = (self.partition, self.partition.view());
+        let lost_end = if self.patch(offset).await? {
+            None
+        } else if let Some(room) = view.restorable(offset) {
+            self.bring_tombstones_back(&room).await?;
+            self.restore(room).await?
+        } else {
+            Some(offset + 1)
+        };
+        if let Some(end) = lost_end {
+            partition.update(|it| it.bucket_has_lost(offset..end.max(offset + 1)));
+        } else {
+            partition.update(|it| it.bucket_has_answered(view));
+            tracing::warn!(partition = %partition.identity(), offset, "scrub: repaired from the bucket");
+        }
+        Ok(())
+    }
+
+    fn batches(&self, block: bytes::Bytes) -> Vec<RecordBatch> {
+        Batches::new(apply::batches(&self.pointer, block))
+            .map_while(Result::ok)
+            .collect()
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Partition) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, TierError> {
+        let partition = Arc::clone(self.partition);
+        let done = self.tier.disk.upkeep(move || job(&partition)).await;
+        Ok(done.map_err(|_| TierError::Outdated)??)
+    }
+
+    /// Returns whether the damage at `offset` is gone.
+    async fn patch(&self, offset: i64) -> Result<bool, TierError> {
+        if offset < self.partition.local_start().0 {
+            return Ok(false);
+        }
+        let mut range = match self
+            .on_disk(move |it| Ok(it.view().diagnose(offset)))
+            .await?
+        {
+            Ok(None) => return Ok(true),
+            Ok(Some(Finding::Corrupt(range))) => range,
+            Ok(Some(_)) | Err(_) => return Ok(false),
+        };
+        let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, range.offsets().start);
+        while let Some(block) = blocks.next().await? {
+            let (mut batches, fits) = (
+                self.batches(block.bytes),
+                block.offsets.start <= range.offsets().start,
+            );
+            batches.retain(|it| range.offsets().start <= it.header().base_offset);
+            let patch = move |it: &Partition| Ok((fits && it.patch(&mut range, &batches)?, range));
+            let is_patched;
+            (is_patched, range) = self.on_disk(patch).await?;
+            if !is_patched || range.is_repaired() {
+                return Ok(is_patched);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The bucket may have a value in `room` whose tombstone this log has purged. So the later
+    /// segments come back first, the newest first, and compaction begins again before them.
+    async fn bring_tombstones_back(&self, room: &Range<i64>) -> Result<(), TierError> {
+        let view = self.partition.view();
+        if !self.partition.was_compacted() {
+            return Ok(());
+        }
+        if !compact_again_from(&self.tier.replicas, self.partition, room.start).await {
+            return Err(TierError::Checkpoints);
+        }
+        let later = std::iter::successors(view.restorable(room.end), |it| view.restorable(it.end));
+        let purged_to = view.purge_point().offset;
+        let later: Vec<_> = later.take_while(|it| it.start < purged_to).collect();
+        for segment in later.into_iter().rev() {
+            self.restore(segment).await?;
+        }
+        Ok(())
+    }
+
+    /// Puts the bucket's records into `room`. After a failure, returns the next offset that the
+    /// bucket may have.
+    async fn restore(&self, room: Range<i64>) -> Result<Option<i64>, TierError> {
+        let mut next = room.start.max(self.pointer.start);
+        let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
+        let (mut new, mut transactions) = (None::<RestoredSegment>, Transactions::default());
+        let (now_ms, mut resumes_at) = (self.tier.clock.now_ms(), self.pointer.backup_end());
+        while next < room.end
+            && let Some(block) = blocks.next().await?
+        {
+            if next < block.offsets.start {
+                resumes_at = block.offsets.start;
+                break;
+            }
+            let mut batches = self.batches(block.bytes);
+            batches.retain(|it| (next + 1..=room.end).contains(&it.header().next_offset()));
+            batches.iter().for_each(|it| transactions.note(it));
+            next = block.offsets.end.min(room.end);
+            let (begun, start) = (new.take(), room.start);
+            let write = move |partition: &Partition| {
+                // A log start can be inside a batch.
+                let base = batches
+                    .first()
+                    .map_or(start, |it| it.header().base_offset.min(start));
+                let mut new =
+                    begun.map_or_else(|| partition.view().begin_restored(base, now_ms), Ok)?;
+                batches
+                    .iter()
+                    .try_for_each(|it| new.push(it, &partition.config()))?;
+                Ok(new)
+            };
+            new = Some(self.on_disk(write).await?);
+        }
+        let Some(mut new) = new else {
+            return Ok(Some(resumes_at));
+        };
+        let of_objects = blocks
+            .aborted
+            .iter()
+            .map(|it| (it.producer_id, it.first_offset..=it.last_offset));
+        transactions.aborted.extend(of_objects);
+        let put = move |partition: &Partition| {
+            let epoch = LeaderEpoch::to_wire(partition.view().epoch_at(next - 1));
+            new.pad(next, epoch, &partition.config())?;
+            partition.put_restored(new, &transactions.aborted)
+        };
+        Ok((!self.on_disk(put).await?).then_some(room.end))
+    }
+}
+
+impl Transactions {
+    fn note(&mut self, batch: &RecordBatch) {
+        let header = batch.header();
+        let (producer, offset) = (header.producer_id, header.base_offset);
+        if !header.attributes.is_control() {
+            if header.attributes.is_transactional() {
+                self.open.entry(producer).or_insert(offset);
+            }
+        } else if let Some(first) = self.open.remove(&producer)
+            && outcome(batch) == Some(Outcome::Abort)
+        {
+            self.aborted.push((producer, first..=offset));
+        }
+    }
+}
+
+fn outcome(marker: &RecordBatch) -> Option<Outcome> {
+    let records = BatchRecords::read(marker).ok()?;
+    Some(EndTransactionMarker::parse(&records.iter().next()?.ok()?)?.outcome)
+}

@@ -1,0 +1,150 @@
+//! Reads the blocks of one partition from an offset on: its segment objects, and then its tails.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use odradek_metadata::{MetadataImage, tier_records::Pointer};
+use odradek_tier::{
+    bucket::folder_of,
+    formats::{
+        segment::{Aborted, Block},
+        tail::Chunk,
+    },
+    names::{self, Kind},
+};
+
+use super::{Tier, problems::TierError};
+
+/// The indexes that are read at the same time.
+const INDEXES_AHEAD: usize = 16;
+
+/// See the module's documentation. It skips what is lost.
+pub(super) struct Blocks<'a> {
+    tier: &'a Tier,
+    image: &'a MetadataImage,
+    pointer: &'a Pointer,
+    /// The end of the last block that was returned.
+    read_to: i64,
+    /// The end of the blocks that were listed.
+    listed_to: i64,
+    /// Each with the key of its object, and the first offset that it stands for.
+    listed: VecDeque<(String, i64, Block)>,
+    /// The aborted transactions of the segment objects so far.
+    pub(super) aborted: Vec<Aborted>,
+}
+
+/// Verified batches.
+pub(super) struct Stored {
+    /// The offsets that they stand for. The first batches may be older than the wanted offset.
+    pub(super) offsets: std::ops::Range<i64>,
+    pub(super) bytes: Bytes,
+}
+
+impl<'a> Blocks<'a> {
+    /// `pointer` is from `image`.
+    pub(super) const fn new(
+        tier: &'a Tier,
+        image: &'a MetadataImage,
+        pointer: &'a Pointer,
+        offset: i64,
+    ) -> Self {
+        Self {
+            tier,
+            image,
+            pointer,
+            read_to: offset,
+            listed_to: offset,
+            listed: VecDeque::new(),
+            aborted: Vec::new(),
+        }
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Option<Stored>, TierError> {
+        let (tier, bucket) = (self.tier, self.tier.bucket()?);
+        loop {
+            let Some((key, start, block)) = self.listed.pop_front() else {
+                if self.pointer.backup_end() <= self.listed_to {
+                    return Ok(None);
+                }
+                self.list().await?;
+                continue;
+            };
+            if self.read_to < block.end
+                && let Some(bytes) = tier.unless_lost(|| bucket.block(&key, &block)).await?
+            {
+                tier.counters.downloaded_bytes.inc_by(bytes.len() as u64);
+                self.read_to = block.end;
+                return Ok(Some(Stored {
+                    offsets: start..block.end,
+                    bytes,
+                }));
+            }
+        }
+    }
+
+    /// Lists the blocks of the next object, or of all tails.
+    async fn list(&mut self) -> Result<(), TierError> {
+        let (tier, bucket, pointer, from) =
+            (self.tier, self.tier.bucket()?, self.pointer, self.listed_to);
+        if pointer.end <= from {
+            let chunks = chunks(tier, self.image, pointer).await?.into_iter();
+            self.listed
+                .extend(chunks.map(|(key, it)| (key, it.start, it.block)));
+            self.listed_to = pointer.backup_end();
+            return Ok(());
+        }
+        let found = tier
+            .unless_lost(|| bucket.find(pointer, from, i64::MIN))
+            .await?;
+        let (folder, Some(object)) = (folder_of(pointer), found.flatten()) else {
+            self.listed_to = pointer.end;
+            return Ok(());
+        };
+        self.listed_to = object.end;
+        if let Some(index) = tier.unless_lost(|| bucket.index(folder, &object)).await? {
+            let (key, mut start) = (folder.key(&object.id, Kind::Segment), index.start);
+            for block in &index.blocks {
+                self.listed.push_back((key.clone(), start, block.clone()));
+                start = block.end;
+            }
+            self.aborted.extend_from_slice(&index.aborted);
+        }
+        Ok(())
+    }
+}
+
+/// The chunks of a pointer of `image`, oldest first, each with the key of its tail. They may
+/// overlap, and a lost tail leaves a gap.
+pub(super) async fn chunks(
+    tier: &Tier,
+    image: &MetadataImage,
+    pointer: &Pointer,
+) -> Result<Vec<(String, Chunk)>, TierError> {
+    let (bucket, first) = (tier.bucket()?, pointer.first_tail().unwrap_or(i64::MAX));
+    let reads = image.tier.tails_from(first).map(|(_, tail)| async move {
+        (
+            names::tail(&tail.id),
+            tier.unless_lost(|| bucket.tail_index(tail)).await,
+        )
+    });
+    let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(INDEXES_AHEAD);
+    let (mut chunks, mut end) = (Vec::new(), pointer.end);
+    while end < pointer.backup_end()
+        && let Some((key, index)) = reads.next().await
+    {
+        let (index, own) = (
+            index?.unwrap_or_default(),
+            (pointer.topic_id, pointer.partition),
+        );
+        if let Some(chunk) = index
+            .chunks
+            .iter()
+            .find(|it| (it.topic_id, it.partition) == own)
+        {
+            end = chunk.block.end;
+            chunks.push((key, chunk.clone()));
+        }
+    }
+    Ok(chunks)
+}

@@ -1,0 +1,186 @@
+//! Completes the source of a restore: the range of its restore points, the end of a deleted topic,
+//! the consistent cut, and the space that it needs.
+
+use std::time::Duration;
+
+use odradek_config::topic::{IS_COPY_DISABLED, is_on};
+use odradek_metadata::{
+    EntryId, MetadataImage,
+    decide::{Refusal, tier::restore::TRANSACTIONS_TOPIC, topic_restore::Source},
+    features::{DURABILITY, METADATA_VERSION},
+    records::RemoveTopicRecord,
+};
+use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
+use odradek_tier::{formats::ending, restore_points::RestorePoint};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    catalog::Catalog,
+    requests::{find, point_at, refusal, source_in},
+};
+use crate::tier::{Tier, control::cut, problems::TierError, stored};
+
+/// How long a restore waits for the last leaders of a topic that was just deleted.
+const ENDINGS_WAIT: Duration = Duration::from_secs(10);
+const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
+/// No leader still works on a topic whose last restore point is older.
+const RECENT_MS: i64 = 6 * 60 * 1000;
+
+/// What a client wants restored.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Wanted {
+    pub(crate) topic: TopicSelector,
+    /// The end of a range of time.
+    pub(crate) until_ms: Option<i64>,
+}
+
+pub(super) async fn of(
+    tier: &Tier,
+    catalog: &mut Catalog,
+    image: &MetadataImage,
+    wanted: &Wanted,
+) -> Result<Source, Refusal> {
+    let mut point = find(tier, catalog, image, &wanted.topic).await?;
+    let first = source_in(&point, &wanted.topic)?;
+    let (topic_id, name) = (first.topic.id, wanted.topic.name.clone());
+    let newest = TopicSelector {
+        name,
+        topic_id,
+        time_ms: -1,
+    };
+    // The console and the operator ask for the very time of the point that they have shown.
+    let mut wants_end = [-1, first.time_ms].contains(&wanted.topic.time_ms);
+    if let Some(until_ms) = wanted.until_ms {
+        check_range(tier, image, &first, &wanted.topic, until_ms)?;
+        point = point_at(tier, until_ms.min(tier.clock.now_ms())).await?;
+        wants_end = true;
+        if point.image.topic_by_id(topic_id).is_none() {
+            point = find(tier, catalog, image, &newest).await?;
+        }
+        if point.name.generation != first.generation {
+            return Err(invalid(
+                "The cluster was restored within this range of time.",
+            ));
+        }
+    }
+    let mut unfinished = Vec::new();
+    if wants_end
+        && image.topic_by_id(topic_id).is_none()
+        && find(tier, catalog, image, &newest).await?.name == point.name
+    {
+        unfinished = add_end(tier, &mut point, &first).await.map_err(refusal)?;
+    }
+    let source = source_in(&point, &newest)?;
+    let starts = (0..first.topic.partitions.len() as i32)
+        .map(|it| first.image.tier.pointer_or_new(topic_id, it).start);
+    Ok(Source {
+        cut: cut_of(tier, &point, &source).await.map_err(refusal)?,
+        local_bytes: local_bytes(tier, &source, &first).await.map_err(refusal)?,
+        first: wanted
+            .until_ms
+            .map(|_| (first.checkpoint, starts.collect())),
+        unfinished,
+        ..source
+    })
+}
+
+fn invalid(message: impl Into<String>) -> Refusal {
+    Refusal::new(ErrorCode::InvalidRequest, message)
+}
+
+fn check_range(
+    tier: &Tier,
+    image: &MetadataImage,
+    first: &Source,
+    wanted: &TopicSelector,
+    until_ms: i64,
+) -> Result<(), Refusal> {
+    let configs = first.image.configs.of_topic(&first.topic.name);
+    let defaults = &tier.replicas.live_config().now().topic_defaults;
+    if image.metadata_version() < DURABILITY {
+        Err(invalid(format!(
+            "A range of time needs {METADATA_VERSION} {DURABILITY}."
+        )))
+    } else if !(0..=until_ms).contains(&wanted.time_ms) {
+        Err(invalid(
+            "A range of time needs a start, which is not later than its end.",
+        ))
+    } else if defaults.log_config(&configs).cleanup_compact {
+        Err(invalid(
+            "A compacted topic comes back from one restore point, or deleted keys could return.",
+        ))
+    } else {
+        Ok(())
+    }
+}
+
+/// Adds the records that the last leaders have uploaded. Returns the partitions without them.
+async fn add_end(
+    tier: &Tier,
+    point: &mut RestorePoint,
+    source: &Source,
+) -> Result<Vec<i32>, TierError> {
+    let is_disabled = is_on(
+        &point.image.configs.of_topic(&source.topic.name),
+        IS_COPY_DISABLED,
+    );
+    if is_disabled || !point.checkpoint.is_complete || point.image.metadata_version() < DURABILITY {
+        return Ok(Vec::new());
+    }
+    let is_recent = tier.clock.now_ms() - point.checkpoint.created_ms < RECENT_MS;
+    let until = Instant::now()
+        + if is_recent {
+            ENDINGS_WAIT
+        } else {
+            Duration::ZERO
+        };
+    loop {
+        let endings = tier.bucket()?.endings(source.topic.id).await?;
+        let (image, unfinished) = ending::continued(&point.image, source.topic.id, &endings);
+        if unfinished.is_empty() || until <= Instant::now() {
+            point.image = image;
+            return Ok(unfinished);
+        }
+        sleep(ENDINGS_INTERVAL).await;
+    }
+}
+
+/// The cut sees only this topic, so the backups of other topics abort none of its transactions.
+async fn cut_of(
+    tier: &Tier,
+    point: &RestorePoint,
+    source: &Source,
+) -> Result<odradek_metadata::decide::tier::restore::Cut, TierError> {
+    let others = source.image.topics.iter();
+    let others = others.filter(|it| it.id != source.topic.id && &*it.name != TRANSACTIONS_TOPIC);
+    let removals: Vec<_> = others
+        .map(|it| RemoveTopicRecord { topic_id: it.id }.into())
+        .collect();
+    let alone = point.image.after_entry(EntryId::default(), removals);
+    cut::find(
+        tier,
+        &point.checkpoint,
+        &alone.expect("the image has these topics"),
+    )
+    .await
+}
+
+/// The bytes of each partition that do not stay in the bucket. Within a range of time, the offsets
+/// that neither of its two ends has count as records of the average size.
+async fn local_bytes(tier: &Tier, last: &Source, first: &Source) -> Result<Vec<u64>, TierError> {
+    let mut all = Vec::new();
+    for partition in 0..last.topic.partitions.len() as i32 {
+        let pointer = last.image.tier.pointer_or_new(last.topic.id, partition);
+        let chunks = stored::chunks(tier, &last.image, &pointer).await?;
+        let in_tails: i64 = chunks.iter().map(|it| i64::from(it.1.block.len)).sum();
+        let bytes = in_tails + if pointer.is_tiered { 0 } else { pointer.bytes };
+        let start = first
+            .image
+            .tier
+            .pointer_or_new(last.topic.id, partition)
+            .start;
+        let offsets_from = |start: i64| (pointer.backup_end() - start).max(1) as f64;
+        all.push((bytes as f64 * offsets_from(start) / offsets_from(pointer.start)) as u64);
+    }
+    Ok(all)
+}

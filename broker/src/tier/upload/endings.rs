@@ -1,0 +1,128 @@
+//! Finishes the backup of a deleted topic, from the logs that wait for their removal.
+//!
+//! A restore begins with the last checkpoint that has the topic. So the upload begins where the
+//! newest checkpoint at the deletion ends, whatever was committed after it.
+
+use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
+
+use odradek_config::topic::{IS_COPY_DISABLED, is_on};
+use odradek_protocol::LeaderEpoch;
+use odradek_tier::{
+    formats::{
+        ending::{Ending, PartitionEnd},
+        seal,
+        segment::BLOCK_BYTES,
+        tail::{Chunk, TailBuilder},
+    },
+    names::{self, CheckpointName},
+    restore_points,
+};
+use tokio::time::{Instant, sleep};
+
+use super::{batches, tails};
+use crate::{
+    replica::{DeletedTopic, Partition},
+    tier::{Tier, problems::TierError},
+};
+
+/// A store that fails keeps the files of deleted topics on the disk for this long.
+const ATTEMPTS_FOR: Duration = Duration::from_mins(5);
+/// A read can fail while the folder is renamed.
+const READS_MAX: u32 = 3;
+
+/// The offsets of one partition that are not uploaded yet.
+struct Rest {
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+    offsets: Range<i64>,
+    failures: u32,
+}
+
+pub(super) async fn run(tier: &Tier) {
+    loop {
+        let topic = tier.replicas.next_deleted_topic().await;
+        let until = topic.deleted_at + ATTEMPTS_FOR;
+        while let Err(error) = Box::pin(finish(tier, &topic)).await {
+            if until <= Instant::now() {
+                tracing::warn!(topic = &*topic.name, %error, "the backup lacks the end of a deleted topic");
+                break;
+            }
+            sleep(tier.tick()).await;
+        }
+    }
+}
+
+async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
+    let is_disabled = is_on(&topic.image.configs.of_topic(&topic.name), IS_COPY_DISABLED);
+    let Some(claim) = topic.image.tier.bucket().filter(|_| !is_disabled) else {
+        return Ok(());
+    };
+    let (bucket, generation, sequence) = (tier.bucket()?, claim.generation, claim.checkpoint);
+    let saved = restore_points::read(
+        bucket,
+        CheckpointName {
+            generation,
+            sequence,
+        },
+    )
+    .await?;
+    let saved = saved.as_ref().map_or(&*topic.image, |it| &it.image);
+    let (mut ending, mut waiting) = (Ending::default(), VecDeque::new());
+    for (partition, epoch) in topic.led.iter().cloned() {
+        let (index, end) = (partition.index(), partition.high_watermark());
+        let start = saved.tier.pointer_or_new(topic.id, index).backup_end();
+        let offsets = start.max(partition.local_start().0)..end;
+        ending.partitions.push(PartitionEnd {
+            partition: index,
+            end,
+        });
+        waiting.push_back(Rest {
+            partition,
+            epoch,
+            offsets,
+            failures: 0,
+        });
+    }
+    while !waiting.is_empty() {
+        let (id, tail);
+        (id, (tail, waiting)) = (
+            tier.new_id(0, 0)?,
+            tier.disk.run(move || collect(waiting)).await?,
+        );
+        if !tail.blocks.is_empty() {
+            ending.tails.push(tails::put(tier, id, tail).await?);
+        } else if !waiting.is_empty() {
+            sleep(tier.tick()).await;
+        }
+    }
+    let key = names::ending(topic.id, &tier.new_id(0, 0)?);
+    bucket.write(key, vec![seal(&ending)]).await?;
+    tier.check_place().await
+}
+
+/// Reads one chunk of each partition, until the tail is full. Returns what is left. Blocks.
+fn collect(mut waiting: VecDeque<Rest>) -> (TailBuilder, VecDeque<Rest>) {
+    let (mut tail, mut unfinished) = (TailBuilder::default(), Vec::new());
+    while tail.bytes() < tails::TAIL_BYTES_MAX
+        && let Some(mut rest) = waiting.pop_front()
+    {
+        let chunk = Chunk {
+            topic_id: rest.partition.identity().topic_id,
+            partition: rest.partition.index(),
+            leader_epoch: rest.epoch.0,
+            start: rest.offsets.start,
+            ..Chunk::default()
+        };
+        let read = batches::read(&rest.partition, rest.offsets.clone(), BLOCK_BYTES, None);
+        let read = read.unwrap_or_default();
+        match read.last().filter(|_| tail.add(chunk, &read)) {
+            Some(last) => rest.offsets.start = last.header().next_offset(),
+            None => rest.failures += 1,
+        }
+        if !rest.offsets.is_empty() && rest.failures < READS_MAX {
+            unfinished.push(rest);
+        }
+    }
+    waiting.extend(unfinished);
+    (tail, waiting)
+}

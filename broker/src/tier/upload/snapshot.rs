@@ -1,0 +1,101 @@
+//! Gathers the facts about one led partition, for [`plan`](odradek_tier::plan::upload).
+
+use std::time::Duration;
+
+use odradek_metadata::decide::tier::restore::TRANSACTIONS_TOPIC;
+use odradek_protocol::Offset;
+use odradek_tier::plan::{
+    change::Change,
+    upload::{self, Backlog, Log, Tiering, Upkeep},
+};
+
+use crate::{
+    replica::Partition,
+    tier::{Tier, led::Led, problems::TierError},
+};
+
+/// The times since this leader's uploads of a partition.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Since {
+    /// The last rewrite, or less.
+    pub(super) rewrite: Duration,
+    /// The last upload for the local retention.
+    pub(super) forced: Option<Duration>,
+}
+
+/// Does not block.
+pub(super) fn log(partition: &Partition) -> Log {
+    let view = partition.view();
+    Log {
+        local_start: view.local_start().0,
+        lacks_start: partition.missing_start().is_some(),
+        closed_end: view.closed_end(),
+        stable: partition.last_stable(),
+        committed: partition.high_watermark(),
+        purged_to: view.purge_point().offset,
+        bytes: view.size_bytes(),
+        is_compacted: partition.config().cleanup_compact,
+    }
+}
+
+pub(super) fn upkeep(tier: &Tier, led: &Led, has_orphans: bool) -> Upkeep {
+    let partition = &led.partition;
+    Upkeep {
+        decided_start: partition
+            .state(|it| it.permit_decided_start(partition.view()))
+            .into(),
+        local_start: partition.decided_start(),
+        is_replicated: partition.in_sync_replicas_have(led.pointer.backup_end()),
+        has_store: tier.bucket.is_some(),
+        has_orphans,
+    }
+}
+
+/// See [`upload::lateness`]. The state of transactions is never backed up.
+pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<Change> {
+    let (committed, times) = (
+        led.partition.high_watermark(),
+        [age, tier.config.tier.interval],
+    );
+    let late = upload::lateness(led, committed, times, tier.clock.now_ms());
+    late.filter(|_| &**led.partition.topic() != TRANSACTIONS_TOPIC)
+}
+
+/// Blocks.
+pub(super) fn backlog(
+    tier: &Tier,
+    led: &Led,
+    log: &Log,
+    since: Since,
+) -> Result<Backlog, TierError> {
+    let (pointer, image, now_ms) = (&*led.pointer, tier.metadata.image(), tier.clock.now_ms());
+    let first = pointer
+        .first_tail()
+        .and_then(|it| image.tier.tails_from(it).next());
+    let tail_age_ms = first.map_or(0, |(_, tail)| tail.created_ms.abs_diff(now_ms));
+    let tiering = pointer.is_tiered.then(|| tiering(tier, led, log, since));
+    let bytes = led.partition.view().estimate_bytes(pointer.end, log.stable);
+    let losses = tier.losses.lock();
+    Ok(Backlog {
+        bytes,
+        tail_age: Duration::from_millis(tail_age_ms),
+        has_lost_tail: losses.tail_of(pointer).is_some(),
+        has_lost_objects: losses.wants_repair(led.folder()),
+        since_rewrite: since.rewrite,
+        fold_after: tier.config.tier.fold_after,
+        tiering: tiering.transpose()?.unwrap_or_default(),
+    })
+}
+
+fn tiering(tier: &Tier, led: &Led, log: &Log, since: Since) -> Result<Tiering, TierError> {
+    let (view, configs) = (led.partition.view(), led.partition.config().tiering);
+    let beyond = |limits| view.expired_end(limits, Offset(log.stable), Some(tier.clock.now_ms()));
+    let has_lag = configs.copy_lag.ms != Some(0) && configs.copy_lag.bytes != Some(0);
+    let pause = tier.config.tier.upload_pause_intervals * tier.config.tier.interval;
+    Ok(Tiering {
+        lagged_end: has_lag.then(|| beyond(configs.copy_lag)).transpose()?,
+        expired_end: beyond(configs.local_retention)?,
+        was_forced: since.forced.is_some_and(|it| it < pause),
+        is_disk_full: tier.replicas.space().is_low(),
+    })
+}

@@ -1,0 +1,92 @@
+//! The bucket as the last source of records that a log has lost.
+//!
+//! **Invariant:** a replica gives no offset up that its pointer names, until its broker has found
+//! the object lost too. So the bucket never follows a log start that only a lost file has moved.
+
+use std::ops::Range;
+
+use super::{Effect, ReplicaState, permits::LogStartPermit};
+use crate::log::LogFacts;
+
+/// The last question to the bucket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) enum LastCopy {
+    #[default]
+    Unneeded,
+    /// The log is damaged at this offset, and no other replica has repaired it.
+    Wanted(i64),
+    /// The bucket has lost these offsets.
+    Lost(Range<i64>),
+}
+
+impl ReplicaState {
+    /// The first offset from `offset` on that the bucket may have.
+    pub(super) fn next_in_bucket(&self, offset: i64) -> i64 {
+        let Some(pointer) = &self.in_bucket.pointer else {
+            return i64::MAX;
+        };
+        let next = match &self.last_copy {
+            LastCopy::Lost(lost) if lost.contains(&offset) => lost.end,
+            _ => offset,
+        };
+        Some(next.max(pointer.start))
+            .filter(|it| *it < pointer.backup_end())
+            .unwrap_or(i64::MAX)
+    }
+
+    /// Asks the broker for the records at `offset`, if the bucket may have them. Returns whether
+    /// it may.
+    pub fn ask_bucket(&mut self, offset: i64) -> bool {
+        let may_have = self.next_in_bucket(offset) == offset;
+        if may_have {
+            self.last_copy = LastCopy::Wanted(offset);
+        }
+        may_have
+    }
+
+    /// The offset that the broker should fetch from the bucket.
+    pub const fn wanted_from_bucket(&self) -> Option<i64> {
+        match self.last_copy {
+            LastCopy::Wanted(offset) => Some(offset),
+            _ => None,
+        }
+    }
+
+    /// The broker has found that the bucket cannot give these offsets back.
+    pub fn bucket_has_lost(&mut self, offsets: Range<i64>) {
+        self.last_copy = LastCopy::Lost(offsets);
+    }
+
+    /// The broker has answered the question, and perhaps changed the log.
+    pub fn bucket_has_answered(&mut self, log: &impl LogFacts) {
+        self.last_copy = LastCopy::Unneeded;
+        // The rest of a missing start is a hole now.
+        if log.local_start() < self.missing_start.end {
+            let rest = log.local_start()..self.missing_start.end;
+            self.missing_start.end = rest.start;
+            self.effects.push(Effect::Repair(rest.end - 1));
+        }
+        self.effects.push(Effect::WakeReaders);
+    }
+
+    /// No other replica has the [missing start](Self::missing_start). Gives it up as far as the
+    /// bucket lacks it too, and asks for the rest.
+    pub fn replicas_lack_start(&mut self) {
+        let next = self.next_in_bucket(self.missing_start.start);
+        if next < self.missing_start.end {
+            self.missing_start.start = next;
+            self.ask_bucket(next);
+        } else {
+            self.give_up_start();
+        }
+    }
+
+    /// The log start that the bucket may take over. A missing file does not raise it.
+    pub fn permit_decided_start(&self, log: &impl LogFacts) -> LogStartPermit {
+        let local = self
+            .missing_start(log)
+            .map_or_else(|| log.local_start(), |it| it.start);
+        // Evictions move the local start of a log with a history.
+        self.permit_log_start(self.in_bucket.history_start().unwrap_or(local))
+    }
+}

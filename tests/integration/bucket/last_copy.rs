@@ -1,0 +1,165 @@
+//! An only replica loses files, and gets their records back from the bucket.
+
+use std::{fs, path::PathBuf};
+
+use odradek_harness::{
+    broker::Broker,
+    wait::{self, PATIENCE},
+};
+use rdkafka::producer::{FutureRecord, Producer as _};
+
+use super::{Bucket, configure, files_in, problem, wait_for_backup};
+use crate::{
+    librdkafka::client::{create_topic, producer, read_to_end},
+    raw::produce::now_ms,
+};
+
+/// `t` has four segments, each with a committed and an aborted transaction. Returns the values.
+async fn start(bucket: &Bucket, fold_ms: &str) -> (Broker, Vec<String>) {
+    let setup = bucket.setup().set("tier.backup.fold.ms", fold_ms);
+    let mut broker = setup.set("log.scrub.interval.ms", "200").start();
+    broker.allow_error("records are damaged");
+    let configs = [("segment.ms", "60000"), ("retention.ms", "-1")];
+    create_topic(&broker, "t", 1, &configs).await;
+    let client = producer(&broker, &[("transactional.id", "a")]);
+    client.init_transactions(PATIENCE).unwrap();
+    let mut committed = Vec::new();
+    for number in 0..8 {
+        let (value, timestamp) = (format!("value-{number}"), now_ms() + number / 2 * 120_000);
+        let record = FutureRecord::to("t")
+            .key(&value)
+            .payload(&value)
+            .timestamp(timestamp);
+        client.begin_transaction().unwrap();
+        client
+            .send(record, PATIENCE)
+            .await
+            .map_err(|it| it.0)
+            .unwrap();
+        if number % 2 == 0 {
+            client.commit_transaction(PATIENCE).unwrap();
+            committed.push(value);
+        } else {
+            client.abort_transaction(PATIENCE).unwrap();
+        }
+    }
+    wait::until("all is written", || {
+        (read(&broker) == committed).then_some(())
+    });
+    wait_for_backup(&broker);
+    (broker, committed)
+}
+
+fn read(broker: &Broker) -> Vec<String> {
+    read_to_end(broker, "t", 0, &[("isolation.level", "read_committed")])
+}
+
+/// The files of the segment with this base offset.
+fn files(broker: &Broker, base_offset: i64) -> Vec<PathBuf> {
+    let mut files = files_in(&broker.log_dir().join("t-0"));
+    files.retain(|it| {
+        it.file_stem()
+            .is_some_and(|it| *it == *format!("{base_offset:020}"))
+    });
+    assert!(!files.is_empty());
+    files
+}
+
+fn wait_for_repairs(broker: &Broker, count: usize) {
+    wait::until("the log is repaired", || {
+        (count <= broker.printed().matches("repaired from the bucket").count()).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_segments_come_back_from_objects_and_from_tails_with_their_aborts() {
+    for fold_ms in ["100", "3600000"] {
+        let bucket = Bucket::new();
+        let (mut broker, committed) = start(&bucket, fold_ms).await;
+        broker.stop();
+        for file in [files(&broker, 0), files(&broker, 8)].concat() {
+            fs::remove_file(file).unwrap();
+        }
+        broker.start_again();
+        wait_for_repairs(&broker, 2);
+        assert_eq!(read(&broker), committed);
+        broker.kill();
+        broker.start_again();
+        assert_eq!(read(&broker), committed);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrupt_batch_and_a_file_that_is_cut_short_are_repaired_while_the_broker_runs() {
+    let bucket = Bucket::new();
+    let (broker, committed) = start(&bucket, "100").await;
+    let log = |base: i64| broker.log_dir().join(format!("t-0/{base:020}.log"));
+    let open = |base| fs::File::options().write(true).open(log(base)).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&open(0), b"!", 70).unwrap();
+    open(4).set_len(100).unwrap();
+    wait_for_repairs(&broker, 2);
+    assert_eq!(read(&broker), committed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_written_off_while_the_store_is_down() {
+    let bucket = Bucket::new();
+    let (mut broker, committed) = start(&bucket, "100").await;
+    broker.stop();
+    fs::remove_file(broker.log_dir().join(format!("t-0/{:020}.log", 4))).unwrap();
+    bucket.fail();
+    broker.start_again();
+    problem(&broker, "Unreachable");
+    wait::until("the scrub has found the hole", || {
+        (0.0 < crate::broker::admin_port::metric(&broker, "odradek_log_corrupt_replicas"))
+            .then_some(())
+    });
+    bucket.repair();
+    wait_for_repairs(&broker, 1);
+    assert_eq!(read(&broker), committed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_key_does_not_come_back_with_the_segment_of_its_value() {
+    let bucket = Bucket::new();
+    let setup = bucket.setup().set("tier.backup.fold.ms", "3600000");
+    let mut broker = setup.set("log.cleaner.backoff.ms", "50").start();
+    create_topic(&broker, "t", 1, &[("segment.ms", "60000")]).await;
+    let client = producer(&broker, &[]);
+    let records = [
+        ("gone", Some("old")),
+        ("kept", Some("kept")),
+        ("gone", None),
+        ("last", Some("last")),
+    ];
+    for ((key, value), minutes) in records.into_iter().zip([0, 0, 2, 4]) {
+        let record = FutureRecord::to("t")
+            .key(key)
+            .timestamp(now_ms() - 600_000 + minutes * 60_000);
+        let record = FutureRecord {
+            payload: value,
+            ..record
+        };
+        client
+            .send(record, PATIENCE)
+            .await
+            .map_err(|it| it.0)
+            .unwrap();
+    }
+    wait_for_backup(&broker);
+    // The bucket keeps its copy from before the compaction.
+    bucket.fail();
+    configure(
+        &broker,
+        "t",
+        "cleanup.policy=compact,delete.retention.ms=0,min.cleanable.dirty.ratio=0",
+    );
+    let is_compacted = |broker: &Broker| (read(broker) == ["kept", "last"]).then_some(());
+    wait::until("the tombstone is purged", || is_compacted(&broker));
+    broker.stop();
+    bucket.repair();
+    fs::remove_file(broker.log_dir().join(format!("t-0/{:020}.log", 0))).unwrap();
+    broker.start_again();
+    wait_for_repairs(&broker, 1);
+    wait::until("the log is compacted again", || is_compacted(&broker));
+}
