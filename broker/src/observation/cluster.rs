@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use odradek_admin_api::cluster::BrokerState;
+use odradek_admin_api::cluster::BrokerSummary;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::cluster::ControllerSummary;
+use odradek_admin_api::cluster::PartitionCounts;
+use odradek_admin_api::cluster::Trouble;
+use odradek_admin_api::cluster::TroubledPartition;
 use odradek_metadata::{BrokerImage, MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::BrokerId;
 use odradek_quorum::QuorumStatus;
 
 use super::{elections, losses};
-use crate::telemetry::cluster_status::{
-    BrokerState, BrokerSummary, ClusterStatus, ControllerSummary, PartitionCounts, Trouble,
-    TroubledPartition,
-};
 
 /// The most partitions that are listed. The counts include all.
 const TROUBLED_MAX: usize = 100;
@@ -36,7 +39,7 @@ pub(super) fn status(
             *match trouble {
                 Trouble::Offline => &mut partitions.offline,
                 Trouble::UnderMinIsr => &mut partitions.under_min_isr,
-                Trouble::UnderReplicated => &mut partitions.under_replicated,
+                Trouble::UnderReplicated | Trouble::Unknown => &mut partitions.under_replicated,
             } += 1;
             troubled.push((trouble, topic, index, partition));
         }
@@ -125,7 +128,7 @@ pub(super) fn reason(image: &MetadataImage, partition: &PartitionImage, id: Brok
         Some(BrokerState::Fenced) if partition.elr.contains(&id) => {
             format!("broker {id} is fenced; it has every acknowledged record and may lead again")
         }
-        Some(BrokerState::Fenced) => format!("broker {id} is fenced"),
+        Some(BrokerState::Fenced | BrokerState::Unknown) => format!("broker {id} is fenced"),
         Some(BrokerState::Stopping) => format!("broker {id} is stopping"),
         Some(BrokerState::Serving) if partition.leader.is_none() => {
             format!("broker {id} may lack acknowledged records, so it cannot lead")

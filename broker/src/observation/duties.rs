@@ -1,17 +1,15 @@
 //! `/v1/brokers/{id}`: computes the progress of a drain or a removal from the metadata. Pure.
 
+use odradek_admin_api::cluster::BrokerState;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::DutyName;
+use odradek_admin_api::duty::LeftPartition;
 use odradek_metadata::{Duty, MetadataImage, PartitionImage};
 use odradek_protocol::BrokerId;
 use odradek_quorum::QuorumStatus;
 
 use super::cluster::{reason, state};
-use crate::{
-    liveness::removals::votes,
-    telemetry::{
-        broker_duty::{BrokerDuty, DutyName, LeftPartition},
-        cluster_status::BrokerState,
-    },
-};
+use crate::liveness::removals::votes;
 
 /// The maximum number of partitions that the document lists.
 const LEFT_MAX: usize = 100;
@@ -151,7 +149,9 @@ fn message(status: &BrokerDuty, away: &[BrokerId]) -> String {
         }
     };
     match status.duty {
-        DutyName::Full => format!("Broker {id} gets new replicas and leads partitions."),
+        DutyName::Full | DutyName::Unknown => {
+            format!("Broker {id} gets new replicas and leads partitions.")
+        }
         DutyName::Cordoned => format!("Broker {id} gets no new replicas."),
         DutyName::Drained if status.leaders == 0 => {
             format!("Broker {id} is drained: it leads no partitions.")

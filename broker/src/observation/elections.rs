@@ -1,5 +1,8 @@
 //! Explains why a partition has no leader, and what each choice of a leader would lose. Pure.
 
+use odradek_admin_api::cluster::LeaderChoice;
+use odradek_admin_api::cluster::LostOffsets;
+use odradek_admin_api::cluster::PendingElection;
 use odradek_metadata::{
     MetadataImage, PartitionImage,
     decide::{
@@ -8,8 +11,6 @@ use odradek_metadata::{
     },
 };
 use odradek_protocol::BrokerId;
-
-use crate::telemetry::cluster_status::{LeaderChoice, LostRecords, PendingElection};
 
 /// `None` if the partition has a leader.
 pub(super) fn pending(
@@ -62,7 +63,7 @@ fn named(brokers: &[BrokerId], separator: &str) -> String {
 }
 
 fn choice(choice: &Choice, missing: &[BrokerId]) -> LeaderChoice {
-    let loses = choice.losses.iter().map(|loss| LostRecords {
+    let loses = choice.losses.iter().map(|loss| LostOffsets {
         broker: loss.broker.0,
         first_offset: loss.offsets.start,
         last_offset: loss.offsets.end - 1,

@@ -15,20 +15,15 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
+use odradek_admin_api::lost_records::LossReport;
+use odradek_admin_api::lost_records::LostRecords;
 use odradek_metadata::{
     MetadataImage, TopicImage,
     loss::{Loss, LossChange, Step},
 };
 use tokio::runtime::Handle;
 
-use crate::{
-    api::error_code,
-    metadata::MetadataHandle,
-    telemetry::{
-        lost_records::{LossReport, LostRecords},
-        permission::Permission,
-    },
-};
+use crate::{api::error_code, metadata::MetadataHandle, telemetry::permission::Permission};
 
 /// The most dismissals in one entry of the metadata log.
 const CHANGES_MAX: usize = 500;
@@ -58,7 +53,7 @@ fn describe(mut losses: Vec<Placed<'_>>, most: usize) -> LostRecords {
         .map(|&(topic, partition, loss)| LossReport {
             topic: topic.name.to_string(),
             partition,
-            cause: loss.cause.name(),
+            cause: loss.cause.name().to_owned(),
             first_offset: known(loss.first_offset),
             records: loss.records(),
             open_transactions_from: known(loss.open_from),

@@ -34,6 +34,14 @@ use std::{
 };
 
 use axum::{Json, routing::get};
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::broker::ListenerStatus;
+use odradek_admin_api::broker::OfflinePartition;
+use odradek_admin_api::broker::RecoveryReport;
+use odradek_admin_api::broker::StorageStatus;
+use odradek_admin_api::broker::UncleanablePartition;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_config::{listeners::Address, security::ADMIN_LISTENER};
 use odradek_coordinator::group::error::GroupError;
 use odradek_quorum::QuorumHealth;
@@ -56,15 +64,9 @@ use crate::{
         admin_http::{self, Admin, AdminServer, GroupDocument},
         admin_port::{AdminPort, Site},
         broker_routes::{self, Soon},
-        cluster_status::ClusterStatus,
         health::Readiness,
         membership::{self, Cluster, Membership},
         process::Process,
-        restart_safety::RestartSafety,
-        status::{
-            BrokerStatus, ListenerStatus, OfflinePartition, RecoveryReport, StorageStatus,
-            UncleanablePartition,
-        },
         watchdog::Watchdog,
     },
 };
@@ -308,7 +310,7 @@ impl Observed {
             reason: self.shown(&offline.reason),
         });
         BrokerStatus {
-            version: env!("CARGO_PKG_VERSION"),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
             node_id: identity.node_id.0,
             cluster_id: identity.cluster_id.clone(),
             directory_id: uuid_text::encode(identity.directory_id),
@@ -326,7 +328,7 @@ impl Observed {
             metadata_log_failure: self.quorum.failure().map(|it| self.shown(it)),
             deletion_by_age_suspended: self.services.clock.doubt().map(|it| it.to_string()),
             tier: self.services.tier.status(),
-            stalls: self.watchdog.stalls(),
+            stalls: Some(self.watchdog.stalls()),
         }
     }
 }

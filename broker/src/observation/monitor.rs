@@ -22,7 +22,7 @@ use crate::{
     telemetry::{
         health::{Readiness, Stage},
         stall::{QueueSample, SAMPLE_INTERVAL},
-        status::StallCause,
+        watchdog::StallCause,
         watchdog::Watchdog,
     },
 };

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use odradek_admin_api::duty::BrokerRecovery;
 use odradek_connection::CallError;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
@@ -16,12 +17,9 @@ use odradek_protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use crate::{
-    peer::{
-        dial::{DialError, Dialler},
-        directory,
-    },
-    telemetry::broker_duty::BrokerRecovery,
+use crate::peer::{
+    dial::{DialError, Dialler},
+    directory,
 };
 
 /// The time between the two measurements.

@@ -1,10 +1,11 @@
 //! `/v1/restart-safety`: whether some brokers may be down at the same time. Pure.
 
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_metadata::{MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::BrokerId;
 use odradek_quorum::QuorumStatus;
 
-use crate::{liveness::removals::votes, telemetry::restart_safety::RestartSafety};
+use crate::liveness::removals::votes;
 
 /// The maximum number of partitions in each list. One partition is enough reason to wait.
 const NAMED_MAX: usize = 100;

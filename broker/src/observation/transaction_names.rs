@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use odradek_admin_api::broker::HeldBackPartition;
 use odradek_protocol::{
     BrokerId,
     messages::{
@@ -22,7 +23,6 @@ use super::ANSWER_TIME_MAX;
 use crate::{
     api::{context::Services, transactions::describe_transactions::describe},
     coordinator::transaction::markers::Lane,
-    telemetry::status::HeldBackPartition,
 };
 
 /// Adds the coordinators' data to `held_back`. The requests run on `runtime`. The timeout runs on

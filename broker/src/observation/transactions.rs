@@ -1,10 +1,11 @@
 //! Transaction data for the admin port: how many are open, for how long, and which of them block
 //! `read_committed` consumers.
 
+use odradek_admin_api::broker::HeldBackPartition;
 use odradek_protocol::transaction_records::TransactionStatus;
 
 use super::Observed;
-use crate::{diagnostics::gauge::Gauge, telemetry::status::HeldBackPartition};
+use crate::diagnostics::gauge::Gauge;
 
 /// The maximum number of partitions shown. The longest blocked ones come first.
 const SHOWN_MAX: usize = 100;

@@ -16,6 +16,10 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::broker::Stall;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::restart_safety::RestartSafety;
 use prometheus_client::{
     encoding::text::{encode, encode_registry},
     registry::Registry,
@@ -26,11 +30,8 @@ use tokio_util::sync::CancellationToken;
 use super::{
     admin_port::{AdminPort, Site},
     broker_routes::Soon,
-    cluster_status::ClusterStatus,
     exposition::Format,
     health::{Readiness, Stage},
-    restart_safety::{RestartSafety, brokers_in},
-    status::{BrokerStatus, Stall},
 };
 
 /// The data sources for the responses.
@@ -153,7 +154,7 @@ async fn livez(State(admin): State<Arc<Admin>>) -> Response {
     let Some(stall) = (admin.fatal_stall)() else {
         return "ok\n".into_response();
     };
-    let reason = format!("{}\n", stall.cause.message);
+    let reason = format!("{}\n", stall.message);
     (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
 }
 
@@ -208,6 +209,13 @@ async fn group(State(admin): State<Arc<Admin>>, Path(id): Path<String>) -> Respo
     }
 }
 
+/// The brokers that a query names, such as `broker=1,2`; `None` if it does not name any.
+fn brokers_in(query: &str) -> Option<Vec<i32>> {
+    let named = query.split('&').find_map(|it| it.strip_prefix("broker="))?;
+    let named = named.replace("%2C", ",");
+    named.split(',').map(|id| id.parse().ok()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -216,8 +224,10 @@ mod tests {
         net::TcpStream as StdStream,
     };
 
+    use odradek_admin_api::broker::StorageStatus;
+
     use super::*;
-    use crate::telemetry::{permission::Permission, status::StorageStatus};
+    use crate::telemetry::permission::Permission;
 
     fn start(readiness: &Arc<Readiness>) -> AdminServer {
         start_with(readiness, || None)
@@ -225,7 +235,7 @@ mod tests {
 
     fn start_with(readiness: &Arc<Readiness>, failure: fn() -> Option<String>) -> AdminServer {
         let status = || BrokerStatus {
-            version: "9.9.9",
+            version: "9.9.9".to_owned(),
             node_id: 7,
             cluster_id: "c".to_owned(),
             directory_id: "d".to_owned(),
@@ -248,7 +258,7 @@ mod tests {
             metadata_log_failure: None,
             deletion_by_age_suspended: None,
             tier: None,
-            stalls: Vec::new(),
+            stalls: Some(Vec::new()),
         };
         let admin = Admin {
             fatal_stall: Box::new(|| None),

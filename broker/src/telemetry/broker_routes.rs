@@ -20,12 +20,11 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
 use odradek_metadata::duty::DutyChange;
 
-use super::{
-    broker_duty::{BrokerDuty, BrokerRecovery},
-    permission::Permission,
-};
+use super::permission::Permission;
 
 /// Why a broker's duty was not changed, in a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]

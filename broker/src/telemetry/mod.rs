@@ -8,12 +8,8 @@
 //! - [`health`]: whether clients can connect.
 //! - [`watchdog`]: whether requests make progress, and the process is alive; [`stall`] decides.
 //! - [`probe`]: asks a running broker whether it is ready.
-//! - [`status`]: the document of `/v1/broker`; [`cluster_status`]: the document of `/v1/cluster`.
 //! - [`record_deletions`]: the document of `/v1/record-deletions`.
-//! - [`lost_records`]: the document of `/v1/lost-records`.
-//! - [`restart_safety`]: `/v1/restart-safety`, which says whether brokers can be stopped safely.
-//! - [`broker_routes`]: `/v1/brokers`, where brokers are drained and removed; [`broker_duty`] has
-//!   its documents.
+//! - [`broker_routes`]: `/v1/brokers`, where brokers are drained and removed.
 //! - [`permission`]: authorizes changes through the admin port.
 //! - [`membership`]: `/v1/bootstrap`, where a new node is told its cluster.
 //! - [`admin_http`]: the paths and the thread of the admin port; [`admin_port`]: its socket, TLS
@@ -26,15 +22,12 @@
 
 pub(crate) mod admin_http;
 pub(crate) mod admin_port;
-pub(crate) mod broker_duty;
 pub(crate) mod broker_routes;
-pub(crate) mod cluster_status;
 pub(crate) mod exposition;
 pub(crate) mod health;
 pub(crate) mod log_levels;
 pub(crate) mod log_limiter;
 pub mod logging;
-pub(crate) mod lost_records;
 pub(crate) mod membership;
 pub(crate) mod metrics;
 pub(crate) mod percentiles;
@@ -42,8 +35,6 @@ pub(crate) mod permission;
 pub mod probe;
 pub(crate) mod process;
 pub(crate) mod record_deletions;
-pub(crate) mod restart_safety;
 pub(crate) mod stall;
-pub(crate) mod status;
 pub(crate) mod traffic;
 pub(crate) mod watchdog;

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_admin_api::broker::Stall;
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
@@ -18,13 +19,19 @@ use prometheus_client::{
 };
 use tokio::{runtime::Handle, task::JoinHandle};
 
-use super::{
-    stall::{QueueSample, StallDetector},
-    status::{Stall, StallCause},
-};
+use super::stall::{QueueSample, StallDetector};
 
 /// The broker is not alive if its network threads are blocked for this long.
 const BLOCKED_MAX: Duration = Duration::from_secs(10);
+
+/// The meaning of a stall of one queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct StallCause {
+    /// One word, for a label and for a Kubernetes condition.
+    pub(crate) reason: &'static str,
+    /// The cause and the remedy.
+    pub(crate) message: &'static str,
+}
 
 const NETWORK_THREADS: StallCause = StallCause {
     reason: "NetworkThreadsBlocked",
@@ -64,8 +71,9 @@ impl Queue {
 
     fn stall(&self, timeout: Duration) -> Option<Stall> {
         let duration = self.detector.lock().stalled_for();
-        (timeout <= duration).then_some(Stall {
-            cause: self.cause,
+        (timeout <= duration).then(|| Stall {
+            reason: self.cause.reason.to_owned(),
+            message: self.cause.message.to_owned(),
             duration_ms: duration.as_millis() as u64,
         })
     }
@@ -192,7 +200,7 @@ mod tests {
         });
         running.recv().unwrap();
         assert_eq!(times.filter_map(|it| watchdog.fatal_stall(it)).count(), 5);
-        assert_eq!(watchdog.stalls()[0].cause, NETWORK_THREADS);
+        assert_eq!(watchdog.stalls()[0].reason, NETWORK_THREADS.reason);
         drop(unblock);
         runtime.block_on(runtime.spawn(async {})).unwrap();
         assert_eq!(watchdog.fatal_stall(Instant::now()), None);
@@ -231,6 +239,14 @@ mod tests {
             assert_eq!(watchdog.fatal_stall(now), None);
         }
         let duration_ms = 18_000;
-        assert_eq!(watchdog.stalls(), [Stall { cause, duration_ms }]);
+        let (reason, message) = (cause.reason.to_owned(), cause.message.to_owned());
+        assert_eq!(
+            watchdog.stalls(),
+            [Stall {
+                reason,
+                message,
+                duration_ms
+            }]
+        );
     }
 }

@@ -5,17 +5,15 @@
 
 use std::{collections::BTreeMap, error::Error, sync::Arc};
 
+use odradek_admin_api::bucket::TierProblem;
 use odradek_metadata::completeness::Cause;
 use odradek_storage::error::{IoError, LogError, ReadError};
 use odradek_tier::{plan::draft::Gap, store::StoreError};
 use parking_lot::Mutex;
 
 use crate::{
-    diagnostics::error_chain::ErrorChain,
-    disk::pool::JobLost,
-    metadata::ChangeError,
-    replica::FollowError,
-    telemetry::{log_limiter::LogLimiter, status::TierProblem},
+    diagnostics::error_chain::ErrorChain, disk::pool::JobLost, metadata::ChangeError,
+    replica::FollowError, telemetry::log_limiter::LogLimiter,
 };
 
 /// Why a step was not done.
@@ -225,7 +223,10 @@ impl Problems {
             return false;
         };
         let message = format!("{}: {error}", work.consequence());
-        let problem = TierProblem { reason, message };
+        let problem = TierProblem {
+            reason: reason.to_owned(),
+            message,
+        };
         let before = self.failures.lock().insert(work, problem.clone());
         if before.is_none_or(|before| before.reason != reason)
             && let Some(left_out) = self.lines.permit()

@@ -1,5 +1,10 @@
 //! The figures about the bucket, for `/v1/broker` and `/metrics`.
 
+use odradek_admin_api::bucket::DeletionStatus;
+use odradek_admin_api::bucket::RestoreReport;
+use odradek_admin_api::bucket::TierProblem;
+use odradek_admin_api::bucket::TierState;
+use odradek_admin_api::bucket::TierStatus;
 use odradek_metadata::{Phase, features::RESTORE_POINTS};
 use odradek_tier::plan::Uploads;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
@@ -8,10 +13,7 @@ use super::{
     Tier,
     problems::{Reason, TierError, Work},
 };
-use crate::{
-    diagnostics::gauge::Gauge,
-    telemetry::status::{RestoreReport, TierProblem, TierStatus},
-};
+use crate::diagnostics::gauge::Gauge;
 
 /// The counters of the work on the bucket.
 #[derive(Debug, Default)]
@@ -118,11 +120,11 @@ impl Tier {
                 .as_ref()
                 .map_or_else(String::new, |it| shown(&it.url)),
             state: match image.tier.phase() {
-                _ if self.is_restoring() => "restoring",
-                None | Some(Phase::Claiming | Phase::Restoring) => "claiming",
-                Some(Phase::Owner) => "active",
-                Some(Phase::Rehearsal) => "rehearsal",
-                Some(Phase::Superseded | Phase::Twin) => "fenced",
+                _ if self.is_restoring() => TierState::Restoring,
+                None | Some(Phase::Claiming | Phase::Restoring) => TierState::Claiming,
+                Some(Phase::Owner) => TierState::Active,
+                Some(Phase::Rehearsal) => TierState::Rehearsal,
+                Some(Phase::Superseded | Phase::Twin) => TierState::Fenced,
             },
             problem: self.problems.first().map(|it| TierProblem {
                 message: shown(&it.message),
@@ -220,7 +222,8 @@ impl Tier {
                 value: self.replicas.cold().used_bytes(),
             },
         ];
-        gauges.extend(status.deletion.gauges());
+        gauges.extend(deletion_gauges(&status.deletion));
+
         if status.backup_enabled {
             gauges.push(Gauge {
                 name: "odradek_backup_age_seconds",
@@ -235,4 +238,19 @@ impl Tier {
         }
         gauges
     }
+}
+
+fn deletion_gauges(deletion: &DeletionStatus) -> [Gauge; 2] {
+    [
+        Gauge {
+            name: "odradek_tier_deletion_paused",
+            help: "1 while deletion in the bucket is paused",
+            value: u64::from(deletion.paused),
+        },
+        Gauge {
+            name: "odradek_tier_restore_holds",
+            help: "Recent restores whose records are exempt from retention",
+            value: deletion.holds.len() as u64,
+        },
+    ]
 }

@@ -9,6 +9,8 @@
 
 use std::fmt;
 
+use odradek_admin_api::bucket::late_after_ms;
+
 use crate::{
     features::RESTORE_POINTS,
     image::{MetadataImage, TopicImage},
@@ -18,15 +20,6 @@ use crate::{
 /// Its state would not fit the partitions, whose backups end at other moments. So it is not backed
 /// up, and each transactional id gets a new producer id after a restore.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
-
-/// A backup is late after this many intervals, but not before this age.
-const LATE_INTERVALS: i64 = 6;
-const LATE_MS_MIN: i64 = 30_000;
-
-/// The age above which a backup with this `tier.backup.interval.ms` is late.
-pub fn late_after_ms(interval_ms: i64) -> i64 {
-    LATE_MS_MIN.max(interval_ms.saturating_mul(LATE_INTERVALS))
-}
 
 /// Whether the records of a topic belong into the backup.
 pub fn is_backed_up(image: &MetadataImage, topic: &TopicImage) -> bool {
@@ -140,7 +133,8 @@ impl Completeness {
         };
         let has_reports = RESTORE_POINTS <= image.metadata_version();
         let interval_ms = bucket.reports.iter().map(|it| it.interval_ms).max();
-        let due_ms = now_ms.saturating_sub(late_after_ms(interval_ms.unwrap_or(0)));
+        let due_ms =
+            now_ms.saturating_sub(late_after_ms(interval_ms.unwrap_or(0).max(0) as u64) as i64);
         // Until then a partition without a leader lacks no more than any other.
         let missed_ms = now_ms.saturating_sub(interval_ms.unwrap_or(0).saturating_mul(2));
         let (new, mut error_ms) = (Pointer::default(), 0);

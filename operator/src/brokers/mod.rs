@@ -4,7 +4,6 @@
 //! - this file: the requests about a cluster, its topics and its backup
 //! - [`accounts`], [`loads`], [`mirrors`]: the requests about users, load and mirrors
 //! - [`topics`]: the state of a cluster's topics, and the next step for each topic
-//! - [`tier`]: a broker's report about its bucket
 //! - `dynamic_configs`: the keys that change while brokers run
 
 pub mod accounts;
@@ -12,7 +11,6 @@ pub(crate) mod dynamic_configs;
 pub mod kafka;
 pub mod loads;
 pub mod mirrors;
-pub mod tier;
 pub mod topics;
 
 use std::{
@@ -22,6 +20,14 @@ use std::{
     sync::Arc,
 };
 
+use odradek_admin_api::broker::Stall;
+use odradek_admin_api::bucket::TierStatus;
+use odradek_admin_api::cluster::PartitionCounts;
+use odradek_admin_api::cluster::PendingElection;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
+use odradek_admin_api::lost_records::LostRecords;
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_client::{
     Address, Error, TopicPartition, Uuid,
     admin::restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
@@ -32,7 +38,6 @@ use self::{
     accounts::Accounts,
     loads::Loads,
     mirrors::Mirrors,
-    tier::Tier,
     topics::{Existing, Step},
 };
 use crate::credentials::access::Access;
@@ -62,68 +67,11 @@ pub struct Quorum {
     pub voters: String,
 }
 
-/// A broker's report on whether another broker can be stopped safely.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-pub struct RestartSafety {
-    /// Whether there is no reason against the stop, apart from `never_safe`.
-    pub is_safe: bool,
-    /// Partitions that no other broker could lead now.
-    pub offline: Vec<String>,
-    /// Partitions that would have too few replicas in sync for writes.
-    pub under_min_isr: Vec<String>,
-    /// Partitions with too few replicas on other brokers; waiting does not help them.
-    pub never_safe: Vec<String>,
-    /// Partitions that have no replica on another broker.
-    pub single_replica: Vec<String>,
-    /// Whether the metadata quorum needs every voter; waiting does not help.
-    pub too_few_voters: bool,
-}
-
-/// The numbers of unhealthy partitions. Each partition counts once, in its worst category.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct Trouble {
-    /// Partitions without a leader.
-    pub offline: usize,
-    /// Partitions with too few replicas in sync for writes.
-    pub under_min_isr: usize,
-    /// Partitions with replicas that are not in sync.
-    pub under_replicated: usize,
-}
-
-/// Why the requests of a broker make no progress.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct Stall {
-    /// The cause in one word.
-    pub reason: String,
-    /// The cause and the remedy.
-    pub message: String,
-}
-
 /// The DeleteRecords requests that a broker has accepted in the last hour.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub struct RecordDeletions {
     /// The time of the last one by topic, in milliseconds since the epoch.
     pub topics: BTreeMap<String, i64>,
-}
-
-/// The reports of lost records that nobody has dismissed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub struct LostRecords {
-    /// The committed records that are certainly lost.
-    pub records: u64,
-    /// The number of reports.
-    pub total: usize,
-    /// The first reports, the worst one first.
-    pub reports: Vec<LossReport>,
-}
-
-/// One loss in one partition.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct LossReport {
-    /// A sentence with the partition and the offsets.
-    pub message: String,
 }
 
 /// A partition without a leader.
@@ -135,26 +83,6 @@ pub struct Leaderless {
     pub partition: i32,
     /// The brokers' explanation.
     pub election: PendingElection,
-}
-
-/// Why a partition has no leader.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct PendingElection {
-    /// Whether the return of a broker would not help.
-    pub needs_person: bool,
-    /// The reason, with the brokers that the partition waits for.
-    pub cause: String,
-    /// The most complete replica comes first.
-    pub choices: Vec<LeaderChoice>,
-}
-
-/// A replica that an unclean election could make the leader.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct LeaderChoice {
-    /// Its broker.
-    pub broker: i32,
-    /// The records that would be lost, in words.
-    pub summary: String,
 }
 
 /// An order that takes work away from a broker, or gives it back.
@@ -179,42 +107,6 @@ impl Order {
     }
 }
 
-/// How far a broker has carried out an [`Order`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct Duty {
-    /// `serving`, `stopping` or `fenced`.
-    pub state: String,
-    /// `full`, `cordoned`, `drained` or `leaving`.
-    #[serde(rename = "duty")]
-    pub name: String,
-    /// Whether nothing is left that waiting would resolve.
-    pub is_done: bool,
-    /// The reason for the wait, in a sentence for people.
-    pub message: String,
-    /// Partitions that have a replica on the broker.
-    pub replicas: usize,
-    /// Whether the broker is a voter of the metadata quorum.
-    pub is_voter: bool,
-    /// The first partitions that still block the order.
-    pub left: Vec<LeftPartition>,
-}
-
-impl Duty {
-    /// Whether the broker has neither replicas nor a vote.
-    pub fn has_nothing(&self) -> bool {
-        self.replicas == 0 && !self.is_voter
-    }
-}
-
-/// A partition that still needs a broker.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct LeftPartition {
-    /// Whether this resolves by itself.
-    pub passes: bool,
-}
-
 /// A voter of the metadata quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Voter {
@@ -222,18 +114,6 @@ pub struct Voter {
     pub id: i32,
     /// The directory id of its data folder, as in [`Membership`].
     pub directory_id: Uuid,
-}
-
-/// How far a broker has caught up since its start.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct Recovery {
-    /// Whether every replica on it is in sync.
-    pub is_done: bool,
-    /// Partitions whose replica on it is not in sync.
-    pub partitions_behind: usize,
-    /// The bytes that these replicas lack, if their leaders report them.
-    pub bytes_behind: Option<u64>,
 }
 
 /// The requests that restore single topics.
@@ -303,7 +183,10 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
     ) -> impl Future<Output = Result<bool, kube::Error>> + Send;
 
     /// The cluster's unhealthy partitions, as the broker with this admin port knows them.
-    fn trouble(&self, address: &str) -> impl Future<Output = Result<Trouble, kube::Error>> + Send;
+    fn trouble(
+        &self,
+        address: &str,
+    ) -> impl Future<Output = Result<PartitionCounts, kube::Error>> + Send;
 
     /// The partitions without a leader, as the broker with this admin port knows them.
     fn leaderless(
@@ -332,8 +215,10 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
 
     /// The state of the bucket, as the broker with this admin port sees it. `None` if the broker
     /// has no bucket, or is of an earlier version.
-    fn tier(&self, address: &str)
-    -> impl Future<Output = Result<Option<Tier>, kube::Error>> + Send;
+    fn tier(
+        &self,
+        address: &str,
+    ) -> impl Future<Output = Result<Option<TierStatus>, kube::Error>> + Send;
 
     /// Asks the broker with this admin port whether the broker `leaving` can be stopped safely.
     fn restart_safety(
@@ -350,7 +235,7 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         address: &str,
         to: usize,
         order: Order,
-    ) -> impl Future<Output = Result<Option<Duty>, kube::Error>> + Send;
+    ) -> impl Future<Output = Result<Option<BrokerDuty>, kube::Error>> + Send;
 
     /// How far the broker `of` has carried out its last order, as the broker with this admin port
     /// knows it. `None` as for [`Self::order`].
@@ -358,7 +243,7 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         &self,
         address: &str,
         of: usize,
-    ) -> impl Future<Output = Result<Option<Duty>, kube::Error>> + Send;
+    ) -> impl Future<Output = Result<Option<BrokerDuty>, kube::Error>> + Send;
 
     /// How far the broker `of` has caught up, as the broker with this admin port finds out. `None`
     /// as for [`Self::order`].
@@ -366,7 +251,7 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         &self,
         address: &str,
         of: usize,
-    ) -> impl Future<Output = Result<Option<Recovery>, kube::Error>> + Send;
+    ) -> impl Future<Output = Result<Option<BrokerRecovery>, kube::Error>> + Send;
 
     /// Tells a new broker its cluster.
     fn bootstrap(

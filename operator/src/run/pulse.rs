@@ -12,13 +12,13 @@ use futures_util::{
     stream::{select, unfold},
 };
 use kube::{ResourceExt, runtime::reflector::Store};
+use odradek_admin_api::bucket::TierState;
+use odradek_admin_api::bucket::TierStatus;
+use odradek_admin_api::cluster::PartitionCounts;
 use tokio::time::sleep;
 
 use crate::{
-    brokers::{
-        Brokers, Stall, Trouble,
-        tier::{Tier, TierState},
-    },
+    brokers::Brokers,
     cluster::{
         Context,
         model::names::{ADMIN_PORT, Names},
@@ -57,7 +57,7 @@ fn of_partitions<B: Brokers>(
     context: Arc<Context<B>>,
     clusters: Store<KafkaCluster>,
 ) -> impl Stream<Item = ()> + Send + 'static {
-    let begin = (context, clusters, HashMap::<Names, Trouble>::new());
+    let begin = (context, clusters, HashMap::<Names, PartitionCounts>::new());
     unfold(begin, |(context, clusters, mut known)| async move {
         // The brokers take turns, so that a silent one hides nothing.
         let mut turn = 0_usize;
@@ -78,7 +78,7 @@ fn of_partitions<B: Brokers>(
             });
             let present = join_all(answers).await.into_iter().flatten();
             let present: HashMap<_, _> = present.collect();
-            let is_news = |(names, trouble): (&Names, &Trouble)| {
+            let is_news = |(names, trouble): (&Names, &PartitionCounts)| {
                 known.get(names).is_some_and(|known| known != trouble)
             };
             let has_news = present.iter().any(is_news);
@@ -98,16 +98,18 @@ struct BucketHealth {
     problem: Option<String>,
     has_backup: bool,
     is_late: bool,
-    remarks: String,
+    is_paused: bool,
+    has_holds: bool,
 }
 
 impl BucketHealth {
-    fn of(tier: Tier) -> Self {
+    fn of(tier: TierStatus) -> Self {
         Self {
             state: tier.state,
             has_backup: tier.backup_age_ms.is_some(),
-            is_late: tier.is_backup_older_than(tier.backup_age_max()),
-            remarks: tier.deletion.remarks(),
+            is_late: tier.is_backup_late(),
+            is_paused: tier.deletion.paused,
+            has_holds: !tier.deletion.holds.is_empty(),
             problem: tier.problem.map(|it| it.reason),
         }
     }
@@ -116,7 +118,8 @@ impl BucketHealth {
 /// The parts of a broker's report that the conditions show. `None` stands for no answer.
 #[derive(Debug, PartialEq, Eq)]
 struct BrokerHealth {
-    stalls: Option<Vec<Stall>>,
+    /// The reasons.
+    stalls: Option<Vec<String>>,
     bucket: Option<BucketHealth>,
 }
 
@@ -154,6 +157,7 @@ async fn ask_all<B: Brokers>(
     let brokers = &context.brokers.with_access(context.keyring.get(cluster));
     let answers = addresses(cluster).into_iter().map(|address| async move {
         let stalls = brokers.stalls(&address).await.ok().flatten();
+        let stalls = stalls.map(|all| all.into_iter().map(|it| it.reason).collect());
         let tier = match cluster.spec.bucket {
             Some(_) => brokers.tier(&address).await.ok().flatten(),
             None => None,

@@ -7,16 +7,23 @@ use std::{
     sync::Arc,
 };
 
+use odradek_admin_api::broker::Stall;
+use odradek_admin_api::bucket::TierStatus;
+use odradek_admin_api::cluster::BrokerState;
+use odradek_admin_api::cluster::PartitionCounts;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
+use odradek_admin_api::duty::DutyName;
+use odradek_admin_api::lost_records::LostRecords;
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_client::{
     Address, Error, ErrorCode, TopicPartition, Uuid,
     cluster::image::{Partition, Topic},
 };
 use odradek_operator::{
     brokers::{
-        Brokers, Duty, Leaderless, LostRecords, Membership, Order, Quorum, RecordDeletions,
-        Recovery, RestartSafety, Stall, Trouble, Voter,
+        Brokers, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
         accounts::{Account, Change},
-        tier::Tier,
         topics::{Existing, Step},
     },
     credentials::access::Access,
@@ -257,8 +264,8 @@ impl Brokers for MemoryBrokers {
         Ok(self.voters.lock().iter().any(|it| it.id == node as i32))
     }
 
-    async fn trouble(&self, _: &str) -> Result<Trouble, kube::Error> {
-        Ok(Trouble::default())
+    async fn trouble(&self, _: &str) -> Result<PartitionCounts, kube::Error> {
+        Ok(PartitionCounts::default())
     }
 
     async fn leaderless(&self, _: &str) -> Result<Vec<Leaderless>, kube::Error> {
@@ -287,7 +294,7 @@ impl Brokers for MemoryBrokers {
         Ok(reports.get(address).cloned().unwrap_or_default())
     }
 
-    async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {
+    async fn tier(&self, address: &str) -> Result<Option<TierStatus>, kube::Error> {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
@@ -317,8 +324,9 @@ impl Brokers for MemoryBrokers {
             under_min_isr: Vec::from_iter(is_needed.then(|| "orders-0".to_owned())),
             never_safe: single.clone(),
             single_replica: single,
-            too_few_voters: false,
+
             offline,
+            ..RestartSafety::default()
         })
     }
 
@@ -327,7 +335,7 @@ impl Brokers for MemoryBrokers {
         address: &str,
         to: usize,
         order: Order,
-    ) -> Result<Option<Duty>, kube::Error> {
+    ) -> Result<Option<BrokerDuty>, kube::Error> {
         assert_eq!(self.token(), Some("a token"));
         if self.is_unregistered(to) {
             return Ok(None);
@@ -352,7 +360,7 @@ impl Brokers for MemoryBrokers {
         self.duty(address, to).await
     }
 
-    async fn duty(&self, _: &str, of: usize) -> Result<Option<Duty>, kube::Error> {
+    async fn duty(&self, _: &str, of: usize) -> Result<Option<BrokerDuty>, kube::Error> {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
@@ -368,19 +376,27 @@ impl Brokers for MemoryBrokers {
             .flat_map(|it| it.partitions.values());
         let replicas = partitions.filter(|it| it.replicas.contains(&id)).count();
         let is_fenced = !existing.brokers.contains_key(&id);
-        Ok(Some(Duty {
-            state: if is_fenced { "fenced" } else { "serving" }.to_owned(),
-            name: if is_cordoned { "cordoned" } else { "full" }.to_owned(),
+        Ok(Some(BrokerDuty {
+            state: if is_fenced {
+                BrokerState::Fenced
+            } else {
+                BrokerState::Serving
+            },
+            duty: if is_cordoned {
+                DutyName::Cordoned
+            } else {
+                DutyName::Full
+            },
             is_done: true,
             replicas,
-            ..Duty::default()
+            ..BrokerDuty::default()
         }))
     }
 
-    async fn recovery(&self, _: &str, _: usize) -> Result<Option<Recovery>, kube::Error> {
-        Ok(Some(Recovery {
+    async fn recovery(&self, _: &str, _: usize) -> Result<Option<BrokerRecovery>, kube::Error> {
+        Ok(Some(BrokerRecovery {
             is_done: self.behind.lock().is_none(),
-            ..Recovery::default()
+            ..BrokerRecovery::default()
         }))
     }
 

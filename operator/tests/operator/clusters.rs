@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use http::StatusCode;
 use kube::runtime::controller::Action;
+use odradek_admin_api::cluster::LeaderChoice;
+use odradek_admin_api::cluster::PendingElection;
 use odradek_operator::{
-    brokers::{LeaderChoice, Leaderless, PendingElection, Quorum},
+    brokers::{Leaderless, Quorum},
     cluster::reconcile,
 };
 use serde_json::{Value, json};
@@ -67,7 +69,9 @@ async fn a_partition_without_a_leader_is_explained_and_stalls_if_it_needs_a_pers
                 choices: vec![LeaderChoice {
                     broker: 0,
                     summary: "loses offsets 7 to 9".to_owned(),
+                    ..LeaderChoice::default()
                 }],
+                ..PendingElection::default()
             },
         });
         *brokers.leaderless.lock() = Vec::from_iter(partition);
@@ -115,7 +119,7 @@ async fn lost_records_cause_one_event_and_a_condition_until_they_are_dismissed()
         events.filter(|it| it.to_string().contains(message)).count(),
         1
     );
-    *brokers.lost_records.lock() = odradek_operator::brokers::LostRecords::default();
+    *brokers.lost_records.lock() = odradek_admin_api::lost_records::LostRecords::default();
     assert!(!is_shown().await);
 }
 

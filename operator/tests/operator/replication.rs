@@ -3,10 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_operator::{
-    brokers::{RestartSafety, topics::Existing},
-    cluster::reconcile,
-};
+use odradek_admin_api::restart_safety::RestartSafety;
+use odradek_operator::{brokers::topics::Existing, cluster::reconcile};
 use serde_json::{Value, json};
 
 use super::{operator, world::World};

@@ -12,6 +12,7 @@ use crate::workspace;
 const CRATES: &[(&str, &[&str])] = &[
     ("odradek-protocol", &[]),
     ("odradek-disk", &[]),
+    ("odradek-admin-api", &[]),
     ("odradek-features", &[]),
     ("odradek-heap", &[]),
     (
@@ -22,7 +23,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("odradek-placement", &[]),
     (
         "odradek-metadata",
-        &["odradek-placement", "odradek-protocol"],
+        &["odradek-admin-api", "odradek-placement", "odradek-protocol"],
     ),
     ("odradek-text", &[]),
     (
@@ -45,6 +46,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "odradek-cli",
         &[
+            "odradek-admin-api",
             "odradek-client",
             "odradek-connection",
             "odradek-features",
@@ -65,6 +67,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "odradek-console",
         &[
+            "odradek-admin-api",
             "odradek-client",
             "odradek-connection",
             "odradek-placement",
@@ -81,6 +84,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "odradek-operator",
         &[
+            "odradek-admin-api",
             "odradek-client",
             "odradek-features",
             "odradek-mirror",
@@ -116,6 +120,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "odradek-broker",
         &[
+            "odradek-admin-api",
             "odradek-replication",
             "odradek-coordinator",
             "odradek-config",

@@ -1,16 +1,14 @@
 //! Ends the holds of restores, and shows what keeps the cluster from deleting.
 
+use odradek_admin_api::bucket::DeletionStatus;
+use odradek_admin_api::bucket::HoldStatus;
 use odradek_metadata::decide::tier::{claim::Step, holds};
 use odradek_metadata::{MetadataImage, features::DURABILITY};
 use tokio::time::sleep;
 
 use super::{commit, now_for_expiry};
+use crate::tier::Tier;
 use crate::tier::problems::{Reason, TierError, Work};
-use crate::{
-    diagnostics::gauge::Gauge,
-    telemetry::status::{DeletionStatus, HoldStatus},
-    tier::Tier,
-};
 
 /// Needs no store, so a hold ends also in a cluster that has lost its bucket.
 pub(super) async fn run(tier: &Tier) {
@@ -80,22 +78,5 @@ impl Tier {
             delay_ms: deletion.delay.as_millis() as u64,
             holds: holds.collect(),
         }
-    }
-}
-
-impl DeletionStatus {
-    pub(in crate::tier) fn gauges(&self) -> [Gauge; 2] {
-        [
-            Gauge {
-                name: "odradek_tier_deletion_paused",
-                help: "1 while deletion in the bucket is paused",
-                value: u64::from(self.paused),
-            },
-            Gauge {
-                name: "odradek_tier_restore_holds",
-                help: "Recent restores whose records are exempt from retention",
-                value: self.holds.len() as u64,
-            },
-        ]
     }
 }

@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
+use odradek_admin_api::bucket::late_after_ms;
 use odradek_metadata::{
     MetadataImage, Phase,
-    completeness::{Cause, Completeness, late_after_ms},
+    completeness::{Cause, Completeness},
     features::RESTORE_POINTS,
 };
 use odradek_protocol::messages::alter_tier::{BrokerReport, PartitionProgress, ProgressReport};
@@ -208,7 +209,7 @@ impl Tier {
             let message = format!("{} partition(s) hold it up. {first}", lagging.len());
             return Err(TierError::Refused(Reason::Behind(first.cause), message));
         }
-        if millis(late_after_ms(interval.as_millis() as i64)) < age {
+        if Duration::from_millis(late_after_ms(interval.as_millis() as u64)) < age {
             let message = "the active controller has written no recent checkpoint".to_owned();
             return Err(TierError::Refused(Reason::Behind(Cause::Late), message));
         }

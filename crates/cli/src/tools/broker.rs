@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
+use odradek_admin_api::cluster::{BrokerSummary, ClusterStatus};
+use odradek_admin_api::duty::{BrokerDuty, LeftPartition};
+use odradek_admin_api::restart_safety::RestartSafety;
 use tokio::time::sleep;
 
 use crate::{
@@ -72,28 +74,6 @@ enum Command {
     },
 }
 
-/// The fields of `/v1/brokers/{id}` that this tool uses.
-#[derive(Debug, Clone, Default, Deserialize)]
-struct Broker {
-    id: i32,
-    state: String,
-    duty: String,
-    is_done: bool,
-    message: String,
-    leaders: usize,
-    replicas: usize,
-    is_voter: bool,
-    left: Vec<Left>,
-    quorum_warning: Option<String>,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-struct Left {
-    partition: String,
-    reason: String,
-    passes: bool,
-}
-
 /// The requested change of a broker's duty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
@@ -115,7 +95,7 @@ impl Verb {
     }
 
     /// The number of partitions that still have to move.
-    fn left(self, broker: &Broker) -> u64 {
+    fn left(self, broker: &BrokerDuty) -> u64 {
         let left = match self {
             Self::Remove => broker.replicas,
             _ => broker.leaders,
@@ -134,23 +114,21 @@ enum Next {
     Stuck,
 }
 
-impl Broker {
-    /// Prints the warning about the voters of the metadata quorum, if there is one.
-    fn warn_of_quorum(&self) {
-        if let Some(warning) = &self.quorum_warning {
-            output::flush();
-            output::error(&format!("Warning: {warning}"));
-        }
+/// Prints the warning about the voters of the metadata quorum, if there is one.
+fn warn_of_quorum(broker: &BrokerDuty) {
+    if let Some(warning) = &broker.quorum_warning {
+        output::flush();
+        output::error(&format!("Warning: {warning}"));
     }
+}
 
-    fn next(&self) -> Next {
-        if self.is_done {
-            Next::Done
-        } else if self.left.is_empty() || self.left.iter().any(|left| left.passes) {
-            Next::Wait
-        } else {
-            Next::Stuck
-        }
+fn next(broker: &BrokerDuty) -> Next {
+    if broker.is_done {
+        Next::Done
+    } else if broker.left.is_empty() || broker.left.iter().any(|left| left.passes) {
+        Next::Wait
+    } else {
+        Next::Stuck
     }
 }
 
@@ -175,47 +153,43 @@ fn unknown(id: i32) -> Problem {
 async fn status(place: &AdminOptions, id: Option<i32>) -> Result<Outcome, Problem> {
     let mut ports = place.ports("odradek-broker").await?;
     if let Some(id) = id {
-        let broker: Option<Broker> = ports.get(&format!("/v1/brokers/{id}")).await?;
+        let broker: Option<BrokerDuty> = ports.get(&format!("/v1/brokers/{id}")).await?;
         let broker = broker.ok_or_else(|| unknown(id))?;
         output::line(&broker.message);
         if !broker.left.is_empty() {
             output::table(&left(&broker.left));
         }
-        broker.warn_of_quorum();
+        warn_of_quorum(&broker);
         return Ok(Outcome::Done);
     }
     let brokers = all_brokers(&mut ports).await?;
     output::table(&overview(&brokers));
     if let Some(broker) = brokers.last() {
-        broker.warn_of_quorum();
+        warn_of_quorum(broker);
     }
     Ok(Outcome::Done)
 }
 
-async fn all_brokers(ports: &mut AdminPorts) -> Result<Vec<Broker>, Problem> {
-    #[derive(Deserialize)]
-    struct Cluster {
-        brokers: Vec<Summary>,
-    }
-    #[derive(Deserialize)]
-    struct Summary {
-        id: i32,
-    }
-    let cluster: Option<Cluster> = ports.get("/v1/cluster").await?;
+async fn all_brokers(ports: &mut AdminPorts) -> Result<Vec<BrokerDuty>, Problem> {
+    let cluster: Option<ClusterStatus> = ports.get("/v1/cluster").await?;
     let mut brokers = Vec::new();
-    for Summary { id } in cluster.into_iter().flat_map(|cluster| cluster.brokers) {
+    for BrokerSummary { id, .. } in cluster.into_iter().flat_map(|cluster| cluster.brokers) {
         // Skip a broker that has left the cluster in the meantime.
-        brokers.extend(ports.get::<Broker>(&format!("/v1/brokers/{id}")).await?);
+        brokers.extend(
+            ports
+                .get::<BrokerDuty>(&format!("/v1/brokers/{id}"))
+                .await?,
+        );
     }
     Ok(brokers)
 }
 
-fn left(partitions: &[Left]) -> Table {
+fn left(partitions: &[LeftPartition]) -> Table {
     let mut table = Table::new(vec![
         Column::growing("PARTITION", 0),
         Column::fixed("WAITS BECAUSE", 0),
     ]);
-    for Left {
+    for LeftPartition {
         partition, reason, ..
     } in partitions
     {
@@ -224,7 +198,7 @@ fn left(partitions: &[Left]) -> Table {
     table
 }
 
-fn overview(brokers: &[Broker]) -> Table {
+fn overview(brokers: &[BrokerDuty]) -> Table {
     let titles = ["ID", "STATE", "DUTY", "LEADERS", "REPLICAS"];
     let mut columns = titles.map(|title| Column::growing(title, 0)).to_vec();
     columns.push(Column::fixed("VOTES", 0));
@@ -232,8 +206,8 @@ fn overview(brokers: &[Broker]) -> Table {
     for broker in brokers {
         table.push(vec![
             broker.id.to_string(),
-            broker.state.clone(),
-            broker.duty.clone(),
+            broker.state.to_string(),
+            broker.duty.to_string(),
             broker.leaders.to_string(),
             broker.replicas.to_string(),
             if broker.is_voter { "yes" } else { "no" }.to_owned(),
@@ -244,12 +218,8 @@ fn overview(brokers: &[Broker]) -> Table {
 
 /// Refuses to drain a broker that has the only replica of a partition.
 async fn check_replicas(ports: &mut AdminPorts, id: i32) -> Result<(), Problem> {
-    #[derive(Deserialize)]
-    struct Safety {
-        single_replica: Vec<String>,
-    }
     let path = format!("/v1/restart-safety?broker={id}");
-    let safety: Option<Safety> = ports.get(&path).await?;
+    let safety: Option<RestartSafety> = ports.get(&path).await?;
     let single = safety.map_or_else(Vec::new, |safety| safety.single_replica);
     let Some(first) = single.first() else {
         return Ok(());
@@ -272,16 +242,16 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
         check_replicas(&mut ports, id).await?;
     }
     let path = format!("/v1/brokers/{id}");
-    let begun: Option<Broker> = ports.post(&format!("{path}/{}", verb.name())).await?;
+    let begun: Option<BrokerDuty> = ports.post(&format!("{path}/{}", verb.name())).await?;
     let mut broker = begun.ok_or_else(|| unknown(id))?;
     let (all, mut signals) = (verb.left(&broker), EndSignals::listen());
     let mut progress = ProgressBar::begin(all);
     loop {
-        match broker.next() {
+        match next(&broker) {
             Next::Wait => {}
             Next::Done => {
                 output::line(&broker.message);
-                broker.warn_of_quorum();
+                warn_of_quorum(&broker);
                 return Ok(Outcome::Done);
             }
             Next::Stuck => {
@@ -307,7 +277,7 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
         let Some(found) = found else {
             output::line(&format!("Broker {id} has left the cluster."));
             if let Some(other) = all_brokers(&mut ports).await?.last() {
-                other.warn_of_quorum();
+                warn_of_quorum(other);
             }
             return Ok(Outcome::Done);
         };
@@ -317,28 +287,30 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
 
 #[cfg(test)]
 mod tests {
+    use odradek_admin_api::{cluster::BrokerState, duty::DutyName};
+
     use super::*;
 
-    fn broker(is_done: bool, passes: &[bool]) -> Broker {
-        let left = passes.iter().map(|passes| Left {
+    fn broker(is_done: bool, passes: &[bool]) -> BrokerDuty {
+        let left = passes.iter().map(|passes| LeftPartition {
             partition: "t-0".to_owned(),
             reason: "why".to_owned(),
             passes: *passes,
         });
-        Broker {
+        BrokerDuty {
             is_done,
             left: left.collect(),
-            ..Broker::default()
+            ..BrokerDuty::default()
         }
     }
 
     #[test]
     fn what_does_not_pass_is_waited_for_only_while_something_else_does() {
-        assert_eq!(broker(true, &[false]).next(), Next::Done);
-        assert_eq!(broker(false, &[false, true]).next(), Next::Wait);
-        assert_eq!(broker(false, &[false]).next(), Next::Stuck);
+        assert_eq!(next(&broker(true, &[false])), Next::Done);
+        assert_eq!(next(&broker(false, &[false, true])), Next::Wait);
+        assert_eq!(next(&broker(false, &[false])), Next::Stuck);
         assert_eq!(
-            broker(false, &[]).next(),
+            next(&broker(false, &[])),
             Next::Wait,
             "its vote is on its way"
         );
@@ -346,13 +318,13 @@ mod tests {
 
     #[test]
     fn brokers_are_listed_with_what_they_do() {
-        let broker = Broker {
+        let broker = BrokerDuty {
             id: 3,
-            state: "serving".to_owned(),
-            duty: "drained".to_owned(),
+            state: BrokerState::Serving,
+            duty: DutyName::Drained,
             replicas: 12,
             is_voter: true,
-            ..Broker::default()
+            ..BrokerDuty::default()
         };
         let lines = overview(&[broker]).lines(false);
         assert_eq!(lines[0], "ID STATE   DUTY    LEADERS REPLICAS VOTES");

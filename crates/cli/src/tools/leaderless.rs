@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use serde::Deserialize;
+use odradek_admin_api::cluster::ClusterStatus;
 
 use crate::{
     Outcome,
@@ -25,42 +25,6 @@ pub(crate) struct Options {
     admin: AdminOptions,
 }
 
-/// The fields of `/v1/cluster` that this tool uses.
-#[derive(Debug, Default, Deserialize)]
-struct Cluster {
-    partitions: Counts,
-    troubled_partitions: Vec<Partition>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct Counts {
-    offline: usize,
-}
-
-#[derive(Debug, Deserialize)]
-struct Partition {
-    topic: String,
-    #[serde(rename = "partition")]
-    index: i32,
-    leader: Option<i32>,
-    reasons: Vec<String>,
-    /// Brokers of an earlier version give only `reasons`.
-    election: Option<Election>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Election {
-    cause: String,
-    choices: Vec<Choice>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Choice {
-    broker: i32,
-    log_end: i64,
-    summary: String,
-}
-
 pub(crate) async fn run(options: Options) -> Outcome {
     match ask(&options).await {
         Ok(cluster) => {
@@ -74,13 +38,13 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn ask(options: &Options) -> Result<Cluster, Problem> {
+async fn ask(options: &Options) -> Result<ClusterStatus, Problem> {
     let mut ports = options.admin.ports("odradek-leaderless").await?;
     let cluster = ports.get("/v1/cluster").await?;
     cluster.ok_or_else(|| Problem::Refused("The brokers do not describe their cluster.".to_owned()))
 }
 
-fn report(cluster: &Cluster) -> String {
+fn report(cluster: &ClusterStatus) -> String {
     if cluster.partitions.offline == 0 {
         return "Every partition has a leader.".to_owned();
     }
@@ -91,7 +55,7 @@ fn report(cluster: &Cluster) -> String {
     for partition in &leaderless {
         let election = partition.election.as_ref();
         let cause = election.map_or_else(|| partition.reasons.join("; "), |it| it.cause.clone());
-        let (topic, index) = (&partition.topic, partition.index);
+        let (topic, index) = (&partition.topic, partition.partition);
         let _ = writeln!(report, "{topic}-{index} has no leader: {cause}.");
         for choice in election.iter().flat_map(|election| &election.choices) {
             let _ = writeln!(

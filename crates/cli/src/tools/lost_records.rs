@@ -1,7 +1,7 @@
 //! `odradek lost-records`: lists the committed records that the cluster has lost or may have lost,
 //! and dismisses these reports.
 
-use serde::Deserialize;
+use odradek_admin_api::lost_records::{LossReport, LostRecords};
 
 use super::plural;
 use crate::{
@@ -33,19 +33,6 @@ pub(crate) struct Options {
     /// Select all reports.
     #[arg(long, group = "selection")]
     all: bool,
-}
-
-#[derive(Debug, Deserialize)]
-struct LostRecords {
-    reports: Vec<Report>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Report {
-    topic: String,
-    partition: u32,
-    time_ms: Option<i64>,
-    message: String,
 }
 
 /// The name becomes a part of a URL.
@@ -82,7 +69,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     Outcome::Done
 }
 
-async fn ask(options: &Options) -> Result<Vec<Report>, Problem> {
+async fn ask(options: &Options) -> Result<Vec<LossReport>, Problem> {
     let mut ports = options.admin.ports("odradek-lost-records").await?;
     let found: Option<LostRecords> = if options.dismiss {
         let topic = options.topic.iter().map(|it| format!("?topic={it}"));
@@ -109,7 +96,7 @@ async fn ask(options: &Options) -> Result<Vec<Report>, Problem> {
             .is_none_or(|topic| *topic == it.topic)
             && options
                 .partition
-                .is_none_or(|partition| partition == it.partition)
+                .is_none_or(|partition| partition == it.partition as u32)
     });
     Ok(reports)
 }

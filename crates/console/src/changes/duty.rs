@@ -2,10 +2,12 @@
 //!
 //! This is the only change that is no Kafka request. The rule of its route is its only check.
 
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::restart_safety::RestartSafety;
+
 use super::plan::Plan;
 use crate::{
     broker::{Document, DutyChange},
-    documents::{Duty, RestartSafety},
     show::{command::Command, text::sentence, units::plural},
     visit::Visit,
     web::problem::Problem,
@@ -20,7 +22,7 @@ const ACTIONS: [(&str, DutyChange); 3] = [
 pub(super) async fn change<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let id: i32 = visit.params.required_number("broker")?;
     let (name, change) = visit.params.choice("action", &ACTIONS)?;
-    let duty: Duty = visit.document(Document::Duty(id)).await?;
+    let duty: BrokerDuty = visit.document(Document::Duty(id)).await?;
     let safety: RestartSafety = visit.document(Document::RestartSafety(id)).await?;
     let (verb, tool, effect) = match change {
         DutyChange::Cordon => (

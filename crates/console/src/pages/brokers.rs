@@ -1,12 +1,18 @@
 //! The brokers: their duty, disk and recovery, and whether each may restart now.
 
 use futures_util::future::{OptionFuture, join_all};
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::cluster::BrokerState;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
+use odradek_admin_api::duty::DutyName;
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_client::admin::cluster::BrokerDescription;
 
 use super::health;
 use crate::{
     broker::Document,
-    documents::{Cluster, Duty, Recovery, RestartSafety, Status},
     show::{
         Tone,
         table::{Cell, Table},
@@ -24,15 +30,15 @@ const EXAMPLES_MAX: usize = 3;
 /// The documents about one broker. A broker that is down has only some.
 struct Report<'a> {
     broker: &'a BrokerDescription,
-    duty: Option<Duty>,
+    duty: Option<BrokerDuty>,
     safety: Option<RestartSafety>,
-    status: Option<Status>,
-    recovery: Option<Recovery>,
+    status: Option<BrokerStatus>,
+    recovery: Option<BrokerRecovery>,
 }
 
 pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let described = visit.admin.describe_cluster_with_fenced().await?;
-    let cluster: Cluster = visit.document(Document::Cluster).await?;
+    let cluster: ClusterStatus = visit.document(Document::Cluster).await?;
     let reports = join_all(described.brokers.values().map(|it| Report::load(visit, it))).await;
     let statuses = || {
         reports
@@ -108,9 +114,9 @@ impl<'a> Report<'a> {
         let (id, duty) = (self.broker.id, self.duty.as_ref());
         let voter = duty.is_some_and(|it| it.is_voter).then_some("Voter");
         let role = (controller == Some(id)).then_some("Controller").or(voter);
-        let actions: &[_] = match duty.map(|it| it.name.as_str()) {
-            Some("full") => &["Cordon", "Drain"],
-            Some("cordoned") => &["Drain", "Undrain"],
+        let actions: &[_] = match duty.map(|it| it.duty) {
+            Some(DutyName::Full) => &["Cordon", "Drain"],
+            Some(DutyName::Cordoned) => &["Drain", "Undrain"],
             _ => &["Undrain"],
         };
         let actions = actions.iter().filter_map(|action| {
@@ -129,7 +135,10 @@ impl<'a> Report<'a> {
             &[("broker", &id.to_string())],
         );
         let unknown = || Cell::text("–");
-        let is_stalled = self.status.as_ref().is_some_and(|it| !it.stalls.is_empty());
+        let is_stalled = self
+            .status
+            .as_ref()
+            .is_some_and(|it| it.stalls.iter().flatten().next().is_some());
         let state = match duty {
             _ if is_stalled => Cell::badge(Tone::Bad, "Stalled"),
             Some(duty) if !silent.contains(&id) => state(visit, duty),
@@ -147,7 +156,11 @@ impl<'a> Report<'a> {
             state.notes(role),
             Cell::count(duty.map(|it| it.replicas))
                 .notes(duty.map(|it| format!("leads {}", count(it.leaders)))),
-            Cell::optional(self.status.as_ref().map(|it| bytes(it.storage.free_bytes))),
+            Cell::optional(
+                self.status
+                    .as_ref()
+                    .map(|it| bytes(it.storage.free_bytes as f64)),
+            ),
             self.recovery.as_ref().map_or_else(unknown, recovery),
             safety,
             Cell::links(configs.into_iter().chain(actions)),
@@ -155,12 +168,15 @@ impl<'a> Report<'a> {
     }
 }
 
-fn state(visit: &Visit<'_>, duty: &Duty) -> Cell {
-    let badge = match (duty.state.as_str(), duty.name.as_str()) {
-        ("fenced", _) => Cell::badge(Tone::Bad, "Down"),
-        ("stopping", _) => Cell::badge(Tone::Warning, "Stopping"),
-        (_, "full") => Cell::badge(Tone::Good, "Serving"),
-        (_, other) => Cell::badge(Tone::Warning, sentence(other).trim_end_matches('.')),
+fn state(visit: &Visit<'_>, duty: &BrokerDuty) -> Cell {
+    let badge = match (duty.state, duty.duty) {
+        (BrokerState::Fenced, _) => Cell::badge(Tone::Bad, "Down"),
+        (BrokerState::Stopping, _) => Cell::badge(Tone::Warning, "Stopping"),
+        (_, DutyName::Full) => Cell::badge(Tone::Good, "Serving"),
+        (_, other) => Cell::badge(
+            Tone::Warning,
+            sentence(&other.to_string()).trim_end_matches('.'),
+        ),
     };
     let left = duty
         .left
@@ -172,7 +188,7 @@ fn state(visit: &Visit<'_>, duty: &Duty) -> Cell {
     )
 }
 
-fn recovery(recovery: &Recovery) -> Cell {
+fn recovery(recovery: &BrokerRecovery) -> Cell {
     if recovery.partitions_behind == 0 {
         return Cell::text("In sync");
     }
@@ -180,11 +196,15 @@ fn recovery(recovery: &Recovery) -> Cell {
         Tone::Warning,
         plural(recovery.partitions_behind, "replica") + " behind",
     )
-    .notes(recovery.bytes_behind.map(|it| bytes(it) + " to copy"))
+    .notes(
+        recovery
+            .bytes_behind
+            .map(|it| bytes(it as f64) + " to copy"),
+    )
     .notes(
         recovery
             .seconds_left
-            .map(|it| format!("about {} left", duration(it * 1000.0))),
+            .map(|it| format!("about {} left", duration(it as f64 * 1000.0))),
     )
 }
 
@@ -229,15 +249,15 @@ fn safety(visit: &Visit<'_>, safety: &RestartSafety) -> Cell {
         .notes(notes)
 }
 
-fn start_row(id: i32, status: &Status) -> Vec<Cell> {
+fn start_row(id: i32, status: &BrokerStatus) -> Vec<Cell> {
     let start = status.recovery.as_ref();
     vec![
         Cell::text(format!("Broker {id}")),
         Cell::text(&status.version),
         Cell::optional(start.map(|it| &it.previous_stop)),
-        Cell::text(duration(status.uptime_ms)),
-        Cell::optional(start.map(|it| duration(it.duration_ms))),
-        Cell::bytes(start.map(|it| it.bytes_scanned)),
-        Cell::bytes(start.map(|it| it.bytes_truncated)),
+        Cell::text(duration(status.uptime_ms as f64)),
+        Cell::optional(start.map(|it| duration(it.duration_ms as f64))),
+        Cell::bytes(start.map(|it| it.bytes_scanned as i64)),
+        Cell::bytes(start.map(|it| it.bytes_truncated as i64)),
     ]
 }

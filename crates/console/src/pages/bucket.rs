@@ -1,6 +1,11 @@
 //! The bucket: where the records are, the age of the backup, and the report of a restore.
 
 use futures_util::future::join_all;
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::bucket::DeletionStatus;
+use odradek_admin_api::bucket::RestoreReport;
+use odradek_admin_api::bucket::TierState;
+use odradek_admin_api::bucket::TierStatus;
 use odradek_protocol::acl::Operation;
 
 use super::{
@@ -9,7 +14,6 @@ use super::{
 };
 use crate::{
     broker::Document,
-    documents::{Deletion, Restore, Status, Tier},
     show::{
         Tone,
         table::{Cell, Table},
@@ -24,7 +28,12 @@ use crate::{
 pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let described = visit.admin.describe_cluster_with_fenced().await?;
     let up = described.brokers.values().filter(|it| !it.is_fenced);
-    let ask = async |id| (id, visit.document::<Status>(Document::Status(id)).await);
+    let ask = async |id| {
+        (
+            id,
+            visit.document::<BrokerStatus>(Document::Status(id)).await,
+        )
+    };
     let (mut reports, mut silent) = (Vec::new(), Vec::new());
     for (id, status) in join_all(up.map(|it| ask(it.id))).await {
         match status {
@@ -44,7 +53,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         let advice = "Set tier.url on all brokers, to get a backup and tiered topics.";
         found.push(Finding::new(Tone::Neutral, "The cluster has no bucket").detail(advice));
     }
-    if reports.iter().any(|it| it.1.state == "rehearsal") {
+    if reports.iter().any(|it| it.1.state == TierState::Rehearsal) {
         let effect = "It only reads the bucket of another cluster, and has no backup of its own.";
         found.push(Finding::new(Tone::Neutral, "This is a read-only restore").detail(effect));
     }
@@ -69,7 +78,7 @@ pub(super) fn findings(visit: &Visit<'_>, reports: &[Report]) -> Vec<Finding> {
 }
 
 /// The reasons why the cluster keeps more than its retention says.
-fn deletion_findings(visit: &Visit<'_>, deletion: &Deletion) -> Vec<Finding> {
+fn deletion_findings(visit: &Visit<'_>, deletion: &DeletionStatus) -> Vec<Finding> {
     let paused = Finding::new(Tone::Warning, "Deletion in the bucket is paused")
         .detail("The bucket grows until you run odradek backup resume-deletion.");
     let holds = deletion.holds.iter().filter_map(|hold| {
@@ -93,13 +102,14 @@ fn deletion_findings(visit: &Visit<'_>, deletion: &Deletion) -> Vec<Finding> {
 }
 
 /// The sizes of the facts and of the columns.
-fn sizes(tier: &Tier) -> [i64; 4] {
+fn sizes(tier: &TierStatus) -> [i64; 4] {
     [
         tier.local_bytes,
         tier.tiered_bytes,
         tier.upload_lag_bytes,
         tier.bucket_bytes,
     ]
+    .map(|it| it as i64)
 }
 
 fn add_figures(reports: &[Report], view: &mut View) {
@@ -140,7 +150,7 @@ fn add_figures(reports: &[Report], view: &mut View) {
     view.add(Block::Table(table));
 }
 
-fn add_restore(visit: &Visit<'_>, restore: &Restore, view: &mut View) -> Result<(), Problem> {
+fn add_restore(visit: &Visit<'_>, restore: &RestoreReport, view: &mut View) -> Result<(), Problem> {
     let columns = [
         "Cluster",
         "#Checkpoint",

@@ -5,26 +5,21 @@
 
 use std::collections::BTreeMap;
 
+use odradek_admin_api::bucket::TierProblem;
+use odradek_admin_api::bucket::TierState;
+use odradek_admin_api::bucket::TierStatus;
 use odradek_protocol::acl::ResourceType;
 
-use crate::{
-    documents::{Tier, TierProblem},
-    show::{
-        Tone,
-        table::Cell,
-        text::{list, sentence},
-        units::{duration, plural},
-        view::Finding,
-    },
+use crate::show::{
+    Tone,
+    table::Cell,
+    text::{list, sentence},
+    units::{duration, plural},
+    view::Finding,
 };
 
-/// The backup is late after this many intervals, but not before this age. The operator and the
-/// chart's alert have the same limit.
-const LATE_INTERVALS: f64 = 6.0;
-const LATE_MS_MIN: f64 = 30_000.0;
-
 /// The id of a broker, and its report.
-pub(super) type Report = (i32, Tier);
+pub(super) type Report = (i32, TierStatus);
 
 type Sees<'a> = &'a dyn Fn(ResourceType, &str) -> bool;
 
@@ -56,9 +51,9 @@ pub(super) fn findings(reports: &[Report], sees: Sees<'_>) -> Vec<Finding> {
         };
         findings.push(Finding::new(Tone::Bad, title).detail(message(problem, sees)));
     }
-    let late = reports.iter().filter(|it| is_late(&it.1));
-    if let Some(age_ms) = late.filter_map(|it| it.1.backup_age_ms).reduce(f64::max) {
-        let title = format!("The backup is {} old", duration(age_ms));
+    let late = reports.iter().filter(|it| it.1.is_backup_late());
+    if let Some(age_ms) = late.filter_map(|it| it.1.backup_age_ms).max() {
+        let title = format!("The backup is {} old", duration(age_ms as f64));
         let effect = "A disaster would lose the records and the changes of that time.";
         findings.push(Finding::new(Tone::Warning, title).detail(effect));
     }
@@ -74,11 +69,6 @@ fn message(problem: &TierProblem, sees: Sees<'_>) -> String {
     problem.message.clone()
 }
 
-fn is_late(tier: &Tier) -> bool {
-    let limit_ms = LATE_MS_MIN.max(LATE_INTERVALS * tier.backup_interval_ms);
-    tier.backup_age_ms.is_some_and(|it| limit_ms < it)
-}
-
 /// The age of the oldest backup of these brokers, or why there is none.
 pub(super) fn backup_age(reports: &[Report]) -> Cell {
     let tiers = || {
@@ -88,23 +78,28 @@ pub(super) fn backup_age(reports: &[Report]) -> Cell {
             .filter(|it| it.backup_enabled)
     };
     let ages: Option<Vec<_>> = tiers().map(|it| it.backup_age_ms).collect();
-    match ages.map(|it| it.into_iter().reduce(f64::max)) {
+    match ages.map(|it| it.into_iter().max()) {
         None => Cell::badge(Tone::Warning, "No backup yet"),
         Some(None) => Cell::text("No backup"),
-        Some(Some(ms)) if tiers().any(is_late) => Cell::badge(Tone::Warning, duration(ms)),
-        Some(Some(ms)) => Cell::text(duration(ms)),
+        Some(Some(ms)) if tiers().any(TierStatus::is_backup_late) => {
+            Cell::badge(Tone::Warning, duration(ms as f64))
+        }
+        Some(Some(ms)) => Cell::text(duration(ms as f64)),
     }
 }
 
-pub(super) fn state(tier: &Tier) -> Cell {
-    let tone = match tier.state.as_str() {
+pub(super) fn state(tier: &TierStatus) -> Cell {
+    let tone = match tier.state {
         _ if tier.problem.is_some() => return Cell::badge(Tone::Bad, "Problem"),
-        "active" => Tone::Good,
-        "rehearsal" => Tone::Neutral,
-        "fenced" => Tone::Bad,
+        TierState::Active => Tone::Good,
+        TierState::Rehearsal => Tone::Neutral,
+        TierState::Fenced => Tone::Bad,
         _ => Tone::Warning,
     };
-    Cell::badge(tone, sentence(&tier.state).trim_end_matches('.'))
+    Cell::badge(
+        tone,
+        sentence(&tier.state.to_string()).trim_end_matches('.'),
+    )
 }
 
 /// The brokers write a group in quotes, a topic after the word "topic", and a partition as
@@ -133,12 +128,12 @@ pub(super) fn may_show(text: &str, sees: Sees<'_>) -> bool {
 mod tests {
     use super::*;
 
-    fn backed_up(age_ms: Option<f64>, backup_interval_ms: f64) -> Report {
-        let tier = Tier {
+    fn backed_up(age_ms: Option<u64>, backup_interval_ms: u64) -> Report {
+        let tier = TierStatus {
             backup_enabled: true,
             backup_age_ms: age_ms,
             backup_interval_ms,
-            ..Tier::default()
+            ..TierStatus::default()
         };
         (1, tier)
     }
@@ -150,25 +145,25 @@ mod tests {
 
     #[test]
     fn the_oldest_backup_counts_and_is_late_after_six_intervals() {
-        let good = [(29_000.0, 100.0), (60_000.0, 10_000.0)];
+        let good = [(29_000, 100), (60_000, 10_000)];
         let mut reports = Vec::from(good.map(|(age, every)| backed_up(Some(age), every)));
         assert!(titles(&reports).is_empty());
         assert_eq!(backup_age(&reports).text, "1 min");
-        reports.push(backed_up(Some(90_000.0), 10_000.0));
+        reports.push(backed_up(Some(90_000), 10_000));
         assert_eq!(titles(&reports), ["The backup is 1.5 min old"]);
-        reports.push(backed_up(None, 10_000.0));
+        reports.push(backed_up(None, 10_000));
         assert_eq!(backup_age(&reports).text, "No backup yet");
-        assert_eq!(backup_age(&[(1, Tier::default())]).text, "No backup");
+        assert_eq!(backup_age(&[(1, TierStatus::default())]).text, "No backup");
     }
 
     #[test]
     fn brokers_share_a_finding_and_no_path_is_shown() {
         let report = |id, reason: &str| {
             let (reason, message) = (reason.to_owned(), "/data/secret-0/0.log".to_owned());
-            let tier = Tier {
+            let tier = TierStatus {
                 problem: Some(TierProblem { reason, message }),
                 partitions_restoring: 2,
-                ..Tier::default()
+                ..TierStatus::default()
             };
             (id, tier)
         };

@@ -2,10 +2,14 @@
 //!
 //! **Invariant:** a finding names only the topics that `sees` accepts.
 
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::cluster::PartitionCounts;
+use odradek_admin_api::cluster::TroubledPartition;
+use odradek_admin_api::cluster::{BrokerState, Trouble};
+use odradek_admin_api::lost_records::LostRecords;
+
 use crate::{
-    documents::{
-        Cluster, FailedPartition, LostRecords, PartitionCounts, Status, TroubledPartition,
-    },
     kafka::topics::{Partition, Topic},
     show::{
         Tone,
@@ -45,19 +49,19 @@ pub(super) fn badge(partitions: &[Partition]) -> Cell {
 }
 
 /// Replaces the cluster's document for a person who may describe only some topics.
-pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> Cluster {
+pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> ClusterStatus {
     let (mut partitions, mut troubled_partitions) = (PartitionCounts::default(), Vec::new());
     for (topic, it) in topics.iter().flat_map(Topic::named_partitions) {
         let (count, trouble, reason) = if it.leader_id < 0 {
             (
                 &mut partitions.offline,
-                "offline",
+                Trouble::Offline,
                 format!("its replicas are on broker {}", list(&it.replica_nodes)),
             )
         } else if behind(it).next().is_some() {
             (
                 &mut partitions.under_replicated,
-                "under-replicated",
+                Trouble::UnderReplicated,
                 format!("not in sync on broker {}", list(behind(it))),
             )
         } else {
@@ -67,43 +71,43 @@ pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> Cluste
         troubled_partitions.push(TroubledPartition {
             topic: topic.to_owned(),
             partition: it.partition_index,
-            trouble: trouble.to_owned(),
+            trouble,
             reasons: vec![reason],
-            election: None,
+            ..TroubledPartition::default()
         });
     }
-    Cluster {
+    ClusterStatus {
         controller,
-        controllers: Vec::new(),
         partitions,
         troubled_partitions,
-        lost_records: LostRecords::default(),
+        ..ClusterStatus::default()
     }
 }
 
-pub(super) fn of_cluster(cluster: &Cluster, sees: Sees<'_>) -> Vec<Finding> {
+pub(super) fn of_cluster(cluster: &ClusterStatus, sees: Sees<'_>) -> Vec<Finding> {
     let PartitionCounts {
         offline,
         under_min_isr,
         under_replicated,
+        ..
     } = cluster.partitions;
     let kinds = [
         (
-            "offline",
+            Trouble::Offline,
             offline,
             Tone::Bad,
             "offline",
             "Clients cannot read or write there.",
         ),
         (
-            "under-min-isr",
+            Trouble::UnderMinIsr,
             under_min_isr,
             Tone::Bad,
             "below min.insync.replicas",
             "Writes with acks=all are refused there.",
         ),
         (
-            "under-replicated",
+            Trouble::UnderReplicated,
             under_replicated,
             Tone::Warning,
             "under-replicated",
@@ -114,7 +118,7 @@ pub(super) fn of_cluster(cluster: &Cluster, sees: Sees<'_>) -> Vec<Finding> {
     for down in cluster
         .controllers
         .iter()
-        .filter(|it| it.is_voter && it.state != "serving")
+        .filter(|it| it.is_voter && it.state != BrokerState::Serving)
     {
         let title = format!("Controller {} is down", down.id);
         findings.push(
@@ -175,7 +179,7 @@ pub(super) fn reasons(partition: &TroubledPartition) -> Vec<&str> {
         .collect()
 }
 
-pub(super) fn of_broker(id: i32, status: &Status, sees: Sees<'_>) -> Vec<Finding> {
+pub(super) fn of_broker(id: i32, status: &BrokerStatus, sees: Sees<'_>) -> Vec<Finding> {
     let finding = |tone, what: &str| Finding::new(tone, format!("Broker {id} {what}"));
     let (storage, mut findings) = (&status.storage, Vec::new());
     // The text of a failure has a path, which may name a topic.
@@ -183,41 +187,51 @@ pub(super) fn of_broker(id: i32, status: &Status, sees: Sees<'_>) -> Vec<Finding
         let advice = "Its log names the file. Repair the disk, and restart the broker.";
         findings.push(finding(Tone::Bad, "has a failed disk").detail(advice));
     }
-    if let Some(first) = status.stalls.first() {
-        let what = format!("has been stalled for {}", duration(first.duration_ms));
-        let causes = status.stalls.iter().map(|it| sentence(&it.message));
+    let stalls = status.stalls.as_deref().unwrap_or_default();
+    if let Some(first) = stalls.first() {
+        let what = format!(
+            "has been stalled for {}",
+            duration(first.duration_ms as f64)
+        );
+        let causes = stalls.iter().map(|it| sentence(&it.message));
         findings.push(finding(Tone::Bad, &what).details(causes));
     }
-    let [free, reserve] = [storage.free_bytes, storage.reserve_bytes].map(bytes);
+    let [free, reserve] = [storage.free_bytes, storage.reserve_bytes].map(|it| bytes(it as f64));
     let space =
         format!("{free} are free, and writes stop at {reserve}. Add space, or delete data.");
     if storage.produces_refused {
         findings.push(finding(Tone::Bad, "refuses writes: its disk is full").detail(space));
-    } else if storage.free_bytes < 2.0 * storage.reserve_bytes {
+    } else if storage.free_bytes < storage.reserve_bytes.saturating_mul(2) {
         findings.push(finding(Tone::Warning, "has little free space").detail(space));
     }
     if let Some(reason) = &status.deletion_by_age_suspended {
         findings.push(finding(Tone::Warning, "deletes nothing by age").detail(sentence(reason)));
     }
-    let mut add_failed = |tone, verb, failed: &[FailedPartition]| {
-        let examples = failed
-            .iter()
-            .filter(|it| sees(&it.topic))
-            .take(EXAMPLES_MAX);
-        let lines = examples.map(|it| format!("{}-{}: {}", it.topic, it.partition, it.reason));
+    let mut add_failed = |tone, verb, failed: Vec<(&String, i32, &String)>| {
+        let examples = failed.iter().filter(|it| sees(it.0)).take(EXAMPLES_MAX);
+        let lines =
+            examples.map(|(topic, partition, reason)| format!("{topic}-{partition}: {reason}"));
         let what = format!("cannot {verb} {}", plural(failed.len(), "partition"));
         findings.extend((!failed.is_empty()).then(|| finding(tone, &what).details(lines)));
     };
-    add_failed(Tone::Bad, "serve", &status.offline_partitions);
-    add_failed(Tone::Warning, "compact", &status.uncleanable_partitions);
+    let offline = status
+        .offline_partitions
+        .iter()
+        .map(|it| (&it.topic, it.partition, &it.reason));
+    add_failed(Tone::Bad, "serve", offline.collect());
+    let uncleanable = status
+        .uncleanable_partitions
+        .iter()
+        .map(|it| (&it.topic, it.partition, &it.reason));
+    add_failed(Tone::Warning, "compact", uncleanable.collect());
     findings
 }
 
-pub(super) fn of_transactions(status: &Status, sees: Sees<'_>) -> Vec<Finding> {
+pub(super) fn of_transactions(status: &BrokerStatus, sees: Sees<'_>) -> Vec<Finding> {
     let held = status
         .held_back_partitions
         .iter()
-        .map(|it| (it, it.age_ms.unwrap_or(it.idle_ms)));
+        .map(|it| (it, it.age_ms.unwrap_or(it.idle_ms) as f64));
     let held = held.filter(|(it, age_ms)| LONG_TRANSACTION_MS < *age_ms && sees(&it.topic));
     let findings = held.take(EXAMPLES_MAX).map(|(it, age_ms)| {
         let title = format!("A transaction holds {}-{} back", it.topic, it.partition);

@@ -1,11 +1,12 @@
 //! The overview: first whether something is wrong and what, then the load, then the replicas.
 
 use futures_util::future::join_all;
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::duty::BrokerDuty;
 
 use super::{bucket, bucket_health, busiest, health, mirrors};
 use crate::{
     broker::{Document, Sample},
-    documents::{Duty, Status},
     kafka::{
         topics::{self, Topic},
         within_limit,
@@ -74,7 +75,10 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     view.add(Block::Verdict(verdict(&findings)));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
-    let controller = cluster.controller_name();
+    let controller = cluster.controller.map(|id| {
+        let is_broker = cluster.controllers.iter().all(|it| it.id != id);
+        format!("{} {id}", if is_broker { "Broker" } else { "Node" })
+    });
     let mut facts = vec![
         ("Brokers up", Cell::text(brokers_up)),
         ("Controller", Cell::optional(controller)),
@@ -122,7 +126,7 @@ fn broker_down(visit: &Visit<'_>, id: i32) -> Finding {
 }
 
 /// The state and the samples of one broker. The caller has checked Describe on the cluster.
-async fn report(visit: &Visit<'_>, id: i32) -> (Result<Status, Problem>, Vec<Sample>) {
+async fn report(visit: &Visit<'_>, id: i32) -> (Result<BrokerStatus, Problem>, Vec<Sample>) {
     let status = visit.document(Document::Status(id));
     let (status, samples) = tokio::join!(status, within_limit(visit.broker.samples(id)));
     (
@@ -131,7 +135,11 @@ async fn report(visit: &Visit<'_>, id: i32) -> (Result<Status, Problem>, Vec<Sam
     )
 }
 
-fn broker_findings(visit: &Visit<'_>, id: i32, status: &Result<Status, Problem>) -> Vec<Finding> {
+fn broker_findings(
+    visit: &Visit<'_>,
+    id: i32,
+    status: &Result<BrokerStatus, Problem>,
+) -> Vec<Finding> {
     let sees = |topic: &str| visit.sees_topic(topic);
     match status {
         Ok(status) => [
@@ -154,7 +162,7 @@ async fn lost_quorum(
 ) -> Option<Finding> {
     let (mut voters, mut silent) = (0, 0);
     for id in brokers {
-        let duty: Duty = visit.document(Document::Duty(*id)).await.ok()?;
+        let duty: BrokerDuty = visit.document(Document::Duty(*id)).await.ok()?;
         voters += usize::from(duty.is_voter);
         silent += usize::from(duty.is_voter && missing.contains(id));
     }
@@ -164,7 +172,7 @@ async fn lost_quorum(
 }
 
 async fn quorum_warning(visit: &Visit<'_>) -> Option<Finding> {
-    let duty: Duty = visit
+    let duty: BrokerDuty = visit
         .document(Document::Duty(visit.settings.node_id))
         .await
         .ok()?;

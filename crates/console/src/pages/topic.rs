@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, slice};
 
+use odradek_admin_api::cluster::ClusterStatus;
 use odradek_client::uuid_text;
 use odradek_protocol::acl::{Operation, ResourceType};
 
@@ -14,7 +15,6 @@ use super::{
 };
 use crate::{
     broker::Document,
-    documents::Cluster,
     kafka::{
         groups,
         topics::{self, Figures, Place, Topic},
@@ -93,7 +93,7 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
         local_starts(visit, topic),
         topics::offsets(admin, [topic], Place::End),
         topics::sizes(admin, visit.sees_cluster().then_some(topic)),
-        visit.document::<Cluster>(Document::Cluster),
+        visit.document::<ClusterStatus>(Document::Cluster),
     );
     let troubled = cluster.map(|it| it.troubled_partitions).unwrap_or_default();
     view.add(Block::Findings(

@@ -20,6 +20,15 @@ use std::{
 };
 
 use http::Request;
+use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::broker::Stall;
+use odradek_admin_api::bucket::TierStatus;
+use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::cluster::PartitionCounts;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
+use odradek_admin_api::lost_records::LostRecords;
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_client::{
     Address, Admin, ClientConfig, Error, ErrorCode, Properties, TopicPartition, Uuid,
     admin::{
@@ -31,14 +40,13 @@ use odradek_client::{
         restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
     },
 };
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use tokio::{io::AsyncWriteExt, process::Command};
 
 use self::admin_port::send;
 use super::{
-    Backups, Brokers, Duty, Leaderless, LostRecords, Membership, Order, PendingElection, Quorum,
-    RecordDeletions, Recovery, RestartSafety, Stall, Trouble, Voter, dynamic_configs,
-    tier::Tier,
+    Backups, Brokers, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
+    dynamic_configs,
     topics::{Existing, Step},
 };
 use crate::credentials::access::Access;
@@ -175,27 +183,13 @@ impl Brokers for KafkaBrokers {
     }
 
     async fn controller(&self, address: &str) -> Result<Option<usize>, kube::Error> {
-        #[derive(Deserialize)]
-        struct Cluster {
-            controller: Option<usize>,
-        }
-        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
-        Ok(cluster.controller)
+        let cluster: ClusterStatus = self.ask(address, "/v1/cluster").await?;
+        Ok(cluster.controller.map(|id| id as usize))
     }
 
     async fn is_voter(&self, address: &str, node: usize) -> Result<bool, kube::Error> {
-        #[derive(Deserialize)]
-        struct Cluster {
-            #[serde(default)]
-            controllers: Vec<Controller>,
-        }
-        #[derive(Deserialize)]
-        struct Controller {
-            id: usize,
-            is_voter: bool,
-        }
-        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
-        match cluster.controllers.iter().find(|it| it.id == node) {
+        let cluster: ClusterStatus = self.ask(address, "/v1/cluster").await?;
+        match cluster.controllers.iter().find(|it| it.id as usize == node) {
             Some(controller) => Ok(controller.is_voter),
             None => Ok(self
                 .duty(address, node)
@@ -204,27 +198,13 @@ impl Brokers for KafkaBrokers {
         }
     }
 
-    async fn trouble(&self, address: &str) -> Result<Trouble, kube::Error> {
-        #[derive(Deserialize)]
-        struct Cluster {
-            partitions: Trouble,
-        }
-        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
+    async fn trouble(&self, address: &str) -> Result<PartitionCounts, kube::Error> {
+        let cluster: ClusterStatus = self.ask(address, "/v1/cluster").await?;
         Ok(cluster.partitions)
     }
 
     async fn leaderless(&self, address: &str) -> Result<Vec<Leaderless>, kube::Error> {
-        #[derive(Deserialize)]
-        struct Cluster {
-            troubled_partitions: Vec<Troubled>,
-        }
-        #[derive(Deserialize)]
-        struct Troubled {
-            topic: String,
-            partition: i32,
-            election: Option<PendingElection>,
-        }
-        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
+        let cluster: ClusterStatus = self.ask(address, "/v1/cluster").await?;
         let leaderless = cluster.troubled_partitions.into_iter().filter_map(|it| {
             Some(Leaderless {
                 topic: it.topic,
@@ -236,21 +216,12 @@ impl Brokers for KafkaBrokers {
     }
 
     async fn lost_records(&self, address: &str) -> Result<LostRecords, kube::Error> {
-        #[derive(Deserialize)]
-        struct Cluster {
-            #[serde(default)]
-            lost_records: LostRecords,
-        }
-        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
+        let cluster: ClusterStatus = self.ask(address, "/v1/cluster").await?;
         Ok(cluster.lost_records)
     }
 
     async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {
-        #[derive(Deserialize)]
-        struct Broker {
-            stalls: Option<Vec<Stall>>,
-        }
-        let broker: Broker = self.ask(address, "/v1/broker").await?;
+        let broker: BrokerStatus = self.ask(address, "/v1/broker").await?;
         Ok(broker.stalls)
     }
 
@@ -258,12 +229,8 @@ impl Brokers for KafkaBrokers {
         known(self.ask(address, "/v1/record-deletions").await).map(Option::unwrap_or_default)
     }
 
-    async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {
-        #[derive(Deserialize)]
-        struct Broker {
-            tier: Option<Tier>,
-        }
-        let broker: Broker = self.ask(address, "/v1/broker").await?;
+    async fn tier(&self, address: &str) -> Result<Option<TierStatus>, kube::Error> {
+        let broker: BrokerStatus = self.ask(address, "/v1/broker").await?;
         Ok(broker.tier)
     }
 
@@ -281,17 +248,21 @@ impl Brokers for KafkaBrokers {
         address: &str,
         to: usize,
         order: Order,
-    ) -> Result<Option<Duty>, kube::Error> {
+    ) -> Result<Option<BrokerDuty>, kube::Error> {
         let order = Request::post(format!("/v1/brokers/{to}/{}", order.word())).body(Vec::new());
         let answer = send(self.access.as_deref(), address, order).await;
         known(answer.and_then(|answer| parse(&answer)))
     }
 
-    async fn duty(&self, address: &str, of: usize) -> Result<Option<Duty>, kube::Error> {
+    async fn duty(&self, address: &str, of: usize) -> Result<Option<BrokerDuty>, kube::Error> {
         known(self.ask(address, &format!("/v1/brokers/{of}")).await)
     }
 
-    async fn recovery(&self, address: &str, of: usize) -> Result<Option<Recovery>, kube::Error> {
+    async fn recovery(
+        &self,
+        address: &str,
+        of: usize,
+    ) -> Result<Option<BrokerRecovery>, kube::Error> {
         known(
             self.ask(address, &format!("/v1/brokers/{of}/recovery"))
                 .await,

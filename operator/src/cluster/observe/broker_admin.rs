@@ -2,6 +2,10 @@
 //! go to the affected broker only if no other broker is ready.
 
 use futures_util::future::join_all;
+use odradek_admin_api::cluster::BrokerState;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_admin_api::duty::BrokerRecovery;
+use odradek_admin_api::restart_safety::RestartSafety;
 
 use super::{
     addresses::{admin_address, root_cause},
@@ -9,7 +13,7 @@ use super::{
     pods::BrokerPod,
 };
 use crate::{
-    brokers::{Brokers, Duty, Order, Recovery, RestartSafety},
+    brokers::{Brokers, Order},
     cluster::{Context, model::validate::ValidCluster},
 };
 
@@ -101,7 +105,11 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// Gives an order, or repeats it. `None` if the brokers do not know the broker or the order.
-    pub(crate) async fn give(&self, to: usize, order: Order) -> Result<Option<Duty>, Failure> {
+    pub(crate) async fn give(
+        &self,
+        to: usize,
+        order: Order,
+    ) -> Result<Option<BrokerDuty>, Failure> {
         let queried = self.choose(to)?;
         let answer = self.brokers.order(&queried.address, to, order);
         answer.await.map_err(|error| queried.silence(&error))
@@ -114,7 +122,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// How far a broker has carried out its last order. `None` as for [`Self::give`].
-    pub(crate) async fn duty(&self, of: usize) -> Result<Option<Duty>, Failure> {
+    pub(crate) async fn duty(&self, of: usize) -> Result<Option<BrokerDuty>, Failure> {
         let queried = self.choose(of)?;
         let answer = self.brokers.duty(&queried.address, of).await;
         answer.map_err(|error| queried.silence(&error))
@@ -172,12 +180,12 @@ impl<'a, B: Brokers> Orders<'a, B> {
     /// Whether every serving broker knows that this broker has stopped. Their later answers are
     /// then newer than the stop.
     pub(crate) async fn is_fenced(&self, broker: usize) -> Result<bool, Failure> {
-        self.all_confirm(broker, |duty| duty.state == "fenced")
+        self.all_confirm(broker, |duty| duty.state == BrokerState::Fenced)
             .await
     }
 
     /// How far a broker has caught up. `None` as for [`Self::give`].
-    pub(crate) async fn recovery(&self, of: usize) -> Result<Option<Recovery>, Failure> {
+    pub(crate) async fn recovery(&self, of: usize) -> Result<Option<BrokerRecovery>, Failure> {
         let queried = self.choose(of)?;
         let answer = self.brokers.recovery(&queried.address, of).await;
         answer.map_err(|error| queried.silence(&error))
@@ -186,7 +194,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
     /// Whether every serving broker says that `broker` has no replica and no vote. One broker may
     /// learn of a change later than the others. A missing answer proves nothing.
     pub(crate) async fn is_dispensable(&self, broker: usize) -> Result<bool, Failure> {
-        self.all_confirm(broker, Duty::has_nothing).await
+        self.all_confirm(broker, BrokerDuty::has_nothing).await
     }
 
     /// Whether every serving broker says that this broker is not registered.
@@ -195,7 +203,11 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// Whether every serving broker says that `broker` is not registered, or that its duty `holds`.
-    async fn all_confirm(&self, broker: usize, holds: fn(&Duty) -> bool) -> Result<bool, Failure> {
+    async fn all_confirm(
+        &self,
+        broker: usize,
+        holds: fn(&BrokerDuty) -> bool,
+    ) -> Result<bool, Failure> {
         let answers = self.serving.iter().map(|queried| async move {
             let duty = self.brokers.duty(&queried.address, broker).await;
             match duty.map_err(|error| queried.silence(&error))? {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use kube::Resource;
+use odradek_admin_api::duty::DutyName;
 use odradek_client::Error;
 use serde_json::json;
 
@@ -89,7 +90,7 @@ async fn step<B: Brokers>(input: &StageInput<'_, B>) -> Result<bool, Obstacle> {
             .await
             .ok()
             .flatten()
-            .is_some_and(|it| it.name == "drained")
+            .is_some_and(|it| it.duty == DutyName::Drained)
         {
             existing.brokers.remove(&id);
         }

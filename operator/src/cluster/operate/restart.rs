@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod};
 use kube::{Api, Resource, api::EvictParams};
+use odradek_admin_api::restart_safety::RestartSafety;
 use tokio::time::timeout;
 
 use super::{
@@ -20,7 +21,7 @@ use super::{
     restart_order::{Broker, Round},
 };
 use crate::{
-    brokers::{Brokers, Order, RestartSafety},
+    brokers::{Brokers, Order},
     cluster::{
         Context,
         model::{obstacle::Obstacle, task::Task, validate::ValidCluster},

@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::Resource;
+use odradek_admin_api::duty::DutyName;
 use odradek_client::{Error, ErrorCode, TopicPartition};
 use serde_json::json;
 
@@ -440,7 +441,7 @@ impl<B: Brokers> Scaling<'_, B> {
     async fn uncordon(&self, new: &[Member<'_>]) -> Result<(), Failure> {
         for member in new {
             let duty = self.orders.duty(member.id).await?;
-            if duty.is_some_and(|duty| duty.name == "cordoned") {
+            if duty.is_some_and(|duty| duty.duty == DutyName::Cordoned) {
                 self.orders.give(member.id, Order::Undrain).await?;
             }
         }

@@ -4,6 +4,7 @@
 
 use futures_util::future::join_all;
 use kube::Resource;
+use odradek_admin_api::restart_safety::RestartSafety;
 use serde_json::json;
 
 use super::{
@@ -13,7 +14,7 @@ use super::{
     volume::{self, Volume},
 };
 use crate::{
-    brokers::{Brokers, RestartSafety},
+    brokers::Brokers,
     cluster::{
         Context, ReconcileError,
         model::{names::Names, obstacle::Obstacle, zones::Layout},

@@ -4,13 +4,14 @@
 //! status causes a reconciliation. These conditions never make a serving cluster less ready.
 
 use futures_util::future::join_all;
+use odradek_admin_api::bucket::DeletionStatus;
+use odradek_admin_api::bucket::TierProblem;
+use odradek_admin_api::bucket::TierState;
+use odradek_admin_api::bucket::TierStatus;
 
 use super::failures::has_same_words;
 use crate::{
-    brokers::{
-        Brokers,
-        tier::{Problem, Tier, TierState},
-    },
+    brokers::Brokers,
     cluster::{
         Context,
         model::obstacle::Obstacle,
@@ -35,7 +36,7 @@ const OF_BACKUP: [&str; 3] = ["PartitionOffline", "FirstBackup", LATE];
 pub(super) struct Answer<'a> {
     pub(super) pod: &'a BrokerPod,
     /// `None` if the broker runs without a bucket.
-    pub(super) tier: Option<Tier>,
+    pub(super) tier: Option<TierStatus>,
 }
 
 /// The answers of the running brokers, also of those that are not ready.
@@ -54,7 +55,9 @@ pub(super) async fn enquire<'a, B: Brokers>(
 }
 
 /// The reports in these answers, with the names of their pods.
-pub(super) fn reports<'a>(answers: &'a [Answer<'_>]) -> impl Iterator<Item = (&'a str, &'a Tier)> {
+pub(super) fn reports<'a>(
+    answers: &'a [Answer<'_>],
+) -> impl Iterator<Item = (&'a str, &'a TierStatus)> {
     let answers = answers.iter();
     answers.filter_map(|it| Some((it.pod.name.as_str(), it.tier.as_ref()?)))
 }
@@ -105,7 +108,9 @@ pub(super) fn usable(
         return finding(false, "Fenced", message);
     }
     if let Some(url) = url_in(TierState::Active) {
-        let remarks = reports(answers).map(|(_, it)| it.deletion.remarks()).max();
+        let remarks = reports(answers)
+            .map(|(_, it)| deletion_remarks(&it.deletion))
+            .max();
         let message = format!("this cluster owns {url}{}", remarks.unwrap_or_default());
         return finding(true, "PrefixOwned", message);
     }
@@ -113,7 +118,7 @@ pub(super) fn usable(
         return finding(true, "Rehearsal", format!("this cluster only reads {url}"));
     }
     match reports(answers).find(|(_, it)| it.restore.is_some()) {
-        Some((_, Tier { url, .. })) => finding(
+        Some((_, TierStatus { url, .. })) => finding(
             true,
             "Restoring",
             format!("the brokers read the backup in {url}"),
@@ -128,8 +133,19 @@ fn ignores_bucket(Answer { pod, tier }: &Answer<'_>) -> bool {
     pod.ready && has_bucket && tier.is_none()
 }
 
+/// The clauses for the end of a condition's message.
+fn deletion_remarks(deletion: &DeletionStatus) -> String {
+    let paused = "; deletion in the bucket is paused (tier.delete.paused)";
+    let held = "; retention skips restored topics for now (tier.restore.hold.ms)";
+    let remarks = [
+        (deletion.paused, paused),
+        (!deletion.holds.is_empty(), held),
+    ];
+    remarks.iter().filter(|it| it.0).map(|it| it.1).collect()
+}
+
 /// A broker's problem. The earlier message stays if only numbers differ, such as ids of requests.
-fn of_problem(cluster: &KafkaCluster, pod: &str, problem: &Problem) -> Finding {
+fn of_problem(cluster: &KafkaCluster, pod: &str, problem: &TierProblem) -> Finding {
     let message = format!("{pod}: {}", problem.message);
     let mut finding = Finding::new(BUCKET_USABLE, false, "BucketFailed", message)
         .with_reported_reason(&problem.reason);

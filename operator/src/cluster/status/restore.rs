@@ -4,10 +4,10 @@
 //! id, even while no broker answers.
 
 use k8s_openapi::jiff::Timestamp;
+use odradek_admin_api::bucket::RestoreReport;
 
 use super::bucket::{Answer, reports, unknown};
 use crate::{
-    brokers::tier::RestoreReport,
     cluster::model::obstacle::Obstacle,
     crd::{
         bucket::{Restore, RestoreStatus},
@@ -155,13 +155,13 @@ fn source(report: &RestoreReport) -> String {
 /// The progress in tenths, so that a restore causes few writes of the status. It is known only if
 /// all brokers report on the restore.
 fn progress(input: &RestoreInput<'_>, report: &RestoreReport) -> String {
-    let (source, all) = (source(report), report.partitions);
+    let (source, all) = (source(report), report.partitions.max(0) as usize);
     let reporting = reports(input.answers).filter(|(_, it)| it.restore.is_some());
-    let left: Vec<u64> = reporting.map(|(_, it)| it.partitions_restoring).collect();
+    let left: Vec<usize> = reporting.map(|(_, it)| it.partitions_restoring).collect();
     if left.len() < input.pods {
         return format!("restoring {source}");
     }
-    let done = left.into_iter().fold(all, u64::saturating_sub);
+    let done = left.into_iter().fold(all, usize::saturating_sub);
     let percent = 10 * done.saturating_mul(10).checked_div(all).unwrap_or(10);
     format!("restoring {source}: at least {percent} % of {all} partitions are done")
 }

@@ -4,10 +4,11 @@
 //! load would move to the other brokers.
 
 use futures_util::future::join_all;
+use odradek_admin_api::broker::Stall;
 
 use super::bucket::unknown;
 use crate::{
-    brokers::{Brokers, Stall},
+    brokers::Brokers,
     cluster::{
         Context,
         observe::{addresses::admin_address, objects::Observed, pods::BrokerPod},
@@ -47,7 +48,13 @@ fn finding(answers: &[(&str, Answer)]) -> Finding {
         Answer::Stalls(stalls) => Some((*pod, stalls.first()?)),
         Answer::ImageTooOld | Answer::Silent => None,
     });
-    if let Some((pod, Stall { reason, message })) = stalled.next() {
+    if let Some((
+        pod,
+        Stall {
+            reason, message, ..
+        },
+    )) = stalled.next()
+    {
         let others: Vec<_> = stalled.map(|(pod, _)| pod).collect();
         let message = match others.join(", ").as_str() {
             "" => format!("{pod}: {message}"),

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_client::TopicPartition;
 use odradek_placement::moves::{self, Goal, Host};
 
-use crate::brokers::{
-    RestartSafety,
-    topics::{Existing, MOVES_AT_ONCE},
-};
+use crate::brokers::topics::{Existing, MOVES_AT_ONCE};
 
 /// The state of the cluster, with regard to one broker.
 #[derive(Debug, Clone, Copy)]
