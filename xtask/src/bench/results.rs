@@ -32,7 +32,7 @@ const BEGIN: &str = "<!-- Written by `cargo xtask docs` from docs/benchmarks.jso
 
 /// The lines of the README: title, row, figure and unit.
 #[rustfmt::skip]
-const HEADLINES: [(&str, &str, &str, &str); 8] = [
+const HEADLINES: [(&str, &str, &str, &str); 9] = [
     ("pause of writes when a leader is killed", LEADER_KILL, PAUSE, "ms"),
     ("… when that leader is also the controller", CONTROLLER_KILL, PAUSE, "ms"),
     ("… when that broker freezes, like a dead machine", FREEZE, PAUSE, "ms"),
@@ -41,6 +41,7 @@ const HEADLINES: [(&str, &str, &str, &str); 8] = [
     ("produce in batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
     ("produce with TLS to 600 partitions, in batches of 16 KiB", WIDE_BATCHES, THROUGHPUT, "MB/s"),
     ("acknowledgement of a single record", SINGLE_RECORDS, LATENCY, "ms"),
+    ("… at p99.9, under sustained writes at full speed", sustained::TITLE, sustained::TAIL, "ms"),
 ];
 
 /// The figures of one command, and how they were measured.

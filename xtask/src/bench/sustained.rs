@@ -22,6 +22,8 @@ use crate::memory_limit::{BROKERS, MemoryLimit};
 pub(super) const TITLE: &str = "sustained";
 pub(super) const DD: &str = "dd";
 pub(super) const RATE: &str = "all replicas, MB/s";
+pub(super) const TAIL: &str = "acknowledgement p99.9, ms";
+
 /// The limit of each broker, with its page cache. Kafka's heap takes half.
 pub(super) const MEMORY_MIB: u32 = 2048;
 /// A slower load fails.
@@ -63,10 +65,7 @@ pub(super) fn run(testbed: &mut Testbed, megabytes: u64) -> anyhow::Result<Measu
         .sum();
     let figures = [
         (RATE, rate),
-        (
-            "acknowledgement p99.9, ms",
-            number(&load.finish()?, "p999_ms")?,
-        ),
+        (TAIL, number(&load.finish()?, "p999_ms")?),
         (RETAINED, retained as f64 / 1e9),
         (BUSY, writing.busy_percent()),
     ];
