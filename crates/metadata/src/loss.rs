@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::wire_enum::wire_enum;
 
-/// Each change of a partition repeats its losses. Beyond this number, the oldest are merged.
+/// Each change of a partition repeats its losses. Beyond this number, some are merged.
 const LOSSES_MAX: usize = 16;
 
 wire_enum! {
@@ -152,25 +152,23 @@ impl Loss {
     }
 }
 
-/// Keeps the list short. No report that nobody has seen is dropped.
+/// Keeps the list short, by merging the two losses whose offsets are closest. So no report is
+/// dropped, no group skips a record, and few groups read some again. The newest loss stays exact.
 pub(crate) fn keep_few(losses: &mut Vec<Loss>) {
     while LOSSES_MAX < losses.len() {
-        let mut pairs = (0..losses.len()).filter_map(|older| {
-            let is_alike = |it: &Loss| it.cause == losses[older].cause && it.is_settled();
-            Some((
-                older,
-                older + losses[older + 1..].iter().position(is_alike)?,
-            ))
+        let earlier = &losses[..losses.len() - 1];
+        let pairs = earlier.iter().enumerate().filter_map(|(at, older)| {
+            let is_alike = |it: &Loss| {
+                (it.cause, it.is_dismissed) == (older.cause, older.is_dismissed) && it.is_settled()
+            };
+            let newer = at + 1 + earlier[at + 1..].iter().position(is_alike)?;
+            Some((earlier[newer].first_offset - older.first_offset, at, newer))
         });
-        let dismissed = pairs.clone().find(|(older, _)| losses[*older].is_dismissed);
-        let Some((older, newer)) = dismissed.or_else(|| pairs.next()) else {
+        let Some((_, older, newer)) = pairs.min() else {
             return;
         };
         let older = losses.remove(older);
-        if !older.is_dismissed {
-            losses[newer].absorb(&older);
-            losses[newer].is_dismissed = false;
-        }
+        losses[newer - 1].absorb(&older);
     }
 }
 

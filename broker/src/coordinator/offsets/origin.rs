@@ -1,6 +1,6 @@
 //! Tells the offsets that a mirror has copied from those that a group has committed here.
 
-use odradek_metadata::{MetadataImage, loss::Loss};
+use odradek_metadata::{MetadataImage, PartitionImage, loss::Loss};
 use odradek_protocol::{LeaderEpoch, Uuid};
 
 use super::CommittedOffset;
@@ -67,13 +67,17 @@ impl CommittedOffset {
             losses.filter(|it| it.reuses_offsets() && it.is_settled() && self.precedes(it));
         match reused.map(|it| it.first_offset).min() {
             Some(first) if first < self.offset => (first, None),
-            _ => (self.offset, self.leader_epoch),
+            _ => {
+                let before_loss = partition.and_then(epoch_before_possible_loss);
+                (self.offset, self.leader_epoch.or(before_loss))
+            }
         }
     }
 
-    /// Whether the group read its last record before `loss`.
+    /// Whether the group committed it before `loss`. An older leader epoch alone does not show
+    /// that, because some clients always send the same.
     fn precedes(&self, loss: &Loss) -> bool {
-        self.leader_epoch.map_or(self.loss_epoch, |it| it.0) < loss.leader_epoch
+        self.loss_epoch.max(self.leader_epoch.map_or(0, |it| it.0)) < loss.leader_epoch
     }
 
     /// A copied offset ages only from the promotion on, because its group was in use elsewhere.
@@ -87,6 +91,16 @@ impl CommittedOffset {
             topic.state.is_mirrored() || promotion.is_some_and(|it| time_ms < it.finished_ms)
         })
     }
+}
+
+/// The last leader epoch of a partition that may yet turn out to have lost its end. A consumer that
+/// gets it with its offset asks the next leader whether the log was truncated (KIP-320).
+fn epoch_before_possible_loss(partition: &PartitionImage) -> Option<LeaderEpoch> {
+    let pending = partition.losses.iter().find(|it| !it.is_settled());
+    let offline = partition.leader.is_none().then_some(partition.leader_epoch);
+    pending
+        .map(|it| LeaderEpoch(it.leader_epoch - 1))
+        .or(offline)
 }
 
 #[cfg(test)]

@@ -174,6 +174,21 @@ mod tests {
     }
 
     #[test]
+    fn later_losses_neither_drop_nor_move_a_dismissed_one() {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        let mut first = None;
+        for first_offset in [100].into_iter().chain(1600..1640) {
+            power_loss(&mut cluster, &[1, 2, 3], 0, false);
+            settle(&mut cluster, first_offset);
+            cluster.report(0, &[1, 2, 3]);
+            let report = cluster.partition(0).losses.last().unwrap().clone();
+            change(&mut cluster, Step::Dismiss, report);
+            let oldest = cluster.partition(0).losses[0].clone();
+            assert_eq!(first.get_or_insert_with(|| oldest.clone()), &oldest);
+        }
+    }
+
+    #[test]
     fn enough_synced_replicas_lead_without_the_third_and_lose_nothing() {
         for (brokers, is_synced, leads) in [
             (&[1, 2][..], true, true),
