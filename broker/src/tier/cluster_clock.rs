@@ -16,6 +16,9 @@ use super::{Tier, problems::TierError};
 /// A smaller difference may be the error of a reading.
 const STEP_MS_MIN: i64 = 1000;
 
+/// Monotonic clocks differ by less between two readings.
+const DRIFT_MS_MAX: i64 = 50;
+
 /// The cluster clock showed `time_ms` at some moment from `asked` to `answered`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading {
@@ -84,7 +87,7 @@ impl Tier {
     /// its request was `received`, unless that is 0.
     pub(crate) fn answer_time(&self, told_ms: i64, received: Instant) -> (i64, bool) {
         let guess = self.cluster_clock();
-        if guess.is_guess && 0 < told_ms {
+        if guess.is_guess && 0 < told_ms || guess.latest_ms(received) < told_ms {
             *self.reading.lock() = Some(Reading {
                 // A checkpoint may have the guess already, so the clock must not go back.
                 time_ms: told_ms.max(guess.latest_ms(received)),
@@ -124,8 +127,19 @@ impl Tier {
         if reading.is_guess && self.knows_time(claim) {
             let known_ms = self.cluster_clock().latest_ms(Instant::now());
             reading = self.request_time(claim, known_ms).await?;
+        } else if let Some(known_ms) = self.time_after(&reading) {
+            reading = self.request_time(claim, known_ms).await?;
         }
+
         Ok(*self.reading.lock().insert(reading))
+    }
+
+    /// The time by the last reading, if the controller's clock is behind it. The wall clock of a
+    /// controller may have been set back while it was down.
+    fn time_after(&self, answer: &Reading) -> Option<i64> {
+        let (kept, now) = (*self.reading.lock(), Instant::now());
+        let known_ms = kept.filter(|it| !it.is_guess)?.earliest_ms(now);
+        (answer.latest_ms(now) + DRIFT_MS_MAX < known_ms).then_some(known_ms)
     }
 
     async fn request_time(&self, claim: &BucketRecord, time_ms: i64) -> Result<Reading, TierError> {
