@@ -285,7 +285,8 @@ fn directory_problem(config: &Config) -> Option<Problem> {
             QuorumRole::WithPeers => {
                 return problem(
                     format!(
-                        "{shown} is not formatted, and the quorum of this node has other voters"
+                        "{shown} is not formatted, and the quorum of this node has other voters \
+                         (meta.properties is missing)"
                     ),
                     "check that its volume is mounted. For a new folder, run kafka-storage.sh format \
                      with the cluster's id first: with --initial-controllers in a new cluster, \

@@ -228,7 +228,9 @@ impl Manager {
                 biased; // Shutdown first.
                 () = shutdown.cancelled() => return,
                 () = sleep(REPAIR_INTERVAL) => self.applier.look_for_unusable().await,
-                () = self.replicas.has_unusable.notified() => self.applier.look_for_unusable().await,
+                () = self.replicas.has_unusable.notified() => {
+                    self.applier.look_for_unusable().await;
+                }
             }
         }
     }
@@ -304,6 +306,7 @@ struct Tidied {
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
     replicas.logs.choose_formats(image);
+    let looked_incomplete = !missing_logs(dir)?.is_empty();
     inventory::restore_topic_ids(dir, image)?;
     let mut stored = checkpoints::read(dir)?;
     // If no replica is known to have all committed records, the controller relies on the replicas
@@ -318,7 +321,12 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
         // A power loss can remove a folder that was never flushed. Nobody can restore such a
         // folder, so its partition gets a new log.
         missing.retain(|name| stored.get(name).is_some_and(|it| 0 < it.recovery_point));
+    } else if looked_incomplete {
+        let end = |name| stored.get(name).map_or(0, |it| it.high_watermark);
+        let ends = missing.iter().map(|it| (it.clone(), end(it)));
+        *replicas.missing_logs.lock() = Some(ends.collect());
     }
+
     missing.retain(|name| {
         let topic = image.topic(&name.topic);
         let partition = topic.and_then(|topic| topic.partition(name.partition));

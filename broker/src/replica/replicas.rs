@@ -3,11 +3,11 @@
 //! Requests find a partition here, and the loops in [`background`](super::background) go through
 //! all of them. Only [`apply`](super::apply) adds and removes partitions.
 
-use std::sync::atomic::AtomicBool;
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicI64, Ordering},
+        atomic::{AtomicBool, AtomicI64, Ordering},
     },
     time::Duration,
 };
@@ -21,7 +21,7 @@ use odradek_storage::{
     log_dir::{LogDir, LogDirError},
     recovery::Recovery,
 };
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
@@ -66,10 +66,13 @@ pub(crate) struct Replicas {
     pub(super) has_unusable: Notify,
     /// Whether a log with tiered records may have been set aside.
     pub(super) has_tiered_strays: AtomicBool,
+    /// If folders were missing at a start without a reboot: the high watermarks of those logs that
+    /// are not replaced yet.
+    pub(super) missing_logs: Mutex<Option<BTreeMap<TopicPartition, i64>>>,
     pub(super) backlog: Backlog,
     pub(crate) lost_leaders: LostLeaders,
     /// The number of registered brokers.
-    pub(super) brokers: parking_lot::Mutex<usize>,
+    pub(super) brokers: Mutex<usize>,
     /// The epoch of this broker's registration; -1 before the first one.
     broker_epoch: AtomicI64,
     start_report: OnceLock<StartReport>,
@@ -134,9 +137,10 @@ impl Replicas {
             deletions: Deletions::new(clock),
             has_unusable: Notify::new(),
             has_tiered_strays: AtomicBool::new(true),
+            missing_logs: Mutex::default(),
             backlog: Backlog::default(),
             lost_leaders: LostLeaders::default(),
-            brokers: parking_lot::Mutex::new(1),
+            brokers: Mutex::new(1),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),
         }

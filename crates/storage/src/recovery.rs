@@ -69,9 +69,14 @@ pub struct Recovery {
     pub missing_from: Option<i64>,
     /// The last process synced each append before it was acknowledged.
     pub was_synced: bool,
+    /// The last stop does not explain the bytes that were cut off, so they may be acknowledged.
+    pub has_cut_records: bool,
     /// An index of aborted transactions was damaged, and the log was read in its place.
     pub had_damaged_aborts: bool,
 }
+
+/// How far recovery looks for a valid batch after a bad one.
+const SEARCH_BYTES_MAX: u32 = 4 << 20;
 
 /// The error for a file that ends where a batch is expected.
 const MISSING: BatchError = BatchError::Incomplete {
@@ -272,7 +277,14 @@ impl Opening<'_> {
                 // The death of a process can only leave a batch incomplete.
                 if !is_torn && self.options.previous_stop == PreviousStop::ProcessDied {
                     self.suspect(end.next_offset);
+                    self.recovery.has_cut_records = true;
+                } else if self.options.config.flush_messages == 1
+                    || self.options.previous_stop == PreviousStop::ProcessDied
+                {
+                    self.recovery.has_cut_records =
+                        is_followed_by_batch(segment, end.position, end.next_offset)?;
                 }
+
                 self.cut(segments, index, end.position)?;
             }
             self.check_not_short(segment, end.position, end.next_offset)?;
@@ -415,8 +427,8 @@ impl Opening<'_> {
     }
 
     /// The first offset whose epoch the log keeps. A crash may have interrupted a restart at the
-    /// end of a history. So the history's epochs count only together with the producers at the first
-    /// segment, or with later records: a full disk may have had no room for those producers.
+    /// end of a history. So the history's epochs count only together with the producers at the
+    /// first segment, or with later records: a full disk may have had no room for those producers.
     fn first_known(&self, first_offset: i64, end_offset: i64) -> Result<i64, IoError> {
         let Some(start) = self.options.history_start.filter(|it| *it < first_offset) else {
             return Ok(first_offset);
@@ -446,6 +458,15 @@ impl Opening<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether a valid batch follows the bad one at `position`. Then that one was not the last write.
+fn is_followed_by_batch(segment: &Segment, position: u32, offset: i64) -> Result<bool, OpenError> {
+    let end = segment
+        .size()
+        .min(position.saturating_add(SEARCH_BYTES_MAX));
+    let mut walk = BatchWalk::verified_from(segment.log(), position..end, 0)?;
+    Ok(walk.search(|it| offset < it.base_offset)?.is_some())
 }
 
 /// Removes the files of a segment, and the producer snapshot at its start.

@@ -82,6 +82,25 @@ mod tests {
     };
 
     #[test]
+    fn a_bad_batch_before_a_valid_one_is_no_torn_tail() {
+        for (from_end, has_cut_records) in [(1, false), (100, true)] {
+            let place = Place::new(LogConfig {
+                flush_messages: 1,
+                ..LogConfig::default()
+            });
+            fill_to(&mut place.open(), 5, 10);
+            let path = place.file(&place.file_names(".log")[0]);
+            let mut bytes = std::fs::read(&path).unwrap();
+            let at = bytes.len() - from_end;
+            bytes[at] ^= 1;
+            std::fs::write(&path, bytes).unwrap();
+            let recovery = place.try_open(PreviousStop::PageCacheLost, 0).unwrap().1;
+            assert!(0 < recovery.bytes_truncated);
+            assert_eq!(recovery.has_cut_records, has_cut_records);
+        }
+    }
+
+    #[test]
     fn only_a_log_that_was_synced_up_to_the_power_loss_says_so() {
         let synced = LogConfig {
             flush_messages: 1,

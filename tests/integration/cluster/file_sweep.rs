@@ -459,10 +459,18 @@ async fn replicas_heal_files_that_change_after_a_crash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_only_replica_rebuilds_derived_files() {
-    let mut sweep = Sweep::start(&ALONE, &DAMAGES).await;
-    sweep.damage_while_running().await;
-    sweep.damage_while_stopped().await;
-    sweep.damage_while_killed().await;
+    Sweep::start(&ALONE, &DAMAGES)
+        .await
+        .damage_while_running()
+        .await;
+    Sweep::start(&ALONE, &DAMAGES)
+        .await
+        .damage_while_stopped()
+        .await;
+    Sweep::start(&ALONE, &DAMAGES)
+        .await
+        .damage_while_killed()
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

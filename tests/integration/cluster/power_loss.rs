@@ -1,9 +1,17 @@
 //! All replicas lose what they have not synced.
 
-use std::fs;
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use odradek_client::{TopicPartition, admin::topics::NewTopic};
-use odradek_harness::{broker::Broker, http, power::Power, wait};
+use odradek_harness::{
+    broker::{Broker, Setup},
+    http,
+    power::Power,
+    wait,
+};
 use odradek_protocol::ErrorCode;
 use rdkafka::producer::Producer as _;
 use serde_json::Value;
@@ -15,7 +23,7 @@ use super::{
 use crate::{
     broker::admin_port::metric,
     cli,
-    librdkafka::client::{send_all, values},
+    librdkafka::client::{create_topic, producer, send_all, values},
     raw::{self, offsets::Position, wire::Wire},
 };
 
@@ -121,9 +129,9 @@ impl Site {
         offsets[&TopicPartition::new("t", 0)].offset
     }
 
-    fn commit(&self, offset: i64) {
+    fn commit(&self, topic: &str, offset: i64) {
         wait::until("the offset is committed", || {
-            let positions = [Position::at("t", 0, offset)];
+            let positions = [Position::at(topic, 0, offset)];
             let mut wires = self.cluster.brokers.iter().map(Wire::connect);
             let is_done =
                 |mut it| raw::offsets::commit(&mut it, "g", &positions) == [ErrorCode::None];
@@ -139,7 +147,7 @@ async fn a_loss_is_reported_until_it_is_dismissed_and_no_group_skips_the_new_rec
     site.cluster.admin().group_offsets("g").await.unwrap();
     site.restart().await;
     site.write("lost", 1000).await;
-    site.commit(1050);
+    site.commit("t", 1050);
     for broker in &site.cluster.brokers {
         let path = broker.log_dir().join("replication-offset-checkpoint");
         wait::until("the high watermark is on the disk", || {
@@ -158,7 +166,7 @@ async fn a_loss_is_reported_until_it_is_dismissed_and_no_group_skips_the_new_rec
     });
     site.write("new", 1000).await;
     assert_eq!(site.committed_offset().await, 100);
-    site.commit(1060);
+    site.commit("t", 1060);
     assert_eq!(site.committed_offset().await, 1060);
 
     site.restart().await;
@@ -246,4 +254,63 @@ async fn synced_replicas_elect_a_leader_without_the_replica_that_is_away() {
     site.cut(&[1, 2], None).await;
     assert_eq!(committed(&site.cluster, "t").len(), 20);
     assert!(site.reports_of_t().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_offset_of_an_offline_partition_has_an_epoch_that_shows_a_truncation() {
+    let mut site = Site::start(&[]).await;
+    let topic = NewTopic {
+        assignments: vec![vec![3]],
+        ..NewTopic::new("alone")
+    };
+    let admin = site.cluster.admin();
+    admin
+        .create_topics(vec![topic])
+        .await
+        .unwrap()
+        .remove(0)
+        .1
+        .unwrap();
+    admin.group_offsets("g").await.unwrap();
+    site.commit("alone", 7);
+    let epoch = async || {
+        let offsets = admin.group_offsets("g").await.unwrap();
+        offsets[&TopicPartition::new("alone", 0)].leader_epoch
+    };
+    assert_eq!(epoch().await, None);
+    site.cluster.broker_mut(3).stop();
+    site.cluster.wait_for("t", |it| it.isr.len() == 2).await;
+    let until = Instant::now() + wait::PATIENCE;
+    while epoch().await.is_none() {
+        assert!(Instant::now() < until, "the offset has no epoch");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_only_replica_reports_its_missing_files_and_no_intact_log() {
+    let mut broker = Setup::default().start();
+    for topic in ["gone", "headless", "intact"] {
+        create_topic(&broker, topic, 1, &[("segment.ms", "1")]).await;
+        for prefix in ["old", "new"] {
+            send_all(&producer(&broker, &[]), topic, Some(0), &values(prefix, 1)).await;
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+    broker.stop();
+    fs::remove_dir_all(broker.log_dir().join("gone-0")).unwrap();
+    for suffix in ["log", "index", "timeindex"] {
+        let _ = fs::remove_file(
+            broker
+                .log_dir()
+                .join(format!("headless-0/{:020}.{suffix}", 0)),
+        );
+    }
+    broker.start_again();
+    wait::until("two losses are reported", || {
+        let body = http::get(broker.admin_port(), "/v1/lost-records").ok()?.1;
+        let document: Value = serde_json::from_str(&body).ok()?;
+        let mut reports = document["reports"].as_array()?.iter();
+        let is_right = reports.all(|it| it["topic"] != "intact") && document["records"] == 3;
+        is_right.then_some(())
+    });
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use odradek_protocol::TopicPartition;
 use odradek_replication::ReplicaState;
 use odradek_storage::{log_dir::PreviousStop, recovery::Recovery};
 
@@ -31,34 +32,13 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
     });
     match partition {
         Ok((partition, recovery)) => {
-            if recovery.was_synced {
-                partition.update(ReplicaState::found_synced);
-            }
+            tell_of_end(replicas, to_open, &partition, &recovery);
+
             if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
                 partition
                     .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
             }
-            // An eviction leaves no other trace until the next checkpoint of the log starts.
-            let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
-            let is_evicted = partition.local_start().0 <= tiered_end;
-            // Without other replicas to ask, only the checkpoint proves that a backup is expired.
-            let is_alone = to_open.assignment.others.is_empty();
-            let backup = partition.pointer().filter(|it| it.start < it.backup_end());
-            let in_backup = backup
-                .filter(|_| is_alone)
-                .map(|it| it.start.max(to_open.stored.log_start));
-            let in_backup = in_backup.filter(|it| *it < partition.local_start().0);
-            if let Some(offset) = in_backup.or(recovery.missing_from).filter(|_| !is_evicted) {
-                if is_alone && in_backup.is_none() {
-                    tracing::warn!(
-                        partition = %to_open.identity,
-                        offset,
-                        "the first segment files are missing"
-                    );
-                } else {
-                    partition.update(|it| it.lacks_start_from(offset, partition.view()));
-                }
-            }
+            tell_of_start(replicas, to_open, &partition, &recovery);
             if let Some(offset) = recovery.suspect_from {
                 partition.update(|it| it.suspect_from(offset, partition.view()));
                 let partition = &to_open.identity;
@@ -88,6 +68,59 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 stored: to_open.stored,
             };
             (Slot::Offline(Arc::new(partition)), Recovery::default())
+        }
+    }
+}
+
+/// Tells the replica whether the last stop may have cost it the end of its log.
+fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, recovery: &Recovery) {
+    if recovery.was_synced {
+        partition.update(ReplicaState::found_synced);
+    }
+    let is_alone = log.assignment.others.is_empty();
+    if recovery.has_cut_records {
+        partition.update(ReplicaState::found_cut);
+    }
+    let name = TopicPartition::new(&*log.identity.topic, log.identity.index);
+    let missing = replicas
+        .missing_logs
+        .lock()
+        .as_mut()
+        .map(|it| it.remove(&name));
+    match missing.filter(|_| is_alone) {
+        Some(Some(end)) => partition.update(|it| it.found_replaced(end, partition.view())),
+        Some(None) => partition.update(ReplicaState::found_spared),
+        None => {}
+    }
+}
+
+/// Tells the replica if its first segment files are missing.
+fn tell_of_start(
+    replicas: &Replicas,
+    to_open: &LogToOpen,
+    partition: &Partition,
+    recovery: &Recovery,
+) {
+    // An eviction leaves no other trace until the next checkpoint of the log starts.
+    let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
+    let is_evicted = partition.local_start().0 <= tiered_end;
+    // Without other replicas to ask, only the checkpoint proves that a backup is expired.
+    let is_alone = to_open.assignment.others.is_empty();
+    let backup = partition.pointer().filter(|it| it.start < it.backup_end());
+    let in_backup = backup
+        .filter(|_| is_alone)
+        .map(|it| it.start.max(to_open.stored.log_start));
+    let in_backup = in_backup.filter(|it| *it < partition.local_start().0);
+    if let Some(offset) = in_backup.or(recovery.missing_from).filter(|_| !is_evicted) {
+        if is_alone && in_backup.is_none() {
+            tracing::warn!(
+                partition = %to_open.identity,
+                offset,
+                                        "the first segment files are missing"
+            );
+            partition.has_lost_start(replicas, offset..partition.local_start().0);
+        } else {
+            partition.update(|it| it.lacks_start_from(offset, partition.view()));
         }
     }
 }

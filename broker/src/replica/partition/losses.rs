@@ -3,10 +3,12 @@
 use std::{mem, ops::Range};
 
 use odradek_metadata::loss::{Cause, Loss, LossChange, Step};
+use odradek_storage::log_dir::PreviousStop;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Partition;
+use crate::replica::replicas::Replicas;
 
 /// Without a controller, further losses are only in the log.
 const FOUND_MAX: usize = 100_000;
@@ -47,7 +49,14 @@ impl Partition {
         }
     }
 
-    /// Sends that report soon.
+    /// Reports the missing first segments, unless a crash may have interrupted their deletion.
+    pub(crate) fn has_lost_start(&self, replicas: &Replicas, offsets: Range<i64>) {
+        if replicas.log_dir().previous_stop() == PreviousStop::Clean && !offsets.is_empty() {
+            self.has_lost(Cause::Corruption, offsets);
+        }
+    }
+
+    /// Sends the report of [`loss_of`](Self::loss_of) soon.
     pub(crate) fn has_lost(&self, cause: Cause, offsets: Range<i64>) {
         let (change, found) = (self.loss_of(cause, offsets), &self.services.found_losses);
         let mut changes = found.changes.lock();

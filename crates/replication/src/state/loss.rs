@@ -6,16 +6,50 @@ use odradek_protocol::LeaderEpoch;
 use super::ReplicaState;
 use crate::{health::LogHealth, log::LogFacts};
 
+/// The findings of the start about the end of the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum LastStop {
+    Unknown,
+    Synced,
+    Spared,
+    Cut,
+}
+
 impl ReplicaState {
     /// The last process synced each append before it acknowledged it.
-    pub const fn found_synced(&mut self) {
-        self.was_synced = self.lost.end <= self.lost.start;
+    pub fn found_synced(&mut self) {
+        if !self.has_lost_end() {
+            self.last_stop = LastStop::Synced;
+        }
+    }
+
+    /// The broker has lost other logs, and no page cache. That explains its unclean start.
+    pub fn found_spared(&mut self) {
+        if !self.has_lost_end() {
+            self.last_stop = LastStop::Spared;
+        }
+    }
+
+    /// Recovery has cut off records that may be acknowledged.
+    pub const fn found_cut(&mut self) {
+        self.last_stop = LastStop::Cut;
+    }
+
+    /// This log replaces a missing one, which had this high watermark.
+    pub fn found_replaced(&mut self, high_watermark: i64, log: &impl LogFacts) {
+        if log.end() < high_watermark {
+            self.lost = log.end()..high_watermark;
+        }
     }
 
     /// Whether the log has every record that this replica has acknowledged, even after a power
     /// loss.
     pub fn is_synced(&self) -> bool {
-        self.was_synced && self.health == LogHealth::Sound && self.missing_start.is_empty()
+        self.last_stop == LastStop::Synced && self.is_whole()
+    }
+
+    fn is_whole(&self) -> bool {
+        self.health == LogHealth::Sound && self.missing_start.is_empty()
     }
 
     /// Whether the controller may elect this replica.
@@ -23,14 +57,17 @@ impl ReplicaState {
         self.is_electable
     }
 
-    /// Whether the checkpoint had a high watermark above the log end, and nobody has been told.
+    /// Whether the start has found the log too short, and nobody has been told.
     pub fn has_lost_end(&self) -> bool {
-        !self.lost.is_empty()
+        !self.lost.is_empty() || self.last_stop == LastStop::Cut
     }
 
     /// The metadata has the loss now.
     pub const fn loss_is_reported(&mut self) {
         self.lost = 0..0;
+        if matches!(self.last_stop, LastStop::Cut) {
+            self.last_stop = LastStop::Unknown;
+        }
     }
 
     /// The verdict on a loss that an election has left unsettled. `None` until this replica leads,
@@ -45,8 +82,8 @@ impl ReplicaState {
         let own_start = leader
             .epoch_start()
             .filter(|_| epoch <= self.leader_epoch)?;
-        let is_whole = has_rebooted
-            && self.is_synced()
+        let is_spared = self.last_stop == LastStop::Spared && self.is_whole();
+        let is_whole = (has_rebooted && self.is_synced() || is_spared)
             && (leader.replicas(), epoch, pending.cause)
                 == (1, self.leader_epoch, Cause::PowerLoss);
         // A mirror copies its source again.

@@ -80,8 +80,7 @@ pub struct ReplicaState {
     high_watermark: i64,
     /// From the log end at the start up to the high watermark of the checkpoint, if that is higher.
     lost: Range<i64>,
-    /// See [`Self::is_synced`].
-    was_synced: bool,
+    last_stop: loss::LastStop,
     /// Whether this replica has asked for a comparison of the logs, since it last was restored.
     has_asked_others: bool,
     /// The log end, without unfinished appends.
@@ -198,7 +197,7 @@ impl ReplicaState {
             } else {
                 0..0
             },
-            was_synced: false,
+            last_stop: loss::LastStop::Unknown,
             has_asked_others: false,
             last_copy: last_copy::LastCopy::Unneeded,
             log_end: log.end(),

@@ -283,7 +283,10 @@ impl ReplicaState {
     /// election has cost.
     pub fn truncated(&mut self, truncation: Truncation, log_end: i64) -> Range<i64> {
         let Truncation { permit, overruled } = truncation;
-        self.was_synced &= self.is_electable;
+        if !self.is_electable {
+            self.last_stop = super::loss::LastStop::Unknown;
+        }
+
         match permit.cut {
             Cut::From(_) => self.health.truncated_at(log_end),
             Cut::RestartAt(_) => {

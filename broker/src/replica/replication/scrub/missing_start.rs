@@ -13,7 +13,7 @@ use odradek_replication::ReplicaState;
 
 use super::repair::{NoCopy, Repair};
 
-/// What the other replicas know about a missing record.
+/// The other replicas' knowledge of a missing record.
 enum Fate {
     /// A replica has it, or does not answer.
     Unknown,
@@ -30,7 +30,8 @@ impl Repair<'_> {
             self.partition.update(ReplicaState::give_up_start);
             return None;
         };
-        match self.fate(offsets.end - 1).await {
+        let fate = self.fate(offsets.end - 1).await;
+        match fate {
             Fate::Unknown => return Some(offsets),
             Fate::Deleted => self.partition.update(ReplicaState::give_up_start),
             Fate::Lost => self.partition.update(ReplicaState::replicas_lack_start),
@@ -44,6 +45,10 @@ impl Repair<'_> {
                 "scrub: the first segment files are missing: no replica has them"
             );
         }
+        if matches!(fate, Fate::Lost) {
+            self.partition.has_lost_start(self.scrub.replicas, offsets);
+        }
+
         left
     }
 
