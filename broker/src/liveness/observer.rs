@@ -346,8 +346,8 @@ impl Observer {
         }
     }
 
-    /// Like [`register`](Self::register), for a request on `connection`. A request of a dead process
-    /// may arrive after that of its successor, and then has the older connection. If its sender
+    /// Like [`register`](Self::register), for a request on `connection`. A dead process's
+    /// request may arrive after its successor's, and then has the older connection. If its sender
     /// lives, it asks again.
     pub(crate) async fn register_from(
         &self,

@@ -61,7 +61,7 @@ pub(crate) use odradek_replication::{
 };
 
 pub(crate) use apply::inventory::Incarnation;
-pub(crate) use apply::strays::tiered_strays;
+pub(crate) use apply::tiered_strays::tiered_strays;
 pub(crate) use catalog::PartitionError;
 pub(crate) use deletions::DeletedTopic;
 pub(crate) use gauges::gauges;

@@ -92,7 +92,8 @@ impl Repair<'_> {
             partition.update(|it| it.bucket_has_lost(offset..end.max(offset + 1)));
         } else {
             partition.update(|it| it.bucket_has_answered(view));
-            tracing::warn!(partition = %partition.identity(), offset, "scrub: repaired from the bucket");
+            let partition = partition.identity();
+            tracing::warn!(%partition, offset, "scrub: repaired from the bucket");
         }
         Ok(())
     }

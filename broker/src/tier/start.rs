@@ -65,7 +65,7 @@ impl Tier {
     /// A cluster without topics whose prefix belongs to another one may be that very cluster, on a
     /// volume that is not mounted. It must acknowledge nothing.
     async fn wait_for_own_prefix(&self, waits: impl Fn(&'static str)) {
-        // Whoever bootstraps a node has chosen a new cluster.
+        // A bootstrap request has chosen a new cluster.
         let is_checked = self.bucket.is_some() && !self.config.admin_bootstrap;
         let is_new = || {
             let image = self.metadata.image();

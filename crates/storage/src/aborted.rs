@@ -32,13 +32,15 @@ use crate::{
     error::IoError,
     index::transaction::AbortedTransaction,
     producer_state::EndedTransaction,
-    restored::Aborted,
     segment::{TRANSACTION_INDEX_SUFFIX, base_offset_in, segment_path},
     segments::Segments,
 };
 
 /// The file with the checksum of a `.txnindex` file.
 const CHECKSUM_SUFFIX: &str = ".txncrc";
+
+/// A transaction that the backup knows as aborted: its producer, and its offsets up to its marker.
+pub type Aborted = (i64, std::ops::RangeInclusive<i64>);
 
 /// A search skips this many entries at once. A long transaction holds the last stable offset back,
 /// so a search within that transaction passes all transactions that were aborted meanwhile.

@@ -19,8 +19,7 @@ use crate::{
     state::LogState,
 };
 
-/// A transaction that the backup knows as aborted: its producer, and its offsets up to its marker.
-pub type Aborted = (i64, std::ops::RangeInclusive<i64>);
+pub use crate::aborted::Aborted;
 
 /// A segment that is being restored. Its files are removed if it is dropped before its use. The log
 /// must not be compacted meanwhile.

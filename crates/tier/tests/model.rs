@@ -314,23 +314,25 @@ impl World {
     /// Another replica is the first source. The rest is for the replica's state to decide.
     fn scrub(&mut self, at: usize) -> Option<()> {
         let Replica { log, state } = &self.replicas[at];
-        let missing = state.missing_start(log);
-        let offset = missing.as_ref().map(|it| it.start).or_else(|| log.hole())?;
-        let is_with_peer = self.replicas.iter().any(|it| it.log.has(offset));
+        let is_with_peer = |offset| self.replicas.iter().any(|it| it.log.has(offset));
+        if let Some(missing) = state.missing_start(log) {
+            // The scrub asks for the last missing record.
+            let last = missing.end - 1;
+            if is_with_peer(last) {
+                let mut log = log.clone();
+                (log.slots[last as usize], log.start) = (Slot::Record, last);
+                self.replicas[at] = self.started(at, log, missing.start);
+            } else {
+                self.replicas[at].state.replicas_lack_start();
+            }
+            return Some(());
+        }
+        let offset = log.hole()?;
+        let is_with_peer = is_with_peer(offset);
         let Replica { log, state } = &mut self.replicas[at];
         if is_with_peer {
-            (log.slots[offset as usize], log.start) = (Slot::Record, log.start.min(offset));
+            log.slots[offset as usize] = Slot::Record;
             state.bucket_has_answered(log);
-        } else if missing.is_some() {
-            // The files after the first one may be with a peer.
-            let rest = offset + 1..log.start;
-            if rest
-                .clone()
-                .any(|next| self.replicas.iter().any(|it| it.log.has(next)))
-            {
-                return None;
-            }
-            self.replicas[at].state.replicas_lack_start();
         } else if state
             .permit_hole_write_off(offset..offset + 1, &[])
             .is_some()
@@ -377,7 +379,8 @@ impl World {
     }
 }
 
-/// Returns the number of states. `budgets` limits losses, elections, outages, expiries and compactions.
+/// Returns the number of states. `budgets` limits losses, elections, outages, expiries and
+/// compactions.
 fn explore(replicas: usize, budgets: [u8; 5]) -> usize {
     let each = |of: fn(usize) -> Event| (0..replicas).map(of).collect::<Vec<_>>();
     let losses = (0..replicas).flat_map(|at| (0..END - 1).map(move |it| Event::Lose(at, it)));

@@ -152,14 +152,33 @@ async fn a_deleted_key_does_not_come_back_with_the_segment_of_its_value() {
     configure(
         &broker,
         "t",
-        "cleanup.policy=compact,delete.retention.ms=0,min.cleanable.dirty.ratio=0",
+        "cleanup.policy=compact,segment.ms=1,delete.retention.ms=1,min.cleanable.dirty.ratio=0",
     );
-    let is_compacted = |broker: &Broker| (read(broker) == ["kept", "last"]).then_some(());
-    wait::until("the tombstone is purged", || is_compacted(&broker));
+    compact_until(&broker, &["kept", "last"]).await;
     broker.stop();
     bucket.repair();
     fs::remove_file(broker.log_dir().join(format!("t-0/{:020}.log", 0))).unwrap();
     broker.start_again();
     wait_for_repairs(&broker, 1);
-    wait::until("the log is compacted again", || is_compacted(&broker));
+    compact_until(&broker, &["kept", "last"]).await;
+}
+
+/// Only a later compaction purges a tombstone, so this writes new segments.
+async fn compact_until(broker: &Broker, expected: &[&str]) {
+    let client = producer(broker, &[]);
+    let purge = async {
+        while !read(broker)
+            .iter()
+            .filter(|it| *it != "filler")
+            .eq(expected)
+        {
+            let record = FutureRecord::to("t").key("filler").payload("filler");
+            client
+                .send(record, PATIENCE)
+                .await
+                .map_err(|it| it.0)
+                .unwrap();
+        }
+    };
+    tokio::time::timeout(PATIENCE, purge).await.unwrap();
 }

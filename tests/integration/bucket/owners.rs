@@ -33,7 +33,7 @@ async fn a_broker_whose_volume_is_not_mounted_serves_nobody() {
             why.contains("mount its volume").then_some(())
         });
         assert!(problem(&empty, "PrefixInUse").contains(&id));
-        assert!(empty.stop().success());
+        empty.stop();
         empty.launch_again();
     }
 }

@@ -181,7 +181,9 @@ async fn a_damaged_compacted_log_does_not_replace_its_backup() {
     broker.allow_error("damaged");
     broker.start_again();
     tier_when(&broker, "the upload is refused", |it| {
-        it["problem"].to_string().contains("keeps its old copy")
+        it["problem"]
+            .to_string()
+            .contains("the bucket keeps what it has")
     });
     let id = cluster_id(&broker);
     drop(broker);

@@ -362,6 +362,11 @@ async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
         .unwrap();
     let offsets = admin.backup_group_offsets("copy", None).await.unwrap();
     assert!(offsets.keys().eq(["open"]));
+    let all = admin.backup_offsets_of("copy", None, &[]).await;
+    assert_eq!(
+        all.unwrap_err().code(),
+        Some(ErrorCode::GroupAuthorizationFailed)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -156,9 +156,8 @@ pub(super) fn open(
     };
     let (mut opened, recovery) = match Log::open(&logs.context, options.clone()) {
         // Only another replica has the epochs of a history. The batches have the others.
-                Err(OpenError::LeaderEpochs(CheckpointError::Malformed { .. }))
+        Err(OpenError::LeaderEpochs(CheckpointError::Malformed { .. }))
             if log.assignment.others.is_empty() =>
-
         {
             let _ = logs
                 .dir

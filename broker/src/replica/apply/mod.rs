@@ -19,6 +19,7 @@
 //! - [`turns`]: leaves room on the disk pool for other upkeep.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //! - [`strays`]: deletes the folders of topics that were deleted while this broker was down.
+//! - [`tiered_strays`]: those that wait for the bucket.
 //!
 //! **Invariant:** a partition that is being opened misses no change of its role. The partition
 //! first becomes visible in the catalog, and then takes its role from the latest image.
@@ -31,6 +32,7 @@ mod pointers;
 mod repair;
 pub(super) mod strays;
 mod synced;
+pub(super) mod tiered_strays;
 mod turns;
 
 use std::{

@@ -1,17 +1,15 @@
 //! Deletes the folders that were set aside (`-stray`), when their topic is known to be deleted.
-//! Finds those that wait until the bucket has shown their [tiered records](tiered_strays).
 //!
-//! **Invariant:** a folder of an unknown topic goes only if the metadata lists its topic id as deleted. The
+//! **Invariant:** a folder is deleted only if the metadata lists its topic id as deleted. The
 //! absence of a topic proves nothing: the metadata may be behind, restored from a backup or new,
 //! and the folder may come from another cluster.
 
 use std::{
-    ops::Range,
     path::{Path, PathBuf},
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
 };
 
-use odradek_metadata::{ConfigMap, MetadataImage, tier_records::Pointer};
+use odradek_metadata::{ConfigMap, MetadataImage};
 use odradek_protocol::TopicPartition;
 use odradek_storage::{
     checkpoint::PartitionMetadata,
@@ -22,7 +20,6 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::inventory::is_spare;
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{log_dirs::Logs, replicas::Replicas},
@@ -97,91 +94,10 @@ pub(super) fn delete(logs: &Logs, name: &str, partition: &TopicPartition) -> Opt
     Some(to)
 }
 
-/// A log of a tiered partition that was set aside.
-#[derive(Debug)]
-pub(crate) struct TieredStray {
-    name: String,
-    partition: TopicPartition,
-    pub(crate) pointer: Arc<Pointer>,
-    /// The tiered offsets that it may have.
-    pub(crate) offsets: Range<i64>,
-    /// Whether the replicas have all its other records.
-    pub(crate) is_spare: bool,
-}
-
 /// Whether the other replicas may have evicted records of this partition.
 pub(super) fn needs_objects(image: &MetadataImage, topic_id: Uuid, index: i32) -> bool {
     image
         .tier
         .pointer(topic_id, index)
         .is_some_and(|it| it.history().is_some())
-}
-
-/// Lists the directory only while there may be such logs.
-pub(crate) async fn tiered_strays(
-    replicas: &Arc<Replicas>,
-    image: Arc<MetadataImage>,
-) -> Vec<TieredStray> {
-    if !replicas.has_tiered_strays.swap(false, Ordering::Relaxed) {
-        return Vec::new();
-    }
-    let list = move |replicas: &Replicas| {
-        let folders = replicas.logs.dir.partitions().ok()?.into_iter();
-        let strays = folders.filter_map(|folder| match folder {
-            PartitionDir::Stray(name) => TieredStray::of(replicas, &image, name),
-            _ => None,
-        });
-        Some(strays.collect::<Vec<_>>())
-    };
-    let found = replicas.blocking(list).await.flatten();
-    let may_be_left = found.as_ref().is_none_or(|it| !it.is_empty());
-    replicas
-        .has_tiered_strays
-        .fetch_or(may_be_left, Ordering::Relaxed);
-    found.unwrap_or_default()
-}
-
-impl TieredStray {
-    /// Blocks.
-    fn of(replicas: &Replicas, image: &MetadataImage, name: String) -> Option<Self> {
-        let (dir, partition) = (&replicas.logs.dir, PartitionDir::partition_of_stray(&name)?);
-        let path = dir.path().join(&name);
-        let topic_id = PartitionMetadata::read(&**dir.disk(), &path)
-            .ok()??
-            .topic_id;
-        let pointer = image.tier.pointer(topic_id, partition.partition)?;
-        let files = dir.disk().list(&path).ok()?;
-        let bases = files
-            .iter()
-            .filter_map(|it| it.name.strip_suffix(".log")?.parse::<i64>().ok());
-        let first = bases.min().unwrap_or(i64::MAX);
-        (0 < pointer.tiered_end).then(|| Self {
-            is_spare: is_spare(
-                dir,
-                &name,
-                partition.partition,
-                image,
-                replicas.config.node_id,
-            ),
-            offsets: first.max(pointer.start)..pointer.tiered_end,
-            pointer: Arc::clone(pointer),
-            name,
-            partition,
-        })
-    }
-
-    /// The broker has just seen the objects of its offsets.
-    pub(crate) async fn delete(self, replicas: &Arc<Replicas>) {
-        tracing::info!(
-            name = self.name,
-            "deleting a log whose records the bucket has"
-        );
-        let deleted = replicas.blocking(move |it| delete(&it.logs, &self.name, &self.partition));
-        let paths = deleted.await.flatten().into_iter().collect();
-        replicas.deletions.add(PendingDeletion {
-            due_ms: replicas.now_ms(),
-            paths,
-            bytes: 0,
-        });
-    }
 }

@@ -2,6 +2,7 @@
 //!
 //! - [`requests`]: answers the questions of clients
 //! - [`catalog`]: finds a topic in the restore points
+//! - [`points`]: reads the restore point that a request selects
 //! - [`sources`]: adds the end of a deleted topic, or a range of time
 //! - [`group_offsets`]: reads committed offsets from a restore point
 //! - [`leaders`]: takes each led partition through its stages
@@ -12,6 +13,7 @@
 mod catalog;
 mod group_offsets;
 mod leaders;
+mod points;
 mod requests;
 mod segments;
 mod sources;
@@ -42,7 +44,8 @@ async fn report_loss(tier: &Tier, led: &Led, offsets: Range<i64>) -> Result<(), 
     }
     let (first, last) = (offsets.start, offsets.end - 1);
     let loss = format!(
-        "the offsets {first} to {last} are lost: the backup lacks them, or an object is missing or corrupt"
+        "the offsets {first} to {last} are lost: the backup lacks them, or an object is missing \
+         or corrupt"
     );
     tracing::warn!(partition = %led.partition.identity(), "restore: {loss}");
     let report = RestoreReport {

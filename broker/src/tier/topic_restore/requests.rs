@@ -2,13 +2,12 @@
 //!
 //! Only the bucket's thread may use the store, so each lookup waits in a queue.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use odradek_metadata::{
-    MetadataImage, TopicImage,
+    MetadataImage,
     decide::{
         Refusal,
-        tier::restore::Cut,
         topic_restore::{self, Source},
     },
     tier_records::RestoredEnd,
@@ -20,11 +19,7 @@ use odradek_protocol::{
         RESTORES, SOURCE, TopicConfig, TopicSelector,
     },
 };
-use odradek_tier::{
-    names::CheckpointName,
-    restore_points::{self, RestorePoint, format_time},
-    store::StoreError,
-};
+use odradek_tier::names::CheckpointName;
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -32,20 +27,18 @@ use tokio::{
 };
 
 use super::{
-    catalog::{Catalog, describe, selects},
+    catalog::{Catalog, describe},
     group_offsets,
+    points::{find, not_found, point_at, point_named, refresh, refusal, source_in},
     sources::{self, Wanted},
 };
-use crate::tier::{Tier, problems::TierError};
+use crate::tier::Tier;
 
 /// A lookup ends before the default `request.timeout.ms` of a client.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
 
 /// The cut of a busy topic takes longer than a request. It waits this long for the retry.
 const UNCLAIMED_MAX: Duration = Duration::from_mins(10);
-
-/// A client's clock may be ahead by this much.
-const SKEW_MS_MAX: i64 = 60_000;
 
 type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 
@@ -173,28 +166,6 @@ async fn answer<T>(mut reply: Reply<T>, work: impl Future<Output = Result<T, Ref
     }
 }
 
-async fn refresh(tier: &Tier, catalog: &mut Catalog, image: &MetadataImage) -> Result<(), Refusal> {
-    let bucket = tier.bucket().map_err(refusal)?;
-    // A share that is not mounted would look like a backup without topics.
-    tier.check_place().await.map_err(refusal)?;
-    catalog.refresh(bucket, image).await.map_err(refusal)
-}
-
-pub(super) async fn find(
-    tier: &Tier,
-    catalog: &mut Catalog,
-    image: &MetadataImage,
-    wanted: &TopicSelector,
-) -> Result<RestorePoint, Refusal> {
-    if 0 <= wanted.time_ms {
-        return point_at(tier, wanted.time_ms).await;
-    }
-    refresh(tier, catalog, image).await?;
-    let name = catalog.choose(wanted, image.topic(&wanted.name).map(|it| it.id))?;
-    let name = name.ok_or_else(|| not_found("No restore point has this topic."))?;
-    point_named(tier, name).await
-}
-
 /// The offsets of an existing topic: its own if it existed at that time, or those of its source.
 async fn offsets(
     tier: &Tier,
@@ -272,54 +243,6 @@ fn common_end(one: &[RestoredEnd], other: &[RestoredEnd]) -> i64 {
     apart.map(|it| it.end).min().unwrap_or(i64::MAX)
 }
 
-pub(super) async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {
-    let time = format_time(time_ms);
-    if tier.clock.now_ms() + SKEW_MS_MAX < time_ms {
-        let message = format!("{time} is in the future. Check its time zone.");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    }
-    let point = restore_points::at(tier.bucket().map_err(refusal)?, time_ms).await;
-    point
-        .map_err(refusal)?
-        .ok_or_else(|| not_found(format!("No restore point is as old as {time}.")))
-}
-
-async fn point_named(tier: &Tier, name: CheckpointName) -> Result<RestorePoint, Refusal> {
-    let read = tier.bucket().map_err(refusal)?.checkpoint(name).await;
-    let (checkpoint, image) = read.map_err(refusal)?;
-    Ok(RestorePoint {
-        name,
-        checkpoint,
-        image,
-    })
-}
-
-pub(super) fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Refusal> {
-    let (image, time_ms) = (point.image.clone(), point.checkpoint.created_ms);
-    let topic = image.topic(&wanted.name);
-    let topic =
-        topic.filter(|it| describe(&image, it, time_ms).is_some_and(|it| selects(wanted, &it)));
-    let Some(topic) = topic else {
-        let time = format_time(time_ms);
-        return Err(not_found(format!(
-            "The restore point of {time} does not have this topic."
-        )));
-    };
-    Ok(Source {
-        generation: point.name.generation,
-        checkpoint: point.name.sequence,
-        time_ms,
-        is_complete: point.checkpoint.is_complete,
-        topic: TopicImage::clone(topic),
-        image,
-        cut: Cut::default(),
-        first: None,
-        unfinished: Vec::new(),
-        local_bytes: Vec::new(),
-        free_bytes: BTreeMap::new(),
-    })
-}
-
 fn with_configs(source: &Source) -> Option<BackupTopic> {
     let configs = source.image.configs.of_topic(&source.topic.name);
     let configs = configs.iter().map(|(key, value)| TopicConfig {
@@ -331,29 +254,6 @@ fn with_configs(source: &Source) -> Option<BackupTopic> {
         configs: configs.collect(),
         ..topic
     })
-}
-
-fn not_found(message: impl Into<String>) -> Refusal {
-    Refusal::new(ErrorCode::ResourceNotFound, message)
-}
-
-/// Clients repeat a request only after `KafkaStorageError`.
-pub(super) fn refusal(error: impl Into<TierError>) -> Refusal {
-    let (code, cause) = match error.into() {
-        TierError::NoUrl => (
-            ErrorCode::InvalidConfig,
-            "this broker has no tier.url".to_owned(),
-        ),
-        TierError::Outdated => (
-            ErrorCode::InvalidConfig,
-            "this cluster does not own the prefix".to_owned(),
-        ),
-        error @ TierError::Store(StoreError::Failed(_)) => {
-            (ErrorCode::KafkaStorageError, error.to_string())
-        }
-        error => (ErrorCode::UnknownServerError, error.to_string()),
-    };
-    Refusal::new(code, format!("The backup cannot be read: {cause}."))
 }
 
 #[cfg(test)]

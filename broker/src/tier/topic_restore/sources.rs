@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     catalog::Catalog,
-    requests::{find, point_at, refusal, source_in},
+    points::{find, point_at, refusal, source_in},
 };
 use crate::tier::{Tier, control::cut, problems::TierError, stored};
 
@@ -26,7 +26,7 @@ const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
 /// No leader still works on a topic whose last restore point is older.
 const RECENT_MS: i64 = 6 * 60 * 1000;
 
-/// What a client wants restored.
+/// The records that a client asks for.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Wanted {
     pub(crate) topic: TopicSelector,
@@ -75,7 +75,7 @@ pub(super) async fn of(
         .map(|it| first.image.tier.pointer_or_new(topic_id, it).start);
     Ok(Source {
         cut: cut_of(tier, &point, &source).await.map_err(refusal)?,
-        local_bytes: local_bytes(tier, &source, &first).await.map_err(refusal)?,
+        local_bytes: local_bytes(tier, &source, &first).await,
         first: wanted
             .until_ms
             .map(|_| (first.checkpoint, starts.collect())),
@@ -167,11 +167,14 @@ async fn cut_of(
 
 /// The bytes of each partition that do not stay in the bucket. Within a range of time, the offsets
 /// that neither of its two ends has count as records of the average size.
-async fn local_bytes(tier: &Tier, last: &Source, first: &Source) -> Result<Vec<u64>, TierError> {
+async fn local_bytes(tier: &Tier, last: &Source, first: &Source) -> Vec<u64> {
     let mut all = Vec::new();
     for partition in 0..last.topic.partitions.len() as i32 {
         let pointer = last.image.tier.pointer_or_new(last.topic.id, partition);
-        let chunks = stored::chunks(tier, &last.image, &pointer).await?;
+        // Tails are small, and the restore itself reports one that cannot be read.
+        let chunks = stored::chunks(tier, &last.image, &pointer)
+            .await
+            .unwrap_or_default();
         let in_tails: i64 = chunks.iter().map(|it| i64::from(it.1.block.len)).sum();
         let bytes = in_tails + if pointer.is_tiered { 0 } else { pointer.bytes };
         let start = first
@@ -182,5 +185,5 @@ async fn local_bytes(tier: &Tier, last: &Source, first: &Source) -> Result<Vec<u
         let offsets_from = |start: i64| (pointer.backup_end() - start).max(1) as f64;
         all.push((bytes as f64 * offsets_from(start) / offsets_from(pointer.start)) as u64);
     }
-    Ok(all)
+    all
 }

@@ -44,7 +44,8 @@ pub(super) async fn run(tier: &Tier) {
         let until = topic.deleted_at + ATTEMPTS_FOR;
         while let Err(error) = Box::pin(finish(tier, &topic)).await {
             if until <= Instant::now() {
-                tracing::warn!(topic = &*topic.name, %error, "the backup lacks the end of a deleted topic");
+                let topic = &*topic.name;
+                tracing::warn!(topic, %error, "the backup lacks the end of a deleted topic");
                 break;
             }
             sleep(tier.tick()).await;

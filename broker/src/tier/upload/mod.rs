@@ -32,5 +32,11 @@ use super::Tier;
 
 pub(super) async fn run(tier: &Arc<Tier>) {
     // The simulation must be repeatable.
-    tokio::join!(biased; tails::run(tier), queue::run(tier), endings::run(tier), progress::watch(tier));
+    tokio::join!(
+        biased;
+        tails::run(tier),
+        queue::run(tier),
+        endings::run(tier),
+        progress::watch(tier),
+    );
 }

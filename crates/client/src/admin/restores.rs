@@ -159,34 +159,46 @@ impl Admin {
 
     /// The offsets that each consumer group had at `time_ms` in the existing topic `name`, or in
     /// its source. Without a time, they are from the restore point of the topic's restore. Commits
-    /// nothing. Needs Alter on the cluster, and Describe on each of these groups.
+    /// nothing. Needs Alter on the cluster. Omits the groups that the client may not describe.
     pub async fn backup_group_offsets(
         &self,
         name: &str,
         time_ms: Option<i64>,
     ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
-        self.backup_offsets_of(name, time_ms, &[]).await
+        self.read_backup_offsets(wire::GROUP_OFFSETS, name, time_ms)
+            .await
     }
 
-    /// The [`backup_group_offsets`](Self::backup_group_offsets) of `groups`, or of all groups if that
-    /// is empty.
+    /// The [`backup_group_offsets`](Self::backup_group_offsets) of the `wanted` groups. If that
+    /// list is empty, it returns all groups, and fails if the client may not describe one.
     pub async fn backup_offsets_of(
         &self,
         name: &str,
         time_ms: Option<i64>,
         wanted: &[String],
     ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
-        let (topic, name, id) = (Arc::<str>::from(name), name.to_owned(), None);
         let kind = if wanted.is_empty() {
             wire::ALL_GROUP_OFFSETS
         } else {
             wire::GROUP_OFFSETS
         };
+        let mut groups = self.read_backup_offsets(kind, name, time_ms).await?;
+        groups.retain(|group, _| wanted.is_empty() || wanted.contains(group));
+        Ok(groups)
+    }
+
+    async fn read_backup_offsets(
+        &self,
+        kind: i8,
+        name: &str,
+        time_ms: Option<i64>,
+    ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
+        let (topic, name, id) = (Arc::<str>::from(name), name.to_owned(), None);
         let mut query = query(kind, &RestoreSource { name, id, time_ms });
         let mut groups = BTreeMap::<_, ByPartition<_>>::new();
         while 0 <= query.cursor {
             let what = "read the offsets of groups from the backup";
-            let mut page = match self.ask_backup(what, query.clone()).await {
+            let page = match self.ask_backup(what, query.clone()).await {
                 // An older broker knows only the kind that leaves groups out.
                 Err(error)
                     if query.kind != wire::GROUP_OFFSETS
@@ -197,8 +209,6 @@ impl Admin {
                 }
                 page => page?,
             };
-            page.offsets
-                .retain(|it| wanted.is_empty() || wanted.contains(&it.group_id));
             for found in page.offsets {
                 let (topic, partition) = (Arc::clone(&topic), found.partition);
                 let committed = CommittedOffset {

@@ -2,6 +2,7 @@
 
 use futures_util::future::join_all;
 use odradek_admin_api::broker::BrokerStatus;
+use odradek_admin_api::cluster::ClusterStatus;
 use odradek_admin_api::duty::BrokerDuty;
 
 use super::{bucket, bucket_health, busiest, health, mirrors};
@@ -75,10 +76,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     view.add(Block::Verdict(verdict(&findings)));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
-    let controller = cluster.controller.map(|id| {
-        let is_broker = cluster.controllers.iter().all(|it| it.id != id);
-        format!("{} {id}", if is_broker { "Broker" } else { "Node" })
-    });
+    let controller = controller_name(&cluster);
     let mut facts = vec![
         ("Brokers up", Cell::text(brokers_up)),
         ("Controller", Cell::optional(controller)),
@@ -95,6 +93,15 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let note = |id| Block::Note(format!("Cluster {id}"));
     view.blocks.extend(described.cluster_id.map(note));
     Ok(view)
+}
+
+fn controller_name(cluster: &ClusterStatus) -> Option<String> {
+    let id = cluster.controller?;
+    let is_broker = cluster.controllers.iter().all(|it| it.id != id);
+    Some(format!(
+        "{} {id}",
+        if is_broker { "Broker" } else { "Node" }
+    ))
 }
 
 /// `findings` has the worst one first.

@@ -175,8 +175,8 @@ fn check_space(created: &[Record], source: &Source) -> Result<(), Refusal> {
         {
             let (bytes, free) = (bytes.div_ceil(1 << 20), free >> 20);
             let message = format!(
-                "The restored topic needs {bytes} MiB on broker {broker}, which has only {free} MiB \
-                 free. Add disk space or delete records, and try again."
+                "The restored topic needs {bytes} MiB on broker {broker}, which has only {free} \
+                 MiB free. Add disk space or delete records, and try again."
             );
             return Err(Refusal::new(ErrorCode::PolicyViolation, message));
         }

@@ -405,7 +405,7 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
     for (in_sync, objects, restarts) in [
         (2, Seen, true),
         (2, Unreachable, false),
-        (1, Unreachable, true),
+        (1, Unreachable, false),
     ] {
         let mut assignment = Assignment {
             in_sync,
@@ -423,6 +423,7 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
         }
         state.looked_for_objects(objects);
         assert_eq!(state.leader_answered(EPOCH, &moved, &Log).is_ok(), restarts);
+        assert_eq!(state.is_in_the_way(), in_sync == 1);
     }
 }
 

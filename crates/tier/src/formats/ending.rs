@@ -1,6 +1,6 @@
 //! The end of a deleted topic: the records that no checkpoint has.
 //!
-//! A deleted topic has no pointers, so its last leaders cannot commit an upload. Each of them writes
+//! A deleted topic has no pointers, so its last leaders cannot commit an upload. Each writes
 //! tails, and then one such list of them.
 
 use odradek_metadata::{

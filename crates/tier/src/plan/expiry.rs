@@ -102,7 +102,7 @@ impl Walk {
     }
 }
 
-/// The change for a partition with this high watermark. `walk` is `None` if the store was not asked.
+/// The change at this high watermark. `walk` is `None` if the store was not asked.
 pub fn change(
     pointer: &Pointer,
     local: Local,

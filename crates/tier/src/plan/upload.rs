@@ -20,7 +20,7 @@ const REWRITE_AFTER_FOLDS: u32 = 24;
 /// After this many intervals, the pointer notes that the backup lacks records.
 const BEHIND_INTERVALS: u32 = 3;
 
-/// What the leader knows about its log without a look at the disk.
+/// The facts about the leader's log that need no look at the disk.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Log {
     /// The first offset on the disk.
