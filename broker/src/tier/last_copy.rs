@@ -162,12 +162,29 @@ impl Repair<'_> {
         Ok(())
     }
 
+    /// The transactions that began in the tails before `offset`. The segment objects list their
+    /// aborts, and end where no transaction is open.
+    async fn open_at(&self, offset: i64) -> Result<Transactions, TierError> {
+        let (mut transactions, mut next) = (Transactions::default(), self.pointer.end);
+        let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
+        while next < offset
+            && let Some(block) = blocks.next().await?
+        {
+            let mut batches = self.batches(block.bytes);
+            batches.retain(|it| (next + 1..=offset).contains(&it.header().next_offset()));
+            transactions.note_all(&batches);
+            next = block.offsets.end;
+        }
+        transactions.aborted.clear();
+        Ok(transactions)
+    }
+
     /// Puts the bucket's records into `room`. After a failure, returns the next offset that the
     /// bucket may have.
     async fn restore(&self, room: Range<i64>) -> Result<Option<i64>, TierError> {
         let mut next = room.start.max(self.pointer.start);
+        let (mut new, mut transactions) = (None::<RestoredSegment>, self.open_at(next).await?);
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
-        let (mut new, mut transactions) = (None::<RestoredSegment>, Transactions::default());
         let (now_ms, mut resumes_at) = (self.tier.clock.now_ms(), self.pointer.backup_end());
         while next < room.end
             && let Some(block) = blocks.next().await?
@@ -178,7 +195,7 @@ impl Repair<'_> {
             }
             let mut batches = self.batches(block.bytes);
             batches.retain(|it| (next + 1..=room.end).contains(&it.header().next_offset()));
-            batches.iter().for_each(|it| transactions.note(it));
+            transactions.note_all(&batches);
             next = block.offsets.end.min(room.end);
             let (begun, start) = (new.take(), room.start);
             let write = move |partition: &Partition| {
@@ -213,6 +230,12 @@ impl Repair<'_> {
 }
 
 impl Transactions {
+    fn note_all(&mut self, batches: &[RecordBatch]) {
+        for batch in batches {
+            self.note(batch);
+        }
+    }
+
     fn note(&mut self, batch: &RecordBatch) {
         let header = batch.header();
         let (producer, offset) = (header.producer_id, header.base_offset);

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
+use odradek_protocol::records::BatchHeader;
 use odradek_tier::{
     bucket::folder_of,
     formats::{
@@ -74,6 +75,9 @@ impl<'a> Blocks<'a> {
                 && let Some(bytes) = tier.unless_lost(|| bucket.block(&key, &block)).await?
             {
                 tier.counters.downloaded_bytes.inc_by(bytes.len() as u64);
+                // A log start inside a batch makes the chunk begin after its first record.
+                let first = BatchHeader::parse(&bytes).map_or(start, |it| it.base_offset);
+                let start = start.min(first.max(self.read_to));
                 self.read_to = block.end;
                 return Ok(Some(Stored {
                     offsets: start..block.end,

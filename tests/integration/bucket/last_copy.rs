@@ -182,3 +182,37 @@ async fn compact_until(broker: &Broker, expected: &[&str]) {
     };
     tokio::time::timeout(PATIENCE, purge).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_marker_aborts_the_records_in_earlier_segments() {
+    let bucket = Bucket::new();
+    let setup = bucket.setup().set("tier.backup.fold.ms", "3600000");
+    let mut broker = setup.set("log.scrub.interval.ms", "200").start();
+    broker.allow_error("records are damaged");
+    create_topic(&broker, "t", 1, &[("segment.ms", "60000")]).await;
+    let client = producer(&broker, &[("transactional.id", "a")]);
+    client.init_transactions(PATIENCE).unwrap();
+    let send = async |value: &str, minutes: i64| {
+        let record = FutureRecord::to("t").key(value).payload(value);
+        let sent = client.send(record.timestamp(now_ms() + minutes * 60_000), PATIENCE);
+        sent.await.map_err(|it| it.0).unwrap();
+    };
+    client.begin_transaction().unwrap();
+    send("aborted", 0).await;
+    send("aborted", 2).await;
+    client.abort_transaction(PATIENCE).unwrap();
+    client.begin_transaction().unwrap();
+    send("committed", 4).await;
+    client.commit_transaction(PATIENCE).unwrap();
+    wait::until("all is written", || {
+        (read(&broker) == ["committed"]).then_some(())
+    });
+    wait_for_backup(&broker);
+    broker.stop();
+    for file in files(&broker, 1) {
+        fs::remove_file(file).unwrap();
+    }
+    broker.start_again();
+    wait_for_repairs(&broker, 1);
+    assert_eq!(read(&broker), ["committed"]);
+}

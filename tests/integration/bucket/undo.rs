@@ -9,7 +9,9 @@ use super::{
     topic_restore::{RESTORE, fails, restore_point},
     wait_for_backup,
 };
-use crate::librdkafka::client::{create_topic, delete_topic, read_to_end, watermarks};
+use crate::librdkafka::client::{
+    create_topic, delete_topic, producer, read_to_end, send_all, values, watermarks,
+};
 
 /// The backup has the first ten of twenty records, and the store is down. The topic is deleted.
 async fn deleted_during_an_outage(bucket: &Bucket) -> Broker {
@@ -115,4 +117,38 @@ async fn all_groups_fails_if_a_group_is_hidden() {
             "Describe on each group",
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_that_no_restore_point_has_come_back() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    wait_for_backup(&broker);
+    bucket.fail();
+    tool(&broker, "topics --alter --topic t --partitions 3");
+    send_all(&producer(&broker, &[]), "t", Some(2), &values("late", 1)).await;
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    tool(&broker, RESTORE);
+    assert_eq!(read_to_end(&broker, "t", 2, &[]), ["late-0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_start_inside_a_batch_does_not_stop_a_restore() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    append(&broker, "t", 0..1);
+    wait_for_backup(&broker);
+    bucket.fail();
+    let client = producer(&broker, &[("linger.ms", "500")]);
+    send_all(&client, "t", Some(0), &values("v", 4)).await;
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":3}]}"#;
+    let arguments = "delete-records --offset-json-file /dev/stdin";
+    assert_eq!(crate::cli::said(&broker, arguments, cut).0, 0);
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    crate::cli::said(&broker, RESTORE, "");
+    assert!(read_to_end(&broker, "t", 0, &[]).ends_with(&["v-2".into(), "v-3".into()]));
 }

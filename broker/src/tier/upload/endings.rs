@@ -6,10 +6,10 @@
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
 use odradek_config::topic::{IS_COPY_DISABLED, is_on};
-use odradek_protocol::LeaderEpoch;
+use odradek_protocol::{LeaderEpoch, records::Batches};
 use odradek_tier::{
     formats::{
-        ending::{Ending, PartitionEnd},
+        ending::{Ending, LastTail, PartitionEnd},
         seal,
         segment::BLOCK_BYTES,
         tail::{Chunk, TailBuilder},
@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 use super::{batches, tails};
 use crate::{
     replica::{DeletedTopic, Partition},
-    tier::{Tier, problems::TierError},
+    tier::{Tier, problems::TierError, stored::Blocks},
 };
 
 /// A store that fails keeps the files of deleted topics on the disk for this long.
@@ -73,6 +73,14 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
         let (index, end) = (partition.index(), partition.high_watermark());
         let start = saved.tier.pointer_or_new(topic.id, index).backup_end();
         let offsets = start.max(partition.local_start().0)..end;
+        let evicted = Box::pin(copy_evicted(
+            tier,
+            topic,
+            index,
+            epoch,
+            start..offsets.start,
+        ));
+        ending.tails.extend(evicted.await?);
         ending.partitions.push(PartitionEnd {
             partition: index,
             end,
@@ -99,6 +107,43 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     let key = names::ending(topic.id, &tier.new_id(0, 0)?);
     bucket.write(key, vec![seal(&ending)]).await?;
     tier.check_place().await
+}
+
+/// Copies the records that only objects after the last checkpoint have. The sweep deletes those.
+async fn copy_evicted(
+    tier: &Tier,
+    topic: &DeletedTopic,
+    partition: i32,
+    epoch: LeaderEpoch,
+    mut offsets: Range<i64>,
+) -> Result<Vec<LastTail>, TierError> {
+    let (pointer, mut copies) = (
+        topic.image.tier.pointer_or_new(topic.id, partition),
+        Vec::new(),
+    );
+    offsets.start = offsets.start.max(pointer.start);
+    let mut blocks = Blocks::new(tier, &topic.image, &pointer, offsets.start);
+    while !offsets.is_empty()
+        && let Some(block) = blocks.next().await?
+    {
+        let chunk = Chunk {
+            topic_id: topic.id,
+            partition,
+            leader_epoch: epoch.0,
+            start: offsets.start.max(block.offsets.start),
+            ..Chunk::default()
+        };
+        let batches = Batches::new(block.bytes).map_while(Result::ok);
+        let batches: Vec<_> = batches
+            .filter(|it| offsets.start < it.header().next_offset())
+            .collect();
+        let mut tail = TailBuilder::default();
+        if tail.add(chunk, &batches) {
+            copies.push(tails::put(tier, tier.new_id(0, 0)?, tail).await?);
+        }
+        offsets.start = block.offsets.end;
+    }
+    Ok(copies)
 }
 
 /// Reads one chunk of each partition, until the tail is full. Returns what is left. Blocks.

@@ -5,7 +5,7 @@
 
 use odradek_metadata::{
     EntryId, MetadataImage,
-    records::Record,
+    records::{PartitionRecord, Record},
     tier_records::{Pointer, TailMark, TailRecord},
 };
 use odradek_protocol::{
@@ -40,6 +40,32 @@ message! {
     }
 }
 
+/// The partitions that the topic got after its last restore point. A restore places them anew.
+fn added_partitions(
+    image: &MetadataImage,
+    topic_id: Uuid,
+    endings: &[Ending],
+) -> Vec<PartitionRecord> {
+    let partitions = image.topic_by_id(topic_id).map(|it| &it.partitions);
+    let Some((count, first)) = partitions.and_then(|it| Some((it.len() as i32, it.iter().next()?)))
+    else {
+        return Vec::new();
+    };
+    let ends = endings.iter().flat_map(|it| &it.partitions);
+    let last = ends.map(|it| it.partition).max().unwrap_or(0);
+    let replicas: Vec<_> = first.replicas.iter().map(|it| it.0).collect();
+    let added = |partition| PartitionRecord {
+        topic_id,
+        partition,
+        replicas: replicas.clone(),
+        directories: first.directories.clone(),
+        isr: replicas.clone(),
+        leader: -1,
+        ..PartitionRecord::default()
+    };
+    (count..=last).map(added).collect()
+}
+
 /// The last restore point of a topic, continued up to the topic's deletion. Records that are known
 /// to be missing keep their offsets. Also returns the partitions whose end is not known.
 pub fn continued(
@@ -52,6 +78,9 @@ pub fn continued(
         let after = image.after_entry(EntryId::default(), vec![record]);
         after.unwrap_or_else(|_| image.clone())
     };
+    for added in added_partitions(&image, topic_id, endings) {
+        image = apply(&image, added.into());
+    }
     for tail in endings.iter().flat_map(|it| &it.tails) {
         let mut chunks = tail.chunks.clone();
         chunks.retain(|it| {
@@ -93,7 +122,7 @@ pub fn continued(
             let first_tail = pointer
                 .tails
                 .pop()
-                .map_or(image.tier.next_tail(), |it| it.first_tail);
+                .map_or_else(|| image.tier.next_tail(), |it| it.first_tail);
             pointer.tails.push(TailMark {
                 first_tail,
                 end,
