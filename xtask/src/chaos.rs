@@ -60,6 +60,7 @@ const ROUND: [(Fault, usize); 8] = [
 const PAUSES_SECONDS: [u64; 10] = [5, 1, 5, 60, 1, 5, 3, 1, 5, 3];
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of the command line")]
 pub(crate) struct Arguments {
     /// Whether brokers are only killed, or moved, drained, added and removed as well.
     #[arg(long, value_enum, default_value_t = Kind::Kill)]

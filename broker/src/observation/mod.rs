@@ -6,7 +6,7 @@
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
-//! - [`losses`]: `/v1/lost-records`.
+//! - [`losses`]: the document of `/v1/lost-records`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
 //! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
 //!   coordinators.

@@ -1,11 +1,11 @@
 //! The JSON documents of the admin port. The broker writes them, and the console, the CLI and the
 //! operator read them. `docs/reference/admin-api.md` describes the routes.
 //!
-//! - [`broker`]: `/v1/broker`; [`bucket`]: its field `tier`.
-//! - [`cluster`]: `/v1/cluster`.
-//! - [`duty`]: `/v1/brokers/{id}`.
-//! - [`lost_records`]: `/v1/lost-records`.
-//! - [`restart_safety`]: `/v1/restart-safety`.
+//! - [`broker`]: the document of `/v1/broker`; [`bucket`]: its field `tier`.
+//! - [`cluster`]: the document of `/v1/cluster`.
+//! - [`duty`]: the document of `/v1/brokers/{id}`.
+//! - [`lost_records`]: the document of `/v1/lost-records`.
+//! - [`restart_safety`]: the document of `/v1/restart-safety`.
 //!
 //! **Invariants:**
 //! - A field is never removed, renamed or retyped.

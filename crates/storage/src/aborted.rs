@@ -167,7 +167,7 @@ impl AbortedTransactions {
                 .binary_search_by_key(&last_offset, |it| it.last_offset)
             {
                 Ok(at) => {
-                    self.entries[at].first_offset = first_offset.min(self.entries[at].first_offset)
+                    self.entries[at].first_offset = first_offset.min(self.entries[at].first_offset);
                 }
                 Err(at) if offsets.start <= last_offset && first_offset < offsets.end => {
                     let entry = AbortedTransaction {

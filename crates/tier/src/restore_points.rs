@@ -77,6 +77,42 @@ pub async fn at(bucket: &Bucket, time_ms: i64) -> Result<Option<RestorePoint>, S
     Ok(found)
 }
 
+/// The point among `names` from which a restore of a range of time continues a partition at
+/// `offset`: the newest one that has this offset, or else the next one that has later records.
+pub async fn continuing(
+    bucket: &Bucket,
+    names: &[CheckpointName],
+    folder: Folder,
+    offset: i64,
+) -> Result<Option<RestorePoint>, StoreError> {
+    let pointer = |point: &RestorePoint| {
+        point
+            .image
+            .tier
+            .pointer_or_new(folder.topic_id, folder.partition)
+    };
+    let (mut names, mut first, mut end) = (names.to_vec(), 0, names.len());
+    while first + 1 < end {
+        let middle = first.midpoint(end);
+        match read(bucket, names[middle]).await? {
+            Some(point) if pointer(&point).start <= offset => first = middle,
+            Some(_) => end = middle,
+            None => {
+                names.remove(middle);
+                end -= 1;
+            }
+        }
+    }
+    for name in names.into_iter().skip(first) {
+        if let Some(point) = read(bucket, name).await?
+            && offset.max(pointer(&point).start) < pointer(&point).backup_end()
+        {
+            return Ok(Some(point));
+        }
+    }
+    Ok(None)
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -126,40 +162,4 @@ mod tests {
             assert_eq!(found.map(|it| it.name.sequence), expected, "{time_ms}");
         }
     }
-}
-
-/// The point among `names` from which a restore of a range of time continues a partition at
-/// `offset`: the newest one that has this offset, or else the next one that has later records.
-pub async fn continuing(
-    bucket: &Bucket,
-    names: &[CheckpointName],
-    folder: Folder,
-    offset: i64,
-) -> Result<Option<RestorePoint>, StoreError> {
-    let pointer = |point: &RestorePoint| {
-        point
-            .image
-            .tier
-            .pointer_or_new(folder.topic_id, folder.partition)
-    };
-    let (mut names, mut first, mut end) = (names.to_vec(), 0, names.len());
-    while first + 1 < end {
-        let middle = first.midpoint(end);
-        match read(bucket, names[middle]).await? {
-            Some(point) if pointer(&point).start <= offset => first = middle,
-            Some(_) => end = middle,
-            None => {
-                names.remove(middle);
-                end -= 1;
-            }
-        }
-    }
-    for name in names.into_iter().skip(first) {
-        if let Some(point) = read(bucket, name).await?
-            && offset.max(pointer(&point).start) < pointer(&point).backup_end()
-        {
-            return Ok(Some(point));
-        }
-    }
-    Ok(None)
 }

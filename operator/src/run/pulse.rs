@@ -98,8 +98,8 @@ struct BucketHealth {
     problem: Option<String>,
     has_backup: bool,
     is_late: bool,
-    is_paused: bool,
-    has_holds: bool,
+    /// Whether deletion is paused, and whether a restore holds it.
+    deletion: [bool; 2],
 }
 
 impl BucketHealth {
@@ -108,8 +108,7 @@ impl BucketHealth {
             state: tier.state,
             has_backup: tier.backup_age_ms.is_some(),
             is_late: tier.is_backup_late(),
-            is_paused: tier.deletion.paused,
-            has_holds: !tier.deletion.holds.is_empty(),
+            deletion: [tier.deletion.paused, !tier.deletion.holds.is_empty()],
             problem: tier.problem.map(|it| it.reason),
         }
     }

@@ -201,7 +201,8 @@ async fn brokers_show_the_configs_of_the_active_controller_and_name_their_own() 
     });
     let cluster = Cluster::start_with(keys.as_flattened());
     wait::until("all show one time, and two show a problem", || {
-        let tiers = NODES.map(|it| tier_when(cluster.broker(it), "a bucket", |it| it.is_object()));
+        let tiers =
+            NODES.map(|it| tier_when(cluster.broker(it), "a bucket", serde_json::Value::is_object));
         let delay = &tiers[0]["deletion"]["delay_ms"];
         let warning = tiers
             .iter()

@@ -128,7 +128,7 @@ impl Sweep {
         let has_copy = placements.iter().all(|it| 1 < it.len());
         let kinds = OF_PARTITION
             .into_iter()
-            .filter(|it| has_copy || !it.ends_with(".log"));
+            .filter(|it| has_copy || ![".log", "active.log"].contains(it));
         let (compacted, plain): (Vec<_>, Vec<_>) = kinds.partition(|it| *it == PURGE_POINT);
         sweep.create("delete", &plain, damages, placements).await;
         sweep

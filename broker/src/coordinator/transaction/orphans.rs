@@ -123,7 +123,10 @@ impl Transactions {
                 let partition = self.replicas.partition_by_id(topic.id, index).ok();
                 let Some(partition) = partition.filter(|it| {
                     it.serves(Purpose::Coordinator).is_ok()
-                        && known.losses.iter().all(|it| it.is_settled())
+                        && known
+                            .losses
+                            .iter()
+                            .all(odradek_metadata::loss::Loss::is_settled)
                 }) else {
                     are_ready = false;
                     continue;

@@ -85,7 +85,7 @@ impl Tier {
                 answer.topics.extend(with_configs(&source));
             }
             GROUP_OFFSETS | ALL_GROUP_OFFSETS => {
-                answer = self.look_up(|reply| Lookup::Offsets(query, reply)).await?
+                answer = self.look_up(|reply| Lookup::Offsets(query, reply)).await?;
             }
             kind => {
                 let message = format!("Unknown kind {kind} of a query about the backup.");

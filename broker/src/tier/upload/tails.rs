@@ -44,7 +44,7 @@ struct Goal {
 
 impl Goal {
     /// `None` if the bucket has all committed records.
-    fn of(led: Led) -> Option<Self> {
+    fn of(led: &Led) -> Option<Self> {
         let (epoch, end) = (led.epoch, led.partition.high_watermark());
         let partition = Arc::clone(&led.partition);
         (!led.is_held && led.pointer.backup_end() < end).then_some(Self {
@@ -64,7 +64,7 @@ pub(super) async fn run(tier: &Tier) {
         let (began, mut led) = (Instant::now(), tier.all_led());
         led.retain(|it| it.uploads == Uploads::All);
         progress::begin_round(tier, began, &led);
-        let goals: Vec<_> = led.into_iter().filter_map(Goal::of).collect();
+        let goals: Vec<_> = led.iter().filter_map(Goal::of).collect();
         let uploaded = upload(tier, &goals).await;
         tier.note(Work::Tails, &uploaded);
         let next = match uploaded {

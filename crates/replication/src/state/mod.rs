@@ -53,6 +53,7 @@ use crate::{
 
 /// See the module's documentation. Call [`take_effects`](Self::take_effects) after each event.
 #[derive(Debug, Clone, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct ReplicaState {
     me: BrokerId,
     leader: Option<BrokerId>,

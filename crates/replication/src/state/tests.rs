@@ -429,7 +429,7 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
 
 #[test]
 fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
-    use std::ops::ControlFlow::Break;
+    use std::ops::ControlFlow::{Break, Continue};
 
     use super::repair::{Remedy, Surveyed};
 
@@ -443,7 +443,7 @@ fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
         let mut survey = state.begin_survey(50);
         let found = match state.surveyed(&mut survey, (BrokerId(2), copy), &Log) {
             Break(remedy) => remedy,
-            _ => state.end_survey(&survey, &Log),
+            Continue(_) => state.end_survey(&survey, &Log),
         };
         assert_eq!(found, remedy);
         assert_eq!(

@@ -91,7 +91,9 @@ impl Opening<'_> {
             return;
         }
         let mut epochs = self.epochs.clone();
-        let known_to = saved.and(newer.last()).map_or(first, |it| it.first);
+        let known_to = saved
+            .and_then(|_| newer.last())
+            .map_or(first, |it| it.first);
         epochs.truncate_from_end(known_to);
         let unknown = &found[found.partition_point(|it| it.first < known_to)..];
         if let Some(offset) = learn_epochs(&mut epochs, unknown, first, 0).suspect_from {

@@ -63,7 +63,7 @@ fn log() -> Log {
 
 fn backlog() -> Backlog {
     Backlog {
-        fold_after: Duration::from_secs(60),
+        fold_after: Duration::from_mins(1),
         ..Backlog::default()
     }
 }
@@ -152,7 +152,7 @@ fn each_upload_has_its_cause() {
     };
     assert_eq!(due(copy(), log(), backlog()), None);
     let old = Backlog {
-        tail_age: Duration::from_secs(60),
+        tail_age: Duration::from_mins(1),
         ..backlog()
     };
     assert_eq!(due(copy(), log(), old), Some((150, Cause::NewRecords)));

@@ -67,6 +67,7 @@ impl Losses {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn entry(key: &str, transfer: u64) -> (String, Entry) {
