@@ -318,13 +318,23 @@ impl World {
         if let Some(missing) = state.missing_start(log) {
             // The scrub asks for the last missing record.
             let last = missing.end - 1;
-            if is_with_peer(last) {
+            let leader = &self.replicas[self.leader].log;
+            let is_filled = leader.start <= last && leader.slots[last as usize] == Slot::Filler;
+            if is_with_peer(last) || is_filled {
+                let slot = if is_with_peer(last) {
+                    Slot::Record
+                } else {
+                    Slot::Filler
+                };
                 let mut log = log.clone();
-                (log.slots[last as usize], log.start) = (Slot::Record, last);
+                (log.slots[last as usize], log.start) = (slot, last);
                 self.replicas[at] = self.started(at, log, missing.start);
-            } else {
+            } else if at == self.leader {
                 self.replicas[at].state.replicas_lack_start();
+            } else if last < self.decided_start(self.leader) {
+                self.replicas[at].state.give_up_start();
             }
+
             return Some(());
         }
         let offset = log.hole()?;

@@ -118,7 +118,8 @@ fn tell_of_start(
                 offset,
                                         "the first segment files are missing"
             );
-            partition.has_lost_start(replicas, offset..partition.local_start().0);
+            let stop = replicas.logs.dir.previous_stop();
+            partition.has_lost_start(stop, offset..partition.local_start().0);
         } else {
             partition.update(|it| it.lacks_start_from(offset, partition.view()));
         }

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Partition;
-use crate::replica::replicas::Replicas;
 
 /// Without a controller, further losses are only in the log.
 const FOUND_MAX: usize = 100_000;
@@ -50,8 +49,8 @@ impl Partition {
     }
 
     /// Reports the missing first segments, unless a crash may have interrupted their deletion.
-    pub(crate) fn has_lost_start(&self, replicas: &Replicas, offsets: Range<i64>) {
-        if replicas.log_dir().previous_stop() == PreviousStop::Clean && !offsets.is_empty() {
+    pub(crate) fn has_lost_start(&self, stop: PreviousStop, offsets: Range<i64>) {
+        if stop == PreviousStop::Clean && !offsets.is_empty() {
             self.has_lost(Cause::Corruption, offsets);
         }
     }

@@ -46,7 +46,8 @@ impl Repair<'_> {
             );
         }
         if matches!(fate, Fate::Lost) {
-            self.partition.has_lost_start(self.scrub.replicas, offsets);
+            let stop = self.scrub.replicas.log_dir().previous_stop();
+            self.partition.has_lost_start(stop, offsets);
         }
 
         left
@@ -58,7 +59,10 @@ impl Repair<'_> {
             match self.fetch(peer, offset).await {
                 Err(NoCopy::Deleted(_)) => return Fate::Deleted,
                 Err(NoCopy::OutOfRange) if self.follows(peer) => return Fate::Deleted,
-                Err(NoCopy::Lost(_) | NoCopy::OutOfRange) => {}
+                // The leader decides first. As a later leader, this replica would delete what the
+                // present one has before its hole.
+                Err(NoCopy::Lost(_) | NoCopy::OutOfRange) if !self.follows(peer) => {}
+
                 _ => fate = Fate::Unknown,
             }
         }
