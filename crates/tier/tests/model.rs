@@ -285,7 +285,8 @@ impl World {
             from.max(log.start),
             due.end.min((self.pointer.end + 2).min(END)),
         );
-        (start < end && log.hole().is_none_or(|it| it < start || end <= it)).then_some(())?;
+        (start < end && (start..end).all(|it| log.slots[it as usize] != Slot::Missing))
+            .then_some(())?;
         draft.add([Entry {
             start,
             end,
