@@ -298,6 +298,8 @@ async fn an_only_replica_reports_its_missing_files_and_no_intact_log() {
     }
     broker.stop();
     fs::remove_dir_all(broker.log_dir().join("gone-0")).unwrap();
+    fs::remove_file(broker.log_dir().join("intact-0/partition.metadata")).unwrap();
+
     for suffix in ["log", "index", "timeindex"] {
         let _ = fs::remove_file(
             broker

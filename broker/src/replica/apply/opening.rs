@@ -88,8 +88,11 @@ fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, reco
         .as_mut()
         .map(|it| it.remove(&name));
     match missing.filter(|_| is_alone) {
-        Some(Some(end)) => partition.update(|it| it.found_replaced(end, partition.view())),
-        Some(None) => partition.update(ReplicaState::found_spared),
+        // A folder that has lost only `partition.metadata` still has its records.
+        Some(Some(end)) if end == 0 || partition.view().log_end_offset() < end => {
+            partition.update(|it| it.found_replaced(end, partition.view()));
+        }
+        Some(_) => partition.update(ReplicaState::found_spared),
         None => {}
     }
 }
