@@ -38,6 +38,8 @@ pub(super) struct Bucket {
     remains: Option<MemoryStore>,
     age: BackupAge,
     loss: Option<ObjectLoss>,
+    /// The newest checkpoint when the final read began.
+    last_troubled: Option<i64>,
     /// The part of the loss that is not repaired yet.
     damage: Option<String>,
     /// The broker that restores beside the cluster.
@@ -60,6 +62,8 @@ impl Bucket {
             remains: None,
             age: BackupAge::default(),
             damage: None,
+            last_troubled: None,
+
             suspects: None,
         }
     }
@@ -94,7 +98,13 @@ impl Bucket {
         if let Some(loss) = &mut self.loss {
             loss.tick(&objects, world, trace);
         }
-        if self.suspects.is_some() {
+        // A cluster is healthy once its controller writes checkpoints again.
+        let newest = checks
+            .newest_image()
+            .tier
+            .bucket()
+            .map_or(0, |it| it.checkpoint);
+        if self.suspects.is_some() && *self.last_troubled.get_or_insert(newest) + 1 < newest {
             clock::set(now_ms, hosts.len());
             self.rival.tick(now_ms);
         }
