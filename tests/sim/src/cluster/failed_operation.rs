@@ -7,11 +7,15 @@ use std::io::ErrorKind;
 
 use crate::{clients::World, faults::Event, host::Host};
 
+/// A disk with so few operations would leave no time for the restart before the healing ends.
+const IDLE_AFTER_MS: u64 = 20_000;
+
 /// A failure from its injection to the restart.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct FailedOperation {
     /// The index of the machine.
     pub(super) host: usize,
+    injected_ms: u64,
     /// `None` until the operation has failed.
     restart_ms: Option<u64>,
 }
@@ -22,15 +26,18 @@ impl FailedOperation {
         host.disk().fail(world.random.usize(..60), ErrorKind::Other);
         Self {
             host: at,
+            injected_ms: world.now_ms,
+
             restart_ms: None,
         }
     }
 
     /// Call this each millisecond. Returns `true` when it has begun the restart.
     pub(super) fn restarts(&mut self, host: &mut Host, world: &mut World) -> bool {
-        // A node without replicas may never use its disk again.
+        // A node without replicas or without writes may never use its disk again.
         let is_idle = |host: &Host| {
             world.brokers() <= self.host
+                || self.injected_ms + IDLE_AFTER_MS < world.now_ms
                 || host.broker().is_some_and(|it| it.partitions().is_empty())
         };
         if world.is_healing && host.disk().fault_pending() && is_idle(host) {
