@@ -7,6 +7,9 @@
 //!
 //! **Invariant:** if a partition could not be opened, its entries stay. Without its recovery point,
 //! the next start would mistake lost data for a torn tail.
+//!
+//! **Invariant:** the copy of the log starts is never older than their file. Nothing else shows a
+//! log start inside a segment, and without it deleted records would be served again.
 
 use std::{
     collections::BTreeMap,
@@ -16,9 +19,10 @@ use std::{
     },
 };
 
+use odradek_disk::exists;
 use odradek_protocol::TopicPartition;
 use odradek_storage::{
-    checkpoint::{Checkpoint, Offsets},
+    checkpoint::{Checkpoint, CheckpointError, Checksum, Offsets, read_offsets, write_offsets},
     log_dir::{LogDir, LogDirError},
 };
 use parking_lot::{Mutex, RwLock};
@@ -28,25 +32,50 @@ use super::{
     partition::stored::StoredOffsets,
 };
 
+const LOG_START_COPY: &str = "log-start-offset-copy";
+
 /// Reads all checkpoint files, and collects the offsets of each partition.
 pub(super) fn read(
     log_dir: &LogDir,
 ) -> Result<BTreeMap<TopicPartition, StoredOffsets>, LogDirError> {
     let mut stored = BTreeMap::<_, StoredOffsets>::new();
     for checkpoint in Checkpoint::ALL {
-        let offsets = match log_dir.read_checkpoint(checkpoint) {
+        let is_log_start = checkpoint == Checkpoint::LogStart;
+        let mut offsets = match log_dir.read_checkpoint(checkpoint) {
             Err(error) if error.is_malformed() => {
-                // Zero is safe in each file. It only causes more work.
+                // Zero is safe in the other files. It only causes more work.
                 tracing::warn!(%error, "a checkpoint file is corrupt, and is rebuilt");
-                continue;
+                None
             }
-            offsets => offsets?,
+            offsets => Some(offsets?),
         };
-        for (partition, offset) in offsets {
+        if is_log_start && !(offsets.is_some() && has(log_dir, checkpoint.file_name())) {
+            let copy = read_offsets(&**log_dir.disk(), &log_dir.path().join(LOG_START_COPY));
+            offsets = copy.inspect_err(warn_of_log_starts).ok();
+        }
+
+        for (partition, offset) in offsets.into_iter().flatten() {
             *offset_in(checkpoint, stored.entry(partition).or_default()) = offset;
         }
     }
     Ok(stored)
+}
+
+fn warn_of_log_starts(error: &CheckpointError) {
+    tracing::warn!(%error, "the log starts are lost: repeat recent DeleteRecords requests");
+}
+
+fn has(log_dir: &LogDir, name: &str) -> bool {
+    exists(&**log_dir.disk(), &log_dir.path().join(name)).unwrap_or(true)
+}
+
+/// Replaces one file durably. The copy of the log starts exists once there has been one.
+fn replace(log_dir: &LogDir, checkpoint: Checkpoint, offsets: &Offsets) -> Result<(), LogDirError> {
+    if checkpoint == Checkpoint::LogStart && (!offsets.is_empty() || has(log_dir, LOG_START_COPY)) {
+        let path = log_dir.path().join(LOG_START_COPY);
+        write_offsets(&**log_dir.disk(), &path, offsets, Checksum::With)?;
+    }
+    log_dir.write_checkpoint(checkpoint, offsets)
 }
 
 /// The field of `stored` that belongs to a checkpoint file.
@@ -98,7 +127,7 @@ impl CheckpointWriter {
                 (partition.clone(), *offset_in(checkpoint, &mut stored))
             });
             let offsets = entries.filter(|(_, offset)| 0 < *offset).collect();
-            log_dir.write_checkpoint(checkpoint, &offsets)?;
+            replace(log_dir, checkpoint, &offsets)?;
         }
         self.may_list_deleted.store(false, Ordering::Release);
         Ok(())
@@ -134,7 +163,7 @@ impl CheckpointWriter {
             // If this fails, the content of the file is unknown, and the next call writes it in any
             // case.
             written.remove(&checkpoint);
-            log_dir.write_checkpoint(checkpoint, &offsets)?;
+            replace(log_dir, checkpoint, &offsets)?;
             written.insert(checkpoint, offsets);
         }
         Ok(())

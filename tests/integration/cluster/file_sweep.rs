@@ -33,7 +33,7 @@ const OF_PARTITION: [&str; 10] = [
 /// Only a compacted partition has this file.
 const PURGE_POINT: &str = "purge-point-checkpoint";
 /// The files that a broker can do without.
-const DERIVED: [&str; 9] = [
+const DERIVED: [&str; 10] = [
     ".lock",
     ".kafka_cleanshutdown",
     ".boot-identity",
@@ -42,6 +42,7 @@ const DERIVED: [&str; 9] = [
     "recovery-point-offset-checkpoint",
     "replication-offset-checkpoint",
     "log-start-offset-checkpoint",
+    "log-start-offset-copy",
     "cleaner-offset-checkpoint",
 ];
 /// The files with the identity and the votes of a node. It may refuse to start without them.

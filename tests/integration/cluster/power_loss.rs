@@ -23,7 +23,7 @@ use super::{
 use crate::{
     broker::admin_port::metric,
     cli,
-    librdkafka::client::{create_topic, producer, send_all, values},
+    librdkafka::client::{create_topic, producer, read_to_end, send_all, values},
     raw::{self, offsets::Position, wire::Wire},
 };
 
@@ -315,4 +315,25 @@ async fn an_only_replica_reports_its_missing_files_and_no_intact_log() {
         let is_right = reports.all(|it| it["topic"] != "intact") && document["records"] == 3;
         is_right.then_some(())
     });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_records_stay_deleted_without_the_checkpoint_of_the_log_starts() {
+    let mut broker = Setup::default().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    send_all(&producer(&broker, &[]), "t", Some(0), &values("v", 10)).await;
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":9}]}"#;
+    assert_eq!(
+        cli::said(&broker, "delete-records --offset-json-file /dev/stdin", cut).0,
+        0
+    );
+    let path = broker.log_dir().join("log-start-offset-checkpoint");
+    for content in [Some("0\n1\nt"), Some(""), None] {
+        broker.stop();
+        content
+            .map_or_else(|| fs::remove_file(&path), |it| fs::write(&path, it))
+            .unwrap();
+        broker.start_again();
+        assert_eq!(read_to_end(&broker, "t", 0, &[]), ["v-9"], "{content:?}");
+    }
 }
