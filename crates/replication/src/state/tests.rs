@@ -443,7 +443,7 @@ fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
         let mut survey = state.begin_survey(50);
         let found = match state.surveyed(&mut survey, (BrokerId(2), copy), &Log) {
             Break(remedy) => remedy,
-            Continue(_) => state.end_survey(&survey, &Log),
+            Continue(()) => state.end_survey(&survey, &Log),
         };
         assert_eq!(found, remedy);
         assert_eq!(
