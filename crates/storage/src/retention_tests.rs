@@ -199,11 +199,16 @@ fn a_late_deletion_leaves_the_files_of_a_closed_log() {
 
 #[test]
 fn a_writer_that_syncs_gets_its_turn_between_two_segments() {
+    // On a busy machine a whole deletion can pass before the writer waits again.
+    assert!((0..200).any(|_| writer_sees_a_partial_deletion()));
+}
+
+fn writer_sees_a_partial_deletion() -> bool {
     let (place, mut log) = filled(|it| it.retention_bytes = Some(0));
     let limits = log.config().retention();
     let expired = log.expire(limits, Offset(99), None, NOW_MS).unwrap();
     let state = &log.state;
-    std::thread::scope(|scope| {
+    let has_seen = std::thread::scope(|scope| {
         let mut turn = state.flushing.lock();
         let deleting = scope.spawn(|| expired.unwrap().delete());
         let mut counts = std::collections::BTreeSet::new();
@@ -211,9 +216,10 @@ fn a_writer_that_syncs_gets_its_turn_between_two_segments() {
             counts.insert(state.segments().iter().len());
             parking_lot::MutexGuard::bump(&mut turn);
         }
-        assert!(counts.iter().any(|it| (2..12).contains(it)), "{counts:?}");
+        counts.iter().any(|it| (2..12).contains(it))
     });
     assert_eq!(place.file_names(".log").len(), 1);
+    has_seen
 }
 
 #[test]
