@@ -40,7 +40,24 @@ pub struct Log {
 impl Log {
     /// Opens or creates the log in a partition directory, and runs recovery after a crash.
     pub fn open(context: &LogContext, options: OpenOptions) -> Result<(Self, Recovery), OpenError> {
-        let (state, writer, mut recovery) = recovery::open(context, &options)?;
+        Self::open_if(context, options, false)
+    }
+
+    /// Like [`open`](Self::open), but accepts files that end below the recovery point. It never
+    /// removes a valid batch there.
+    pub fn open_short(
+        context: &LogContext,
+        options: OpenOptions,
+    ) -> Result<(Self, Recovery), OpenError> {
+        Self::open_if(context, options, true)
+    }
+
+    fn open_if(
+        context: &LogContext,
+        options: OpenOptions,
+        may_be_short: bool,
+    ) -> Result<(Self, Recovery), OpenError> {
+        let (state, writer, mut recovery) = recovery::open(context, &options, may_be_short)?;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
         *state.purge_point.write() = purge_point;
         state

@@ -12,7 +12,8 @@
 //!
 //! A bad batch at or above the recovery point is a torn tail: the log is cut there. A bad batch
 //! below the recovery point means that synced data was lost. Recovery does not cut the log then:
-//! the log does not open, and the error gives the position.
+//! the log does not open, and the error gives the position. A caller that has another copy can
+//! [accept](crate::log::Log::open_short) that, if no valid batch follows.
 //!
 //! Recovery needs no free space. It cuts and removes files. It skips index entries and snapshots
 //! that do not fit on the disk; this only costs time later.
@@ -88,6 +89,7 @@ const MISSING: BatchError = BatchError::Incomplete {
 pub(crate) fn open(
     context: &LogContext,
     options: &OpenOptions,
+    may_be_short: bool,
 ) -> Result<(Arc<LogState>, SegmentWriter, Recovery), OpenError> {
     let disk = context.disk().as_ref();
     finish_swaps(&context.files, &options.dir)?;
@@ -103,6 +105,7 @@ pub(crate) fn open(
     let mut opening = Opening {
         context,
         options,
+        may_be_short,
         epochs,
         recovery: Recovery::default(),
     };
@@ -130,6 +133,7 @@ pub(crate) fn open(
 struct Opening<'a> {
     context: &'a LogContext,
     options: &'a OpenOptions,
+    may_be_short: bool,
     epochs: LeaderEpochCache,
     recovery: Recovery,
 }
@@ -273,7 +277,17 @@ impl Opening<'_> {
             if !is_last || end.damage.is_some() {
                 let damage = end.damage.unwrap_or(MISSING);
                 let is_torn = matches!(damage, BatchError::Incomplete { .. });
-                self.check_above_recovery_point(segment, end.position, end.next_offset, damage)?;
+                let is_all_seen = segment.size() - end.position <= SEARCH_BYTES_MAX;
+                if !(self.may_be_short && is_last && is_all_seen)
+                    || is_followed_by_batch(segment, end.position, end.next_offset)?
+                {
+                    self.check_above_recovery_point(
+                        segment,
+                        end.position,
+                        end.next_offset,
+                        damage,
+                    )?;
+                }
                 // The death of a process can only leave a batch incomplete.
                 if !is_torn && self.options.previous_stop == PreviousStop::ProcessDied {
                     self.suspect(end.next_offset);
@@ -287,7 +301,9 @@ impl Opening<'_> {
 
                 self.cut(segments, index, end.position)?;
             }
-            self.check_not_short(segment, end.position, end.next_offset)?;
+            if !self.may_be_short {
+                self.check_not_short(segment, end.position, end.next_offset)?;
+            }
             segment.unseal();
             let kept = segments.first_only(index + 1);
             let end_offset = end.next_offset;

@@ -164,7 +164,7 @@ async fn a_deleted_key_does_not_come_back_with_the_segment_of_its_value() {
 }
 
 /// Only a later compaction purges a tombstone, so this writes new segments.
-async fn compact_until(broker: &Broker, expected: &[&str]) {
+pub(super) async fn compact_until(broker: &Broker, expected: &[&str]) {
     let client = producer(broker, &[]);
     let purge = async {
         while !read(broker)
@@ -215,4 +215,27 @@ async fn a_restored_marker_aborts_the_records_in_earlier_segments() {
     broker.start_again();
     wait_for_repairs(&broker, 1);
     assert_eq!(read(&broker), ["committed"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_active_segment_that_is_lost_cut_or_corrupt_comes_back() {
+    let bucket = Bucket::new();
+    let (mut broker, committed) = start(&bucket, "3600000").await;
+    let active = broker.log_dir().join(format!("t-0/{:020}.log", 12));
+    let open = || fs::File::options().write(true).open(&active).unwrap();
+    let overwrite = || std::os::unix::fs::FileExt::write_all_at(&open(), &[9; 9], 8).unwrap();
+    let faults: [&dyn Fn(); 3] = [&|| open().set_len(100).unwrap(), &overwrite, &|| {
+        let mut logs = files_in(active.parent().unwrap());
+        logs.retain(|it| it.extension().is_some_and(|it| it == "log"));
+        logs.retain(|it| 0 < it.metadata().unwrap().len());
+        fs::remove_file(logs.iter().max().unwrap()).unwrap();
+    }];
+    for fault in faults {
+        broker.stop();
+        fault();
+        broker.start_again();
+        wait::until("the log is whole", || {
+            (read(&broker) == committed).then_some(())
+        });
+    }
 }

@@ -15,7 +15,7 @@ use odradek_storage::{
     config::LogConfig,
     error::{LogError, OpenError, is_no_space},
     log::{Log, OpenOptions},
-    log_dir::{LogDir, PartitionDir},
+    log_dir::{LogDir, PartitionDir, PreviousStop},
     recovery::Recovery,
     retention::PendingDeletion,
 };
@@ -33,6 +33,21 @@ pub(super) struct LogToOpen {
     /// The partition's offsets in the checkpoint files; zeros for a new partition.
     pub(super) stored: StoredOffsets,
     pub(super) assignment: Assignment,
+}
+
+impl LogToOpen {
+    /// The end of the records in the bucket.
+    fn backup_end(&self) -> i64 {
+        let pointer = self.assignment.in_bucket.pointer.as_ref();
+        pointer
+            .filter(|it| it.start < it.backup_end())
+            .map_or(0, |it| it.backup_end())
+    }
+
+    /// Whether the bucket has records of this log, and no other replica can have any.
+    fn is_only_backed_up(&self) -> bool {
+        self.assignment.others.is_empty() && 0 < self.backup_end()
+    }
 }
 
 /// Why a partition's log cannot be used.
@@ -165,6 +180,7 @@ pub(super) fn open(
                 .remove_file(&path.join(odradek_storage::leader_epoch::FILE_NAME));
             Log::open(&logs.context, options)?
         }
+        Err(OpenError::Corrupt { .. }) if log.is_only_backed_up() => reopen(logs, log, options)?,
         opened => opened?,
     };
     if log.config.flush_messages == 1 && opened.view().has_unflushed() {
@@ -177,6 +193,30 @@ pub(super) fn open(
         metadata.write(&**disk, &path)?;
     }
     Ok((opened, recovery))
+}
+
+/// Opens a log whose end is missing or corrupt, so that it can get that end from the bucket. If
+/// valid batches follow the damage, and the bucket has them all, a new log replaces it.
+fn reopen(
+    logs: &Logs,
+    log: &LogToOpen,
+    options: OpenOptions,
+) -> Result<(Log, Recovery), OpenLogError> {
+    let is_all_in_bucket =
+        options.previous_stop == PreviousStop::Clean && options.recovery_point <= log.backup_end();
+    match Log::open_short(&logs.context, options.clone()) {
+        Err(OpenError::Corrupt { .. }) if is_all_in_bucket => {
+            let partition = TopicPartition::new(&*log.identity.topic, log.identity.index);
+            let folder = rename_to_stray(logs, &partition)?;
+            sync_renames(logs)?;
+            tracing::warn!(%partition, folder, "the log is corrupt: it is kept, and downloaded again");
+            let (path, topic_id) = (options.dir.clone(), log.identity.topic_id);
+            let opened = Log::open(&logs.context, options)?;
+            PartitionMetadata { topic_id }.write(&**logs.dir.disk(), &path)?;
+            Ok(opened)
+        }
+        opened => Ok(opened?),
+    }
 }
 
 /// Deletes the directory of a partition whose log is not open: renames it, to be removed at

@@ -93,6 +93,9 @@ fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, reco
             partition.update(|it| it.found_replaced(end, partition.view()));
         }
         Some(_) => partition.update(ReplicaState::found_spared),
+        None if is_alone && partition.view().log_end_offset() < log.stored.recovery_point => {
+            partition.update(|it| it.found_replaced(log.stored.recovery_point, partition.view()));
+        }
         None => {}
     }
 }
@@ -119,7 +122,7 @@ fn tell_of_start(
             tracing::warn!(
                 partition = %to_open.identity,
                 offset,
-                                        "the first segment files are missing"
+                "the first segment files are missing"
             );
             let stop = replicas.logs.dir.previous_stop();
             partition.has_lost_start(stop, offset..partition.local_start().0);
