@@ -309,6 +309,15 @@ impl Bucket {
             .await
     }
 
+    /// The topics that have a folder.
+    pub async fn topic_ids(&self) -> Result<BTreeSet<Uuid>, StoreError> {
+        let folders = self.store.list(names::TOPICS).await?.folders;
+        Ok(folders
+            .iter()
+            .filter_map(|it| odradek_protocol::uuid_text::decode(it))
+            .collect())
+    }
+
     /// The intact endings of a deleted topic, in the order of their names.
     pub async fn endings(&self, topic_id: Uuid) -> Result<Vec<Ending>, StoreError> {
         let listed = self.store.list(&names::endings(topic_id)).await?.objects;

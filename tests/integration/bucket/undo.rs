@@ -1,6 +1,7 @@
 //! The restore of a topic returns every record that the cluster can have, or says what it lacks.
 
 use odradek_harness::{broker::Broker, wait};
+use rdkafka::producer::FutureRecord;
 
 use super::{
     Bucket, append, configure, numbers,
@@ -151,4 +152,118 @@ async fn a_log_start_inside_a_batch_does_not_stop_a_restore() {
     bucket.repair();
     crate::cli::said(&broker, RESTORE, "");
     assert!(read_to_end(&broker, "t", 0, &[]).ends_with(&["v-2".into(), "v-3".into()]));
+}
+
+/// The ids in the list of deleted topics.
+fn deleted_ids(broker: &Broker) -> Vec<String> {
+    let list = tool(broker, "backup deleted-topics");
+    let ids = list
+        .split_whitespace()
+        .filter(|it| odradek_protocol::uuid_text::decode(it).is_some());
+    ids.map(str::to_owned).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_no_restore_point_has_comes_back_with_its_configs() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    append(&broker, "t", 0..3);
+    wait_for_backup(&broker);
+    delete_topic(&broker, "t").await;
+    let first = deleted_ids(&broker);
+    bucket.fail();
+    create_topic(&broker, "t", 2, &[("retention.ms", "-1")]).await;
+    append(&broker, "t", 0..7);
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    let second = wait::until("both are listed", || {
+        deleted_ids(&broker)
+            .into_iter()
+            .find(|it| !first.contains(it))
+    });
+    fails(&broker, RESTORE, "Several deleted topics had this name");
+    tool(&broker, &format!("{RESTORE} --topic-id={second}"));
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..7));
+    let described = tool(&broker, "topics --describe --topic t");
+    assert!(
+        described.contains("PartitionCount: 2") && described.contains("retention.ms=-1"),
+        "{described}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_topic_whose_tombstones_were_purged_comes_back_without_their_keys() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().set("log.cleaner.backoff.ms", "50").start();
+    create_topic(&broker, "t", 1, &[]).await;
+    let client = producer(&broker, &[]);
+    let send = async |key: &str, payload: Option<&str>| {
+        let record = FutureRecord {
+            payload,
+            ..FutureRecord::to("t").key(key)
+        };
+        client
+            .send(record, wait::PATIENCE)
+            .await
+            .map_err(|it| it.0)
+            .unwrap();
+    };
+    send("gone", Some("old")).await;
+    wait_for_backup(&broker);
+    bucket.fail();
+    send("gone", None).await;
+    send("kept", Some("kept")).await;
+    configure(
+        &broker,
+        "t",
+        "cleanup.policy=compact,segment.ms=1,delete.retention.ms=1,min.cleanable.dirty.ratio=0",
+    );
+    super::last_copy::compact_until(&broker, &["kept"]).await;
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    tool(&broker, RESTORE);
+    let mut values = read_to_end(&broker, "t", 0, &[]);
+    values.retain(|it| it != "filler");
+    assert_eq!(values, ["kept"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_range_of_time_with_a_compaction_is_refused() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    append(&broker, "t", 0..5);
+    let good = restore_point(&broker);
+    for policy in ["compact", "delete"] {
+        configure(&broker, "t", &format!("cleanup.policy={policy}"));
+        restore_point(&broker);
+    }
+    let range = format!("{RESTORE} --time {good} --until now --new-name range");
+    fails(&broker, &range, "The topic was compacted after");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_start_inside_a_batch_of_a_segment_object_is_kept() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().set("tier.backup.fold.ms", "100").start();
+    create_topic(&broker, "t", 1, &[]).await;
+    send_all(
+        &producer(&broker, &[("linger.ms", "500")]),
+        "t",
+        Some(0),
+        &values("v", 4),
+    )
+    .await;
+    wait::until("a segment object exists", || {
+        bucket.objects(".segment").pop()
+    });
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":2}]}"#;
+    assert_eq!(
+        crate::cli::said(&broker, "delete-records --offset-json-file /dev/stdin", cut).0,
+        0
+    );
+    restore_point(&broker);
+    tool(&broker, &format!("{RESTORE} --new-name copy"));
+    assert_eq!(read_to_end(&broker, "copy", 0, &[]), ["v-2", "v-3"]);
 }

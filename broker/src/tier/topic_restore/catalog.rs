@@ -1,6 +1,7 @@
 //! Finds the last restore point of each topic, and chooses among topics with the same name.
 //!
 //! A checkpoint never changes, so the catalog reads each once and keeps one line for each topic.
+//! The endings of deleted topics add those that got their first records after the last checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,11 @@ use odradek_protocol::{
     uuid_text,
 };
 use odradek_tier::{
-    bucket::Bucket, names::CheckpointName, restore_points::format_time, store::StoreError,
+    bucket::Bucket,
+    formats::ending::{self, Ending},
+    names::CheckpointName,
+    restore_points::format_time,
+    store::StoreError,
 };
 use uuid::Uuid;
 
@@ -22,8 +27,43 @@ const READS_MAX: usize = 4;
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
-    read: BTreeSet<CheckpointName>,
+    /// The checkpoints that were read, with their times.
+    read: BTreeMap<CheckpointName, i64>,
     topics: BTreeMap<Uuid, (CheckpointName, BackupTopic)>,
+    ended: BTreeMap<Uuid, Ended>,
+    /// The last deleted topic for whose ending a lookup has waited.
+    pub(super) awaited: Option<Uuid>,
+}
+
+/// What the endings say of a deleted topic.
+#[derive(Debug)]
+struct Ended {
+    /// The newest checkpoint at the deletion.
+    newest: CheckpointName,
+    topic: BackupTopic,
+    /// Whether each partition has its ending.
+    is_complete: bool,
+}
+
+impl Ended {
+    fn of(topic_id: Uuid, endings: &[Ending]) -> Option<Self> {
+        let (last, (offsets, is_complete)) = (ending::topic_of(endings)?, ending::offsets(endings));
+        let (name, partitions) = (last.name.clone(), last.partitions);
+        Some(Self {
+            newest: CheckpointName {
+                generation: last.generation,
+                sequence: last.checkpoint,
+            },
+            topic: BackupTopic {
+                name,
+                topic_id,
+                partitions,
+                offsets,
+                ..BackupTopic::default()
+            },
+            is_complete,
+        })
+    }
 }
 
 impl Catalog {
@@ -37,13 +77,61 @@ impl Catalog {
         let newest = image.tier.bucket().map(|it| (it.generation, it.checkpoint));
         let mut names: BTreeSet<_> = bucket.checkpoints().await?.iter().map(|it| it.0).collect();
         names.retain(|it| Some((it.generation, it.sequence)) <= newest);
-        self.read.retain(|it| names.contains(it));
+        self.read.retain(|it, _| names.contains(it));
         self.read_new(bucket, &names).await?;
         // An older checkpoint may have a topic whose last checkpoint is gone.
         let gone = self.topics.extract_if(.., |_, it| !names.contains(&it.0));
         let gone = gone.map(|(_, (name, _))| name).max();
-        self.read.retain(|it| gone < Some(*it));
-        self.read_new(bucket, &names).await
+        self.read.retain(|it, _| gone < Some(*it));
+        self.read_new(bucket, &names).await?;
+        self.read_endings(bucket, image).await
+    }
+
+    async fn read_endings(
+        &mut self,
+        bucket: &Bucket,
+        image: &MetadataImage,
+    ) -> Result<(), StoreError> {
+        let mut ids = bucket.topic_ids().await?;
+        ids.retain(|it| image.topic_by_id(*it).is_none());
+        self.ended.retain(|id, _| ids.contains(id));
+        ids.retain(|it| !self.knows(*it));
+        let reads = stream::iter(ids).map(|id| async move { (id, bucket.endings(id).await) });
+        let mut reads = reads.buffered(READS_MAX);
+        while let Some((id, endings)) = reads.next().await {
+            self.ended
+                .extend(Ended::of(id, &endings?).map(|it| (id, it)));
+        }
+        Ok(())
+    }
+
+    /// Whether a further ending could not change the choice of this deleted topic.
+    pub(super) fn knows(&self, id: Uuid) -> bool {
+        self.topics.get(&id).is_some_and(|it| 0 < it.1.offsets)
+            || self.ended.get(&id).is_some_and(|it| it.is_complete)
+    }
+
+    /// Each topic with the checkpoint from which its restore begins.
+    fn all(&self) -> BTreeMap<Uuid, (CheckpointName, BackupTopic)> {
+        let mut all = self.topics.clone();
+        for (id, ended) in &self.ended {
+            let before = self.read.range(..=ended.newest).next_back();
+            if let Some(known) = all.get_mut(id) {
+                known.1.offsets = known.1.offsets.max(ended.topic.offsets);
+            } else if let Some((&name, &time_ms)) = before.or_else(|| self.read.first_key_value()) {
+                all.insert(
+                    *id,
+                    (
+                        name,
+                        BackupTopic {
+                            time_ms,
+                            ..ended.topic.clone()
+                        },
+                    ),
+                );
+            }
+        }
+        all
     }
 
     async fn read_new(
@@ -51,7 +139,11 @@ impl Catalog {
         bucket: &Bucket,
         names: &BTreeSet<CheckpointName>,
     ) -> Result<(), StoreError> {
-        let new: Vec<_> = names.difference(&self.read).copied().collect();
+        let new: Vec<_> = names
+            .iter()
+            .filter(|it| !self.read.contains_key(it))
+            .copied()
+            .collect();
         let reads =
             stream::iter(new).map(|name| async move { (name, bucket.checkpoint(name).await) });
         let mut reads = reads.buffered(READS_MAX);
@@ -67,16 +159,17 @@ impl Catalog {
                     self.topics.insert(topic.id, (name, found));
                 }
             }
-            self.read.insert(name);
+            self.read.insert(name, checkpoint.created_ms);
         }
         Ok(())
     }
 
     /// The topics that `image` lacks, the newest first.
     pub(super) fn deleted(&self, image: &MetadataImage) -> Vec<BackupTopic> {
-        let all = self.topics.values().map(|it| &it.1);
-        let deleted = all.filter(|it| image.topic_by_id(it.topic_id).is_none());
-        let mut deleted: Vec<_> = deleted.cloned().collect();
+        let all = self.all().into_values().map(|it| it.1);
+        let mut deleted: Vec<_> = all
+            .filter(|it| image.topic_by_id(it.topic_id).is_none())
+            .collect();
         deleted.sort_by_key(|it| std::cmp::Reverse(it.time_ms));
         deleted
     }
@@ -88,17 +181,17 @@ impl Catalog {
         &self,
         wanted: &TopicSelector,
         existing: Option<Uuid>,
-    ) -> Result<Option<CheckpointName>, Refusal> {
+    ) -> Result<Option<(CheckpointName, BackupTopic)>, Refusal> {
         let rank = |it: &BackupTopic| (0 < it.offsets, Some(it.topic_id) != existing);
         let mut found: Vec<_> = self
-            .topics
-            .values()
+            .all()
+            .into_values()
             .filter(|it| selects(wanted, &it.1))
             .collect();
         let best = found.iter().map(|it| rank(&it.1)).max();
         found.retain(|it| Some(rank(&it.1)) == best);
         if found.len() < 2 {
-            return Ok(found.pop().map(|it| it.0));
+            return Ok(found.pop());
         }
         found.sort_by_key(|it| it.0);
         let each = found.iter().map(|(_, it)| {
@@ -159,7 +252,7 @@ mod tests {
             ..Default::default()
         };
         let chosen = catalog.choose(&wanted, Some(Uuid::from_u128(existing)));
-        Ok(chosen.map_err(|it| it.code)?.map(|it| it.sequence))
+        Ok(chosen.map_err(|it| it.code)?.map(|it| it.0.sequence))
     }
 
     #[test]

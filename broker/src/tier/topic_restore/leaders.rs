@@ -126,7 +126,7 @@ async fn copy(
             .pointer_or_new(origin.topic_id, led.pointer.partition)
     };
     let (mut from, mut last, mut earlier) = (led.pointer.backup_end(), last.clone(), Vec::new());
-    if source_in(&last).backup_end() < origin.end {
+    if source_in(&last).backup_end() < origin.end || !ending::can_continue(&last, origin.topic_id) {
         last = ending::continued(
             &last,
             origin.topic_id,

@@ -1,6 +1,6 @@
 //! Finds the restore point that a request selects, and the topic in it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use odradek_metadata::{
     MetadataImage, TopicImage,
@@ -8,16 +8,22 @@ use odradek_metadata::{
 };
 use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
 use odradek_tier::{
+    formats::ending,
     names::CheckpointName,
     restore_points::{self, RestorePoint, format_time},
     store::StoreError,
 };
+use tokio::time::{Instant, sleep};
 
 use super::catalog::{Catalog, describe, selects};
 use crate::tier::{Tier, problems::TierError};
 
 /// A client's clock may be ahead by this much.
 const SKEW_MS_MAX: i64 = 60_000;
+
+/// How long a lookup waits for the ending of the topic that was deleted last.
+const ENDING_WAIT: Duration = Duration::from_secs(3);
+pub(super) const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn refresh(
     tier: &Tier,
@@ -27,7 +33,21 @@ pub(super) async fn refresh(
     let bucket = tier.bucket().map_err(refusal)?;
     // A share that is not mounted would look like a backup without topics.
     tier.check_place().await.map_err(refusal)?;
-    catalog.refresh(bucket, image).await.map_err(refusal)
+    let (last, until) = (
+        image.topics.deleted().next_back(),
+        Instant::now() + ENDING_WAIT,
+    );
+    loop {
+        catalog.refresh(bucket, image).await.map_err(refusal)?;
+        if last == catalog.awaited
+            || last.is_none_or(|it| catalog.knows(it))
+            || until <= Instant::now()
+        {
+            catalog.awaited = last;
+            return Ok(());
+        }
+        sleep(ENDINGS_INTERVAL).await;
+    }
 }
 
 pub(super) async fn find(
@@ -36,13 +56,31 @@ pub(super) async fn find(
     image: &MetadataImage,
     wanted: &TopicSelector,
 ) -> Result<RestorePoint, Refusal> {
+    let mut at_time = None;
     if 0 <= wanted.time_ms {
-        return point_at(tier, wanted.time_ms).await;
+        let point = point_at(tier, wanted.time_ms).await?;
+        // A topic that only its ending has is shown with the very time of a point.
+        if point.checkpoint.created_ms != wanted.time_ms || source_in(&point, wanted).is_ok() {
+            return Ok(point);
+        }
+        at_time = Some(point);
     }
     refresh(tier, catalog, image).await?;
-    let name = catalog.choose(wanted, image.topic(&wanted.name).map(|it| it.id))?;
-    let name = name.ok_or_else(|| not_found("No restore point has this topic."))?;
-    point_named(tier, name).await
+    let chosen = catalog.choose(wanted, image.topic(&wanted.name).map(|it| it.id))?;
+    let Some((name, topic)) = chosen.filter(|it| at_time.as_ref().is_none_or(|at| at.name == it.0))
+    else {
+        return at_time.ok_or_else(|| not_found("No restore point has this topic."));
+    };
+    let mut point = point_named(tier, name).await?;
+    if image.topic_by_id(topic.topic_id).is_none() {
+        let endings = tier
+            .bucket()
+            .map_err(refusal)?
+            .endings(topic.topic_id)
+            .await;
+        point.image = ending::continued(&point.image, topic.topic_id, &endings.map_err(refusal)?).0;
+    }
+    Ok(point)
 }
 
 pub(super) async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {

@@ -211,7 +211,10 @@ async fn offsets(
         topic_id: origin.map_or(topic.id, |it| it.topic_id),
         time_ms: query.topic.time_ms,
     };
-    let source = source_in(&point, &wanted)?;
+    let source = source_in(&point, &wanted).map_err(|refusal| match query.topic.time_ms {
+        0.. => refusal,
+        _ => not_found("The topic was deleted before any restore point had its groups' offsets."),
+    })?;
     let mut page = group_offsets::page(tier, &source, query.cursor)
         .await
         .map_err(refusal)?;

@@ -11,18 +11,20 @@ use odradek_metadata::{
     records::RemoveTopicRecord,
 };
 use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
-use odradek_tier::{formats::ending, restore_points::RestorePoint};
+use odradek_tier::{
+    formats::ending,
+    restore_points::{self, RestorePoint, format_time},
+};
 use tokio::time::{Instant, sleep};
 
 use super::{
     catalog::Catalog,
-    points::{find, point_at, refusal, source_in},
+    points::{ENDINGS_INTERVAL, find, point_at, refusal, source_in},
 };
 use crate::tier::{Tier, control::cut, problems::TierError, stored};
 
 /// How long a restore waits for the last leaders of a topic that was just deleted.
 const ENDINGS_WAIT: Duration = Duration::from_secs(10);
-const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
 /// No leader still works on a topic whose last restore point is older.
 const RECENT_MS: i64 = 6 * 60 * 1000;
 
@@ -62,6 +64,7 @@ pub(super) async fn of(
                 "The cluster was restored within this range of time.",
             ));
         }
+        check_not_compacted(tier, &first, &point).await?;
     }
     let mut unfinished = Vec::new();
     if wants_end
@@ -112,6 +115,41 @@ fn check_range(
     } else {
         Ok(())
     }
+}
+
+/// Later restore points lack the records that compaction has removed.
+async fn check_not_compacted(
+    tier: &Tier,
+    first: &Source,
+    last: &RestorePoint,
+) -> Result<(), Refusal> {
+    let bucket = tier.bucket().map_err(refusal)?;
+    let names = bucket
+        .checkpoints()
+        .await
+        .map_err(refusal)?
+        .into_iter()
+        .map(|it| it.0);
+    let range = first.checkpoint + 1..=last.name.sequence;
+    let names =
+        names.filter(|it| it.generation == first.generation && range.contains(&it.sequence));
+    let mut before_ms = first.time_ms;
+    for name in names.collect::<Vec<_>>() {
+        let Some(point) = restore_points::read(bucket, name).await.map_err(refusal)? else {
+            continue;
+        };
+        let configs = point.image.configs.of_topic(&first.topic.name);
+        let live = tier.replicas.live_config().now();
+        if live.topic_defaults.log_config(&configs).cleanup_compact {
+            let time = format_time(before_ms);
+            return Err(invalid(format!(
+                "The topic was compacted after {time}. Restore with --until {time}, and restore \
+                 a later state under another name."
+            )));
+        }
+        before_ms = point.checkpoint.created_ms;
+    }
+    Ok(())
 }
 
 /// Adds the records that the last leaders have uploaded. Returns the partitions without them.

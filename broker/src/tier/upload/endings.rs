@@ -1,15 +1,18 @@
 //! Finishes the backup of a deleted topic, from the logs that wait for their removal.
 //!
 //! A restore begins with the last checkpoint that has the topic. So the upload begins where the
-//! newest checkpoint at the deletion ends, whatever was committed after it.
+//! newest checkpoint at the deletion ends, whatever was committed after it. It has the whole log if
+//! that checkpoint lacks the topic, or may have values whose tombstones the log has purged.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
 use odradek_config::topic::{IS_COPY_DISABLED, is_on};
-use odradek_protocol::{LeaderEpoch, records::Batches};
+use odradek_metadata::PartitionImage;
+use odradek_protocol::{LeaderEpoch, messages::topic_restore::TopicConfig, records::Batches};
 use odradek_tier::{
+    cut::apply,
     formats::{
-        ending::{Ending, LastTail, PartitionEnd},
+        ending::{self, Ending, LastTail, LastTopic, PartitionEnd},
         seal,
         segment::BLOCK_BYTES,
         tail::{Chunk, TailBuilder},
@@ -58,20 +61,25 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     let Some(claim) = topic.image.tier.bucket().filter(|_| !is_disabled) else {
         return Ok(());
     };
-    let (bucket, generation, sequence) = (tier.bucket()?, claim.generation, claim.checkpoint);
-    let saved = restore_points::read(
-        bucket,
+    let (generation, sequence) = (claim.generation, claim.checkpoint);
+    let (bucket, newest) = (
+        tier.bucket()?,
         CheckpointName {
             generation,
             sequence,
         },
-    )
-    .await?;
+    );
+    let saved = restore_points::read(bucket, newest).await?;
     let saved = saved.as_ref().map_or(&*topic.image, |it| &it.image);
     let (mut ending, mut waiting) = (Ending::default(), VecDeque::new());
+    ending.topic = describe(topic, newest);
     for (partition, epoch) in topic.led.iter().cloned() {
         let (index, end) = (partition.index(), partition.high_watermark());
-        let start = saved.tier.pointer_or_new(topic.id, index).backup_end();
+        let saved_end = saved.tier.pointer_or_new(topic.id, index).backup_end();
+        let is_purged = saved_end < partition.view().purge_point().offset;
+        let is_whole = is_purged || !ending::can_continue(saved, topic.id);
+        let log_start = partition.log_start();
+        let start = if is_whole { log_start } else { saved_end };
         let offsets = start.max(partition.local_start().0)..end;
         let evicted = Box::pin(copy_evicted(
             tier,
@@ -84,6 +92,9 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
         ending.partitions.push(PartitionEnd {
             partition: index,
             end,
+            start: log_start,
+            leader_epoch: epoch.0,
+            is_whole,
         });
         waiting.push_back(Rest {
             partition,
@@ -107,6 +118,26 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     let key = names::ending(topic.id, &tier.new_id(0, 0)?);
     bucket.write(key, vec![seal(&ending)]).await?;
     tier.check_place().await
+}
+
+fn describe(topic: &DeletedTopic, newest: CheckpointName) -> LastTopic {
+    let configs = topic.image.configs.of_topic(&topic.name);
+    let configs = configs.iter().map(|(name, value)| TopicConfig {
+        name: name.to_string(),
+        value: value.to_string(),
+    });
+    let known = topic.image.topic_by_id(topic.id);
+    let replicas = known
+        .and_then(|it| it.partition(0))
+        .map(PartitionImage::replicas_to_be);
+    LastTopic {
+        name: topic.name.to_string(),
+        partitions: known.map_or(0, |it| it.partitions.len() as i32),
+        replicas: replicas.into_iter().flatten().map(|it| it.0).collect(),
+        configs: configs.collect(),
+        generation: newest.generation,
+        checkpoint: newest.sequence,
+    }
 }
 
 /// Copies the records that only objects after the last checkpoint have. The sweep deletes those.
@@ -133,7 +164,7 @@ async fn copy_evicted(
             start: offsets.start.max(block.offsets.start),
             ..Chunk::default()
         };
-        let batches = Batches::new(block.bytes).map_while(Result::ok);
+        let batches = Batches::new(apply::batches(&pointer, block.bytes)).map_while(Result::ok);
         let batches: Vec<_> = batches
             .filter(|it| offsets.start < it.header().next_offset())
             .collect();
@@ -159,7 +190,9 @@ fn collect(mut waiting: VecDeque<Rest>) -> (TailBuilder, VecDeque<Rest>) {
             start: rest.offsets.start,
             ..Chunk::default()
         };
-        let read = batches::read(&rest.partition, rest.offsets.clone(), BLOCK_BYTES, None);
+        // The log is closed, so its purge point is still the one that chose the offsets.
+        let purged = Some(rest.partition.view().purge_point());
+        let read = batches::read(&rest.partition, rest.offsets.clone(), BLOCK_BYTES, purged);
         let read = read.unwrap_or_default();
         match read.last().filter(|_| tail.add(chunk, &read)) {
             Some(last) => rest.offsets.start = last.header().next_offset(),
