@@ -19,7 +19,16 @@ const CRATES: &[(&str, &[&str])] = &[
         "odradek-storage",
         &["odradek-protocol", "odradek-disk", "odradek-text"],
     ),
-    ("odradek-mirror", &[]),
+    (
+        "odradek-mirror",
+        &[
+            "odradek-config",
+            "odradek-connection",
+            "odradek-metadata",
+            "odradek-protocol",
+            "odradek-replication",
+        ],
+    ),
     ("odradek-placement", &[]),
     (
         "odradek-metadata",

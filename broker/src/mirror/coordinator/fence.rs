@@ -13,9 +13,10 @@ use odradek_metadata::{
     decide::mirror::access::fence,
     mirror::{Change, TopicState},
 };
+use odradek_mirror::coordinator::fence::{WITHOUT_FENCE, acl_for};
 use odradek_protocol::{
     ErrorCode,
-    acl::{DENY, EVERY_NAME, PREFIXED, ResourceType},
+    acl::DENY,
     messages::{
         create_acls::{AclCreation, CreateAclsRequest},
         create_topics::CreateTopicsRequest,
@@ -34,7 +35,6 @@ use super::{
 };
 use crate::mirror::source::metadata_request;
 
-const WITHOUT_FENCE: &str = "stop the producers and promote without a fence";
 const SEAL_TIME_MAX_MS: i32 = 5000;
 
 /// The source's leader epochs after its last seal. The end of a seal raises them, so the seal holds
@@ -223,30 +223,6 @@ async fn deny_writes(
         "fenced topics in the source"
     );
     Ok(())
-}
-
-/// The fence for a topic of a source that has the ACLs `present`, or no authorizer.
-pub(super) fn acl_for(
-    topic: &str,
-    present: Option<&[AclCreation]>,
-) -> Result<AclCreation, MirrorProblem> {
-    let applies = |acl: &AclCreation| {
-        let name = acl.resource_name.as_str();
-        acl.resource_type == ResourceType::Topic.number()
-            && match acl.resource_pattern_type {
-                PREFIXED => topic.starts_with(name),
-                _ => name == topic || name == EVERY_NAME,
-            }
-    };
-    let message = match present {
-        Some(present) if present.iter().any(applies) => return Ok(fence(topic)),
-        Some(_) => format!(
-            "{topic} has no ACL in the source, and with allow.everyone.if.no.acl.found a first one \
-             would lock out its readers; add an ALLOW for them there, or {WITHOUT_FENCE}"
-        ),
-        None => format!("the source has no authorizer; {WITHOUT_FENCE}"),
-    };
-    Err(problem("FenceImpossible", message))
 }
 
 async fn allow_writes(source: &Connection, topics: &[Topic<'_>]) -> Result<(), MirrorProblem> {

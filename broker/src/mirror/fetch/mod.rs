@@ -9,7 +9,7 @@
 //! - [`second_read`]: verifies the first copy of a compacted partition.
 //! - [`reporter`]: sends failures, epochs and times to the controller.
 //!
-//! [`rules`], [`state`], [`session`], [`throttle`], [`last_values`] and [`problem`] have no I/O.
+//! Their decisions are in [`odradek_mirror::fetch`].
 //!
 //! **Invariant:** the progress of a copy is its log end, so a new leader simply goes on.
 
@@ -18,24 +18,19 @@ mod context;
 mod divergence;
 mod fetcher;
 mod inquiry;
-mod last_values;
 mod overlap;
-mod problem;
 mod reader;
 mod reporter;
 mod router;
 mod routing;
-mod rules;
 mod second_read;
-mod session;
-mod state;
-mod throttle;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_config::Config;
 use odradek_connection::budget::ResponseBudget;
 use odradek_metadata::{MetadataImage, mirror::MirrorRecord};
+use odradek_mirror::fetch::{last_values, problem, rules, session, state, throttle};
 use odradek_protocol::messages::mirror_progress::{OpenTransaction, PartitionProgress};
 use parking_lot::Mutex;
 use tokio::{

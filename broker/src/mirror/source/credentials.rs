@@ -15,7 +15,7 @@ use odradek_security::{
 };
 use odradek_text::{ReadError, properties, providers::Providers};
 
-use super::error::SourceError;
+use super::SourceError;
 use crate::diagnostics::error_chain::ErrorChain;
 
 type Values = BTreeMap<String, String>;

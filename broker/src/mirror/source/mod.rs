@@ -1,8 +1,7 @@
 //! The client of a source cluster, which all parts of a mirror share.
 //!
 //! [`Source`] finds the source's brokers, and keeps one connection to each for short requests. It
-//! repeats no request but `Metadata`. [`credentials`] reads the client config; [`error`] has the
-//! errors; [`views`] merges the metadata of two brokers.
+//! repeats no request but `Metadata`. [`credentials`] reads the client config.
 //!
 //! **Invariants:**
 //! - Once a mirror knows the id of its source, every new connection is checked against that id.
@@ -11,8 +10,6 @@
 //! - A request for metadata never creates a topic.
 
 mod credentials;
-mod error;
-mod views;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,6 +25,8 @@ use odradek_connection::{
     budget::ResponseBudget,
     watchdog::{Activity, Watchdog},
 };
+pub(crate) use odradek_mirror::SourceError;
+use odradek_mirror::views;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -39,7 +38,6 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{disk::DiskPool, machine::Machine};
-pub(crate) use error::SourceError;
 
 /// The `client.id`, for quotas at the source.
 const CLIENT_ID: &str = "odradek-mirror";

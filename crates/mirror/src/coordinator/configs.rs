@@ -1,24 +1,24 @@
 //! Compares the configs of a copy with those of its source. The source wins until the promotion.
 
+use crate::{ConfigRule, config_rule};
 use odradek_config::topic::{self, IS_TIERED, TopicDefaults};
 use odradek_metadata::{ConfigMap, mirror::ConfigValue};
-use odradek_mirror::{ConfigRule, config_rule};
 use odradek_protocol::messages::describe_configs::DescribeConfigsResourceResult;
 
 /// Kafka's `DYNAMIC_TOPIC_CONFIG`.
-pub(super) const SET_ON_TOPIC: i8 = 1;
+pub const SET_ON_TOPIC: i8 = 1;
 
 /// These keys depend on our disks, so a value that is set here stays.
 const TIER_KEYS: [&str; 3] = [IS_TIERED, "local.retention.bytes", "local.retention.ms"];
 
 #[derive(Debug, Default)]
-pub(super) struct Difference {
-    pub(super) changes: Vec<ConfigValue>,
+pub struct Difference {
+    pub changes: Vec<ConfigValue>,
     /// As `key=value`.
-    pub(super) unsupported: Vec<String>,
+    pub unsupported: Vec<String>,
 }
 
-pub(super) fn compare(
+pub fn compare(
     source: &[DescribeConfigsResourceResult],
     here: &ConfigMap,
     defaults: &TopicDefaults,

@@ -20,25 +20,25 @@ const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
-pub(super) struct CopyState {
+pub struct CopyState {
     /// The source's log start, at which a blank log begins.
-    pub(super) floor: i64,
+    pub floor: i64,
     /// The last batch that the source has confirmed.
-    pub(super) confirmed: Option<BatchHeader>,
+    pub confirmed: Option<BatchHeader>,
     /// The source's epoch in which `OffsetForLeaderEpoch` found no divergence.
-    pub(super) validated_in: Option<i32>,
+    pub validated_in: Option<i32>,
     /// Whether our last batch was compared with the source's since the last failed fetch.
-    pub(super) is_compared: bool,
+    pub is_compared: bool,
     /// The source's leader epoch. Ours must be higher.
-    pub(super) source_epoch: Option<i32>,
+    pub source_epoch: Option<i32>,
     /// A failure that is not in the metadata yet.
-    pub(super) failure: Option<Failure>,
+    pub failure: Option<Failure>,
     /// The last offsets that a client deleted in the source before they were copied.
-    pub(super) skipped: Option<Range<i64>>,
+    pub skipped: Option<Range<i64>>,
     /// Why the last second read has not finished.
-    pub(super) second_read_problem: Option<Problem>,
+    pub second_read_problem: Option<Problem>,
     /// Whether a second read has agreed with the copy.
-    pub(super) has_second_read: bool,
+    pub has_second_read: bool,
     source_end: Option<i64>,
     trouble: Option<Trouble>,
     /// A high watermark of the source that the copy has yet to commit, and its time.
@@ -58,7 +58,7 @@ struct Trouble {
 }
 
 impl CopyState {
-    pub(super) fn set_back(&mut self, setback: Setback, now: Instant) {
+    pub fn set_back(&mut self, setback: Setback, now: Instant) {
         match setback {
             Setback::Fail(failure) => _ = self.failure.get_or_insert(failure),
             Setback::Retry(problem) => {
@@ -73,12 +73,12 @@ impl CopyState {
         }
     }
 
-    pub(super) fn succeeded(&mut self) {
+    pub fn succeeded(&mut self) {
         self.trouble = None;
     }
 
     /// The time until the next fetch may name the partition; `None` if it may now.
-    pub(super) fn pause(&self, now: Instant) -> Option<Duration> {
+    pub fn pause(&self, now: Instant) -> Option<Duration> {
         if self.failure.is_some() {
             return Some(BACKOFF.end);
         }
@@ -86,7 +86,7 @@ impl CopyState {
     }
 
     /// The text for the status.
-    pub(super) fn problem(&self, now: Instant) -> Option<String> {
+    pub fn problem(&self, now: Instant) -> Option<String> {
         let lasting = self
             .trouble
             .as_ref()
@@ -99,7 +99,7 @@ impl CopyState {
     }
 
     /// The source has answered a request of `asked_at` with the high watermark `source_end`.
-    pub(super) fn observe(&mut self, source_end: i64, asked_at: Instant, high_watermark: i64) {
+    pub fn observe(&mut self, source_end: i64, asked_at: Instant, high_watermark: i64) {
         self.source_end = Some(source_end);
         if source_end <= high_watermark {
             (self.target, self.caught_up_at) = (None, Some(asked_at));
@@ -112,29 +112,29 @@ impl CopyState {
     }
 
     /// The source's last high watermark.
-    pub(super) const fn source_end(&self) -> Option<i64> {
+    pub const fn source_end(&self) -> Option<i64> {
         self.source_end
     }
 
     /// The copy has committed all records that the source had at this time.
-    pub(super) const fn caught_up_at(&self) -> Option<Instant> {
+    pub const fn caught_up_at(&self) -> Option<Instant> {
         self.caught_up_at
     }
 
     /// The log end has moved over `offsets`.
-    pub(super) fn appended(&mut self, offsets: Range<i64>, was_blank: bool, has_gaps: bool) {
+    pub fn appended(&mut self, offsets: Range<i64>, was_blank: bool, has_gaps: bool) {
         let continues = was_blank || self.gapless_end == Some(offsets.start);
         self.gapless_end = (continues && !has_gaps).then_some(offsets.end);
     }
 
     /// Whether the first copy is over, and lacks no tombstone or marker below `high_watermark`.
-    pub(super) fn is_verified(&self, high_watermark: i64) -> bool {
+    pub fn is_verified(&self, high_watermark: i64) -> bool {
         let is_gapless = high_watermark <= self.gapless_end.unwrap_or(0);
         self.caught_up_at.is_some() && (self.has_second_read || is_gapless)
     }
 
     /// Notes a response without the records from `offset` on. Returns whether to ask why.
-    pub(super) fn stalls(&mut self, offset: i64, now: Instant) -> bool {
+    pub fn stalls(&mut self, offset: i64, now: Instant) -> bool {
         self.stall.take_if(|(at, _)| *at != offset);
         self.stall.get_or_insert((offset, now));
         self.stall

@@ -13,7 +13,7 @@ use super::{
 };
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub enum Fate {
     /// It gets a copy here.
     Create,
     /// It has a copy here.
@@ -28,7 +28,7 @@ pub(super) enum Fate {
     Skip(MirrorProblem),
 }
 
-pub(super) fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
+pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
     let own = stored.topic(name);
     if own.is_some_and(|it| it.record.state.is_mirrored()) {
         return Fate::Follow;

@@ -13,15 +13,15 @@ const RESPONSE_TIME_MAX: Duration = Duration::from_secs(2);
 /// The size of the one response that is in flight from a broker. A distant region needs a large
 /// one, which would time out on a slow link.
 #[derive(Debug, Default)]
-pub(super) struct Window(usize);
+pub struct Window(usize);
 
 impl Window {
-    pub(super) fn bytes(&self) -> i32 {
+    pub fn bytes(&self) -> i32 {
         self.0.clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX) as i32
     }
 
     /// Notes a response of that size.
-    pub(super) fn adapt(&mut self, bytes: usize, took: Duration) {
+    pub fn adapt(&mut self, bytes: usize, took: Duration) {
         self.0 = if took < RESPONSE_TIME_MAX {
             self.0.max(bytes * 3)
         } else {
@@ -33,7 +33,7 @@ impl Window {
 /// This broker's part of a mirror's rate limit. A response is counted when it has arrived, and
 /// delays the next requests. Idle time earns no credit, and a new rate applies at once.
 #[derive(Debug, Default)]
-pub(super) struct Throttle {
+pub struct Throttle {
     /// Bytes per second; `None` without a limit.
     rate: Option<f64>,
     /// The bytes that were fetched ahead of the rate, at that time.
@@ -42,19 +42,19 @@ pub(super) struct Throttle {
 
 impl Throttle {
     /// Takes the share of `led` out of `all` partitions. A rate of 0 is no limit.
-    pub(super) fn share(&mut self, bytes_per_second: i64, led: usize, all: usize) {
+    pub fn share(&mut self, bytes_per_second: i64, led: usize, all: usize) {
         let share = bytes_per_second as f64 * led as f64 / all.max(1) as f64;
         self.rate = (0.0 < share).then_some(share);
     }
 
     /// The size of a response that takes a quarter of a second.
-    pub(super) fn response_bytes_max(&self) -> usize {
+    pub fn response_bytes_max(&self) -> usize {
         self.rate
             .map_or(usize::MAX, |rate| (rate / 4.0).ceil() as usize)
     }
 
     /// Counts the response to a request of `asked_at`.
-    pub(super) fn spend(&mut self, bytes: usize, asked_at: Instant) {
+    pub fn spend(&mut self, bytes: usize, asked_at: Instant) {
         let at = self.debt.map_or(asked_at, |(_, at)| at.max(asked_at));
         self.debt = self
             .rate
@@ -62,7 +62,7 @@ impl Throttle {
     }
 
     /// The time until the next request.
-    pub(super) fn pause(&self, now: Instant) -> Duration {
+    pub fn pause(&self, now: Instant) -> Duration {
         let seconds = self.rate.map_or(0.0, |rate| self.debt_at(now, rate) / rate);
         Duration::from_millis((seconds * 1000.0) as u64)
     }

@@ -6,14 +6,14 @@ use odradek_connection::CallError;
 use odradek_protocol::{ErrorCode, messages::mirror::MirrorProblem};
 use uuid::Uuid;
 
-use crate::mirror::source::SourceError;
+use crate::SourceError;
 
 /// Problems or blockers, by the name of their topic.
-pub(super) type ByTopic = BTreeMap<String, Vec<MirrorProblem>>;
+pub type ByTopic = BTreeMap<String, Vec<MirrorProblem>>;
 
 /// The kinds of work. Each round replaces the findings of the round before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Job {
+pub enum Job {
     Topics,
     Access,
     Groups,
@@ -23,27 +23,27 @@ pub(super) enum Job {
 
 /// The result of one round of a [`Job`].
 #[derive(Debug, Default)]
-pub(super) struct Findings {
-    pub(super) problems: Vec<MirrorProblem>,
-    pub(super) topic_problems: ByTopic,
+pub struct Findings {
+    pub problems: Vec<MirrorProblem>,
+    pub topic_problems: ByTopic,
     /// They are shown only while their topic is being promoted.
-    pub(super) blockers: ByTopic,
-    pub(super) notes: Vec<String>,
+    pub blockers: ByTopic,
+    pub notes: Vec<String>,
     /// The number of copied groups.
-    pub(super) groups: usize,
+    pub groups: usize,
     /// The topics whose group offsets were copied.
-    pub(super) with_offsets: BTreeSet<Uuid>,
+    pub with_offsets: BTreeSet<Uuid>,
 }
 
 impl Findings {
-    pub(super) fn failed(problem: MirrorProblem) -> Self {
+    pub fn failed(problem: MirrorProblem) -> Self {
         Self {
             problems: vec![problem],
             ..Self::default()
         }
     }
 
-    pub(super) fn add(&mut self, topic: &str, problem: MirrorProblem) {
+    pub fn add(&mut self, topic: &str, problem: MirrorProblem) {
         self.topic_problems
             .entry(topic.to_owned())
             .or_default()
@@ -52,7 +52,7 @@ impl Findings {
 }
 
 /// `reason` is a word for programs, and `message` has the cause and the remedy.
-pub(super) fn problem(reason: &str, message: impl Into<String>) -> MirrorProblem {
+pub fn problem(reason: &str, message: impl Into<String>) -> MirrorProblem {
     MirrorProblem {
         reason: reason.to_owned(),
         message: message.into(),
@@ -66,12 +66,12 @@ impl From<SourceError> for MirrorProblem {
 }
 
 /// A request to the source got no response.
-pub(super) fn unanswered(error: CallError) -> MirrorProblem {
+pub fn unanswered(error: CallError) -> MirrorProblem {
     SourceError::from(error).into()
 }
 
 /// Checks the source's answer to an `action` that needs `permission`.
-pub(super) fn check(code: ErrorCode, action: &str, permission: &str) -> Result<(), MirrorProblem> {
+pub fn check(code: ErrorCode, action: &str, permission: &str) -> Result<(), MirrorProblem> {
     match code {
         ErrorCode::None => Ok(()),
         ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed => {
@@ -89,7 +89,7 @@ pub(super) fn check(code: ErrorCode, action: &str, permission: &str) -> Result<(
 
 /// Keeps the first problem of each reason and counts the others, so that a thousand partitions
 /// with one cause make one line.
-pub(super) fn condense(problems: impl IntoIterator<Item = MirrorProblem>) -> Vec<MirrorProblem> {
+pub fn condense(problems: impl IntoIterator<Item = MirrorProblem>) -> Vec<MirrorProblem> {
     let mut firsts: Vec<(MirrorProblem, usize)> = Vec::new();
     for problem in problems {
         match firsts.iter_mut().find(|it| it.0.reason == problem.reason) {

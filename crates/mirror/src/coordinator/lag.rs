@@ -13,7 +13,7 @@ const SAMPLES_MAX: usize = 32;
 
 /// By topic id.
 #[derive(Debug, Default)]
-pub(super) struct Lags(BTreeMap<Uuid, History>);
+pub struct Lags(BTreeMap<Uuid, History>);
 
 #[derive(Debug)]
 struct History {
@@ -27,7 +27,7 @@ struct History {
 
 impl Lags {
     /// `began` is a time before the source was asked.
-    pub(super) fn note(&mut self, seen: &Observation, began: Instant) {
+    pub fn note(&mut self, seen: &Observation, began: Instant) {
         let mut before = mem::take(&mut self.0);
         for topic in seen.stored.topics().into_iter().filter(|it| it.is_copy()) {
             let mut history = before.remove(&topic.image.id).unwrap_or_else(|| History {
@@ -46,18 +46,18 @@ impl Lags {
     }
 
     /// `None` until the copy has reached any ends that this coordinator has seen.
-    pub(super) fn of(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
+    pub fn of(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
         Some(now - self.0.get(&topic_id)?.reached?)
     }
 
     /// Like [`Self::of`], but an unknown lag counts from the first look, so that an alert fires.
-    pub(super) fn at_least(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
+    pub fn at_least(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
         self.0
             .get(&topic_id)
             .map(|it| now - it.reached.unwrap_or(it.first_seen))
     }
 
-    pub(super) fn last_source_end(&self, topic_id: Uuid, index: i32) -> Option<i64> {
+    pub fn last_source_end(&self, topic_id: Uuid, index: i32) -> Option<i64> {
         self.0.get(&topic_id)?.source_ends.get(&index).copied()
     }
 }

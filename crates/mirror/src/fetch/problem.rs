@@ -3,14 +3,14 @@
 
 use odradek_protocol::ErrorCode;
 
-use crate::mirror::source::SourceError;
+use crate::SourceError;
 
 const RECOPY: &str = "run `odradek mirror recopy` to copy the topic again, or force a promotion to \
                       keep this copy";
 
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Problem {
+pub enum Problem {
     /// The message of a [`SourceError`].
     #[error("{0}")]
     Source(String),
@@ -30,7 +30,7 @@ pub(super) enum Problem {
 
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Failure {
+pub enum Failure {
     #[error("the topic was deleted and re-created at the source; {RECOPY}")]
     Recreated,
     #[error(
@@ -68,7 +68,7 @@ pub(super) enum Failure {
 
 /// Either kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Setback {
+pub enum Setback {
     Retry(Problem),
     Fail(Failure),
 }
@@ -86,12 +86,12 @@ impl From<Failure> for Setback {
 }
 
 impl Problem {
-    pub(super) fn of_source(error: impl Into<SourceError>) -> Self {
+    pub fn of_source(error: impl Into<SourceError>) -> Self {
         Self::Source(error.into().to_string())
     }
 
     /// Refuses an error code of the source.
-    pub(super) fn check(code: ErrorCode) -> Result<(), Self> {
+    pub fn check(code: ErrorCode) -> Result<(), Self> {
         if code.is_error() {
             return Err(Self::Refused(code));
         }

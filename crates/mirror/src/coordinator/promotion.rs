@@ -19,10 +19,10 @@ use super::{
 };
 
 /// The source must not change for this long. It covers requests that had passed the fence.
-pub(super) const QUIET_TIME: Duration = Duration::from_secs(1);
+pub const QUIET_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub enum Step {
     Wait(ByTopic),
     /// The copy is complete.
     Stop,
@@ -33,7 +33,7 @@ pub(super) enum Step {
 
 /// The state of each source topic, and since when it has been so.
 #[derive(Debug, Default)]
-pub(super) struct Quiet(BTreeMap<Uuid, (Vec<SourcePartition>, Instant)>);
+pub struct Quiet(BTreeMap<Uuid, (Vec<SourcePartition>, Instant)>);
 
 impl Quiet {
     fn time(&mut self, id: Uuid, partitions: &[SourcePartition], now: Instant) -> Duration {
@@ -46,12 +46,7 @@ impl Quiet {
 }
 
 /// The step of a promotion that must lose nothing.
-pub(super) fn planned(
-    seen: &Observation,
-    topics: &[Topic<'_>],
-    quiet: &mut Quiet,
-    now: Instant,
-) -> Step {
+pub fn planned(seen: &Observation, topics: &[Topic<'_>], quiet: &mut Quiet, now: Instant) -> Step {
     let blocked = by_topic(topics, |topic| blockers(seen, topic, quiet, now));
     let needs_fetch = |it: Partition<'_>| {
         it.here
@@ -75,7 +70,7 @@ pub(super) fn planned(
 }
 
 /// The last step, once the copying has stopped. It is the only step of a forced promotion.
-pub(super) fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
+pub fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
     let blocked = by_topic(topics, |topic| {
         let partitions = seen.partitions(topic);
         let unsettled = partitions.iter().filter(|it| promoted(it).is_none());
@@ -98,7 +93,7 @@ pub(super) fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
 }
 
 /// Leaves out the topics without blockers.
-pub(super) fn by_topic(
+pub fn by_topic(
     topics: &[Topic<'_>],
     mut blockers: impl FnMut(Topic<'_>) -> Vec<MirrorProblem>,
 ) -> ByTopic {

@@ -17,22 +17,22 @@ const NO_VALUE: i64 = -1;
 
 /// One of the two logs.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Side {
+pub enum Side {
     Source = 0,
     Copy = 1,
 }
 
 /// Batches as a `read_committed` consumer gets them.
 #[derive(Debug)]
-pub(super) struct Chunk {
-    pub(super) records: Bytes,
+pub struct Chunk {
+    pub records: Bytes,
     /// The first offset and the producer of each aborted transaction.
-    pub(super) aborted: BTreeSet<(i64, i64)>,
+    pub aborted: BTreeSet<(i64, i64)>,
 }
 
 /// One pass: first the source's log, then the copy.
 #[derive(Debug)]
-pub(super) struct LastValues {
+pub struct LastValues {
     seed: u8,
     keys_max: usize,
     hashes: RangeInclusive<u64>,
@@ -44,7 +44,7 @@ pub(super) struct LastValues {
 
 impl LastValues {
     /// The first pass. Keys whose hashes collide with one `seed` do not collide with another.
-    pub(super) fn new(seed: u8, keys_max: usize) -> Self {
+    pub fn new(seed: u8, keys_max: usize) -> Self {
         Self {
             seed,
             keys_max,
@@ -55,7 +55,7 @@ impl LastValues {
     }
 
     /// The pass for the next keys, if there are any.
-    pub(super) fn next_pass(self) -> Option<Self> {
+    pub fn next_pass(self) -> Option<Self> {
         let (first, last) = self.hashes.into_inner();
         let next = last.checked_add(1)?;
         let hashes = next..=next.saturating_add(last - first);
@@ -66,12 +66,12 @@ impl LastValues {
     }
 
     /// The source has no other committed records below `end`.
-    pub(super) const fn end_source(&mut self, end: i64) {
+    pub const fn end_source(&mut self, end: i64) {
         self.source_end = end;
     }
 
     /// Notes a chunk from `offset` on. Returns the offset after it; `None` if a batch is corrupt.
-    pub(super) fn read(&mut self, side: Side, mut offset: i64, chunk: Chunk) -> Option<i64> {
+    pub fn read(&mut self, side: Side, mut offset: i64, chunk: Chunk) -> Option<i64> {
         let (mut upcoming, mut aborting) = (chunk.aborted.into_iter().peekable(), BTreeSet::new());
         for batch in Batches::new(chunk.records) {
             if matches!(batch, Err(BatchError::Incomplete { .. })) {
@@ -119,7 +119,7 @@ impl LastValues {
     }
 
     /// The first offset from `log_start` on that is the last value of its key in only one log.
-    pub(super) fn difference(&self, log_start: i64) -> Option<i64> {
+    pub fn difference(&self, log_start: i64) -> Option<i64> {
         let differing = self
             .offsets
             .values()

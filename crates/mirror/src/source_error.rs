@@ -11,7 +11,7 @@ const UNREACHABLE: &str = "SourceUnreachable";
 
 /// See the module's documentation.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(crate) enum SourceError {
+pub enum SourceError {
     /// The address or the client config is invalid.
     #[error("{0}")]
     Config(String),
@@ -48,7 +48,7 @@ pub(crate) enum SourceError {
 
 impl SourceError {
     /// The kind of error, for a status.
-    pub(crate) fn reason(&self) -> &'static str {
+    pub fn reason(&self) -> &'static str {
         match self {
             Self::Config(_) => "InvalidClientConfig",
             Self::Connect { error, .. } if !error.retriable() => "AuthenticationFailed",
@@ -63,12 +63,12 @@ impl SourceError {
     }
 
     /// Whether the error may end without a change of any config.
-    pub(crate) fn is_outage(&self) -> bool {
+    pub fn is_outage(&self) -> bool {
         self.reason() == UNREACHABLE
     }
 
     /// The error for the first request of a connection without a login.
-    pub(super) fn of_first_call(error: CallError, config: String) -> Self {
+    pub fn of_first_call(error: CallError, config: String) -> Self {
         match error {
             CallError::Lost {
                 address,

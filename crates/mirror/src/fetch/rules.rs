@@ -23,20 +23,20 @@ use super::problem::{Failure, Problem, Setback};
 
 /// The facts about a copy at the time of a request.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Asked {
+pub struct Asked {
     /// The end of the copy, or the source's log start for a blank log.
-    pub(super) offset: i64,
+    pub offset: i64,
     /// The leader epoch of the batch before `offset`, or -1.
-    pub(super) last_epoch: i32,
+    pub last_epoch: i32,
     /// The source's current leader epoch, or -1. The source refuses a request with another one.
-    pub(super) source_epoch: i32,
+    pub source_epoch: i32,
     /// The last batch that [`Question::Batch`] has confirmed.
-    pub(super) confirmed: Option<BatchHeader>,
+    pub confirmed: Option<BatchHeader>,
 }
 
 /// The meaning of a response.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub enum Verdict {
     /// Append these whole batches; perhaps none. `has_gaps` is true if they lack offsets, and no
     /// purge point says whether that matters.
     Append { records: Bytes, has_gaps: bool },
@@ -46,7 +46,7 @@ pub(super) enum Verdict {
 
 /// A fact that takes more requests to the source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Question {
+pub enum Question {
     /// Why is the offset out of range?
     Range,
     /// Does this batch have the offsets that it claims?
@@ -63,17 +63,17 @@ pub(super) enum Question {
 
 /// The time rule for gaps in a compacted topic.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Gaps {
+pub struct Gaps {
     /// The time since the copy began or last had all records; `None` if the clock is in doubt.
-    pub(super) behind_for: Option<Duration>,
+    pub behind_for: Option<Duration>,
     /// `delete.retention.ms`.
-    pub(super) delete_retention: Duration,
+    pub delete_retention: Duration,
 }
 
 impl Gaps {
     /// A tombstone that the copy lacks is younger than `behind_for`, so the source still has it.
     /// The other half of the retention is a margin for clocks.
-    pub(super) fn check(self) -> Result<(), Setback> {
+    pub fn check(self) -> Result<(), Setback> {
         if self.delete_retention / 2 <= self.behind_for.ok_or(Problem::Clock)? {
             return Err(Failure::MissedPurge.into());
         }
@@ -82,7 +82,7 @@ impl Gaps {
 }
 
 /// See the module's documentation.
-pub(super) fn judge(asked: &Asked, data: &PartitionData) -> Result<Verdict, Setback> {
+pub fn judge(asked: &Asked, data: &PartitionData) -> Result<Verdict, Setback> {
     if data.error_code == ErrorCode::OffsetOutOfRange {
         return Ok(Verdict::Ask(Question::Range));
     }
@@ -153,7 +153,7 @@ fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<
 }
 
 /// The offset at which to continue after `OFFSET_OUT_OF_RANGE`, given the source's start and end.
-pub(super) fn judge_range(asked: &Asked, start: i64, end: i64) -> Result<i64, Setback> {
+pub fn judge_range(asked: &Asked, start: i64, end: i64) -> Result<i64, Setback> {
     if end < asked.offset || (0..asked.last_epoch).contains(&asked.source_epoch) {
         Err(Failure::Diverged(end.min(asked.offset)).into())
     } else if asked.offset < start {
@@ -164,7 +164,7 @@ pub(super) fn judge_range(asked: &Asked, start: i64, end: i64) -> Result<i64, Se
 }
 
 /// The record set of a response.
-pub(super) fn records_of(data: &PartitionData) -> Bytes {
+pub fn records_of(data: &PartitionData) -> Bytes {
     match &data.records {
         Records::Inline(records) => records.clone(),
         Records::Empty | Records::Gap(_) => Bytes::new(),

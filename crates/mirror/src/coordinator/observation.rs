@@ -20,83 +20,83 @@ use uuid::Uuid;
 use super::findings::problem;
 
 /// The reason for a topic whose name belongs to another topic in the source.
-pub(super) const RECREATED: &str = "SourceTopicRecreated";
+pub const RECREATED: &str = "SourceTopicRecreated";
 /// The reason for a topic whose copy in the source was promoted without a planned switch.
-pub(super) const DIVERGED: &str = "Diverged";
+pub const DIVERGED: &str = "Diverged";
 /// The reason for a partition that is not copied any further.
-pub(super) const FAILED: &str = "PartitionFailed";
+pub const FAILED: &str = "PartitionFailed";
 
 /// The reports of our leaders, by topic id and partition.
-pub(super) type Reports = BTreeMap<(Uuid, i32), PartitionProgress>;
+pub type Reports = BTreeMap<(Uuid, i32), PartitionProgress>;
 
 /// One mirror in one image of the metadata.
 #[derive(Debug, Clone)]
-pub(super) struct Stored {
-    pub(super) image: Arc<MetadataImage>,
-    pub(super) mirror: Arc<MirrorRecord>,
+pub struct Stored {
+    pub image: Arc<MetadataImage>,
+    pub mirror: Arc<MirrorRecord>,
 }
 
 /// A topic that the mirror copies or has promoted.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Topic<'a> {
-    pub(super) image: &'a TopicImage,
-    pub(super) record: &'a MirrorTopicRecord,
+pub struct Topic<'a> {
+    pub image: &'a TopicImage,
+    pub record: &'a MirrorTopicRecord,
 }
 
 /// The topics of the source that concern the mirror, by name.
-pub(super) type SourceTopics = BTreeMap<String, SourceTopic>;
+pub type SourceTopics = BTreeMap<String, SourceTopic>;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct SourceTopic {
+pub struct SourceTopic {
     /// Nil if the source has no topic ids.
-    pub(super) id: Uuid,
-    pub(super) replication_factor: i16,
-    pub(super) partitions: Vec<SourcePartition>,
+    pub id: Uuid,
+    pub replication_factor: i16,
+    pub partitions: Vec<SourcePartition>,
     /// Set if a mirror of the source copies this topic from our cluster, or has promoted it.
-    pub(super) as_copy: Option<MirrorTopicStatus>,
+    pub as_copy: Option<MirrorTopicStatus>,
     /// Whether the source still copies it from any cluster. Known only for a planned promotion.
-    pub(super) is_mirrored: bool,
+    pub is_mirrored: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct SourcePartition {
-    pub(super) leader: i32,
-    pub(super) leader_epoch: i32,
-    pub(super) is_isr_full: bool,
-    pub(super) high_watermark: Option<i64>,
+pub struct SourcePartition {
+    pub leader: i32,
+    pub leader_epoch: i32,
+    pub is_isr_full: bool,
+    pub high_watermark: Option<i64>,
     /// Read only for a planned promotion. It is -1 if the log has no epoch yet.
-    pub(super) log_end: Option<i64>,
+    pub log_end: Option<i64>,
 }
 
 /// See the module's documentation.
 #[derive(Debug)]
-pub(super) struct Observation {
-    pub(super) stored: Stored,
-    pub(super) source: Result<SourceTopics, MirrorProblem>,
-    pub(super) reports: Reports,
+pub struct Observation {
+    pub stored: Stored,
+    pub source: Result<SourceTopics, MirrorProblem>,
+    pub reports: Reports,
     /// The partitions that were asked again after the source, so they may rightly be ahead of it.
-    pub(super) asked_again: BTreeSet<(Uuid, i32)>,
+    pub asked_again: BTreeSet<(Uuid, i32)>,
 }
 
 /// One partition in an [`Observation`].
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Partition<'a> {
-    pub(super) index: i32,
+pub struct Partition<'a> {
+    pub index: i32,
     /// `None` unless it is from the leader of the current epoch.
-    pub(super) here: Option<&'a PartitionProgress>,
-    pub(super) there: Option<&'a SourcePartition>,
+    pub here: Option<&'a PartitionProgress>,
+    pub there: Option<&'a SourcePartition>,
     failure: Option<&'a str>,
     may_be_ahead: bool,
     is_stopped: bool,
 }
 
 impl Stored {
-    pub(super) fn find(image: Arc<MetadataImage>, name: &str) -> Option<Self> {
+    pub fn find(image: Arc<MetadataImage>, name: &str) -> Option<Self> {
         let mirror = Arc::clone(image.mirrors.get(name)?);
         Some(Self { image, mirror })
     }
 
-    pub(super) fn topics(&self) -> Vec<Topic<'_>> {
+    pub fn topics(&self) -> Vec<Topic<'_>> {
         let topics = self
             .image
             .mirrors
@@ -108,14 +108,14 @@ impl Stored {
         topics.collect()
     }
 
-    pub(super) fn topic(&self, name: &str) -> Option<Topic<'_>> {
+    pub fn topic(&self, name: &str) -> Option<Topic<'_>> {
         let image = self.image.topic(name)?;
         let record = self.image.mirrors.topic(image.id)?;
         (record.mirror == self.mirror.name).then_some(Topic { image, record })
     }
 
     /// The number of failed partitions.
-    pub(super) fn failures(&self, topic: Topic<'_>) -> usize {
+    pub fn failures(&self, topic: Topic<'_>) -> usize {
         self.image
             .mirrors
             .partitions(topic.image.id)
@@ -124,7 +124,7 @@ impl Stored {
     }
 
     /// The ids of the topics that follow the source.
-    pub(super) fn copies(&self) -> BTreeSet<Uuid> {
+    pub fn copies(&self) -> BTreeSet<Uuid> {
         let topics = self.image.mirrors.topics_of(&self.mirror.name);
         topics
             .filter(|it| it.state.is_mirrored())
@@ -133,30 +133,30 @@ impl Stored {
     }
 
     /// Whether any topic still follows the source.
-    pub(super) fn has_copies(&self) -> bool {
+    pub fn has_copies(&self) -> bool {
         self.topics().into_iter().any(Topic::is_copy)
     }
 }
 
 impl<'a> Topic<'a> {
-    pub(super) fn name(self) -> &'a str {
+    pub fn name(self) -> &'a str {
         &self.image.name
     }
 
     /// False after the promotion.
-    pub(super) const fn is_copy(self) -> bool {
+    pub const fn is_copy(self) -> bool {
         self.record.state.is_mirrored()
     }
 
     /// A source that is upgraded gives ids to the topics that had none.
-    pub(super) fn is_from(self, source: &SourceTopic) -> bool {
+    pub fn is_from(self, source: &SourceTopic) -> bool {
         self.record.source_topic_id.is_nil() || self.record.source_topic_id == source.id
     }
 }
 
 impl Observation {
     /// The topic that `topic` was copied from.
-    pub(super) fn origin(&self, topic: Topic<'_>) -> Result<&SourceTopic, MirrorProblem> {
+    pub fn origin(&self, topic: Topic<'_>) -> Result<&SourceTopic, MirrorProblem> {
         match self
             .source
             .as_ref()
@@ -177,7 +177,7 @@ impl Observation {
         }
     }
 
-    pub(super) fn partitions(&self, topic: Topic<'_>) -> Vec<Partition<'_>> {
+    pub fn partitions(&self, topic: Topic<'_>) -> Vec<Partition<'_>> {
         let (id, origin) = (topic.image.id, self.origin(topic).ok());
         let partitions = (0..).zip(&topic.image.partitions).map(|(index, state)| {
             let report = self.reports.get(&(id, index));
@@ -195,29 +195,29 @@ impl Observation {
 }
 
 impl Partition<'_> {
-    pub(super) fn source_end(&self) -> Option<i64> {
+    pub fn source_end(&self) -> Option<i64> {
         self.there?.high_watermark
     }
 
     /// Negative if the source has lost records that were copied.
-    pub(super) fn lag(&self) -> Option<i64> {
+    pub fn lag(&self) -> Option<i64> {
         let lag = self.source_end()? - self.here?.high_watermark;
         Some(if self.may_be_ahead { lag.max(0) } else { lag })
     }
 
     /// Equal ends do not make equal logs. The source compares the epochs in each fetch, and a
     /// compacted log needs its second read.
-    pub(super) fn is_verified(&self) -> bool {
+    pub fn is_verified(&self) -> bool {
         self.here
             .is_some_and(|it| it.is_verified && (self.is_stopped || 0 <= it.source_end))
     }
 
-    pub(super) fn problem(&self, reason: &str, message: &str) -> MirrorProblem {
+    pub fn problem(&self, reason: &str, message: &str) -> MirrorProblem {
         problem(reason, format!("partition {}: {message}", self.index))
     }
 
     /// Why the partition is not copied, as far as that is known.
-    pub(super) fn fault(&self) -> Option<MirrorProblem> {
+    pub fn fault(&self) -> Option<MirrorProblem> {
         if let Some(failure) = self.failure {
             return Some(self.problem(FAILED, failure));
         }
@@ -233,7 +233,7 @@ impl Partition<'_> {
     }
 
     /// Why the lag is unknown, although the source has described the topic.
-    pub(super) fn silence(&self) -> Option<MirrorProblem> {
+    pub fn silence(&self) -> Option<MirrorProblem> {
         if self.here.is_none() {
             let message = "its leader here has not reported; if this lasts, check the brokers";
             return Some(self.problem("LeaderUnavailable", message));

@@ -24,7 +24,7 @@ use super::{
 };
 
 /// The status without a look at the source or the leaders.
-pub(super) fn stored(stored: &Stored) -> MirrorStatus {
+pub fn stored(stored: &Stored) -> MirrorStatus {
     let topics = stored
         .topics()
         .into_iter()
@@ -37,7 +37,7 @@ pub(super) fn stored(stored: &Stored) -> MirrorStatus {
 }
 
 /// `began` is the time at which the observation began.
-pub(super) fn observed(
+pub fn observed(
     seen: &Observation,
     findings: &[&Findings],
     lags: &Lags,
@@ -102,7 +102,7 @@ pub(super) fn observed(
 }
 
 /// The number of offsets that the source has got since a planned promotion.
-pub(super) fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
+pub fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
     if topic.state != state::PROMOTED || topic.promotion == promotion::FORCED {
         return 0;
     }

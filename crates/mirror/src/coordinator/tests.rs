@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
+use crate::{ConfigRule, config_rule};
 use odradek_config::{Config, topic::TOPIC_KEYS};
 use odradek_metadata::{
     ConfigMap, MetadataImage,
@@ -9,7 +10,6 @@ use odradek_metadata::{
     mirror::{MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord, Promotion, TopicState},
     records::{PartitionRecord, Record, TopicRecord},
 };
-use odradek_mirror::{ConfigRule, config_rule};
 use odradek_protocol::{
     acl::{ALLOW, PREFIXED},
     messages::{

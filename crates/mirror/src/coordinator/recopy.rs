@@ -3,14 +3,14 @@
 //! **Invariant:** a topic is deleted only if it cannot continue, and the source has just shown its
 //! replacement.
 
-use odradek_mirror::Selection;
+use crate::Selection;
 use odradek_protocol::messages::mirror::{MirrorStatus, state};
 use uuid::Uuid;
 
 use super::observation::{DIVERGED, RECREATED};
 
 /// Why the topic with this id must stay, given a fresh status.
-pub(super) fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
+pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     let Some(topic) = mirror.topics.iter().find(|it| it.topic_id == topic_id) else {
         return Some("The mirror does not see this topic in the source");
     };

@@ -15,16 +15,16 @@ use uuid::Uuid;
 
 /// A partition of the source. Fetches use the name up to version 12, and then the id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct SourcePartition {
+pub struct SourcePartition {
     /// Nil if the source has no topic ids.
-    pub(super) topic_id: Uuid,
-    pub(super) index: i32,
-    pub(super) topic: Arc<str>,
+    pub topic_id: Uuid,
+    pub index: i32,
+    pub topic: Arc<str>,
 }
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
-pub(super) struct FetchSession {
+pub struct FetchSession {
     /// 0 if the source keeps no session.
     id: i32,
     /// 0 begins a new session.
@@ -45,13 +45,13 @@ struct Member {
 
 impl FetchSession {
     /// Makes the next request a full one, which also closes the old session.
-    pub(super) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.epoch = 0;
         self.members.clear();
     }
 
     /// The request for exactly these partitions.
-    pub(super) fn request<'a>(
+    pub fn request<'a>(
         &mut self,
         wanted: impl Iterator<Item = (&'a SourcePartition, FetchPartition)>,
     ) -> FetchRequest {
@@ -105,7 +105,7 @@ impl FetchSession {
 
     /// The results, each with its partition's place in the last request. A partition without news
     /// gets its last offsets, unless a quota has emptied the response.
-    pub(super) fn answered(
+    pub fn answered(
         &mut self,
         response: FetchResponse,
     ) -> Result<Vec<(usize, PartitionData)>, ErrorCode> {

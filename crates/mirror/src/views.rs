@@ -8,7 +8,7 @@ use odradek_protocol::{
 };
 
 /// Keeps everything that either broker knows, and the highest leader epoch of each partition.
-pub(super) fn merge(first: &mut MetadataResponse, second: MetadataResponse) {
+pub fn merge(first: &mut MetadataResponse, second: MetadataResponse) {
     first.brokers.extend(second.brokers);
     first.brokers.sort_by_key(|it| it.node_id);
     first.brokers.dedup_by_key(|it| it.node_id);
