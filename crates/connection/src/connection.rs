@@ -14,7 +14,7 @@ use std::{
     marker::PhantomData,
     sync::{
         Arc,
-        atomic::{AtomicI32, Ordering},
+        atomic::{AtomicBool, AtomicI32, Ordering},
     },
     time::Duration,
 };
@@ -110,6 +110,7 @@ struct Shared {
     request_timeout: Duration,
     /// Between brokers, the throttle time of a fetch applies to single partitions.
     between_brokers: bool,
+    measures_silence: AtomicBool,
     versions: ServedVersions,
     outgoing: mpsc::Sender<Outgoing>,
     in_flight: Arc<InFlight>,
@@ -204,6 +205,7 @@ impl Connection {
                 client_id: options.client_id.clone(),
                 request_timeout: options.request_timeout,
                 between_brokers: options.between_brokers,
+                measures_silence: options.between_brokers.into(),
                 versions,
                 outgoing,
                 in_flight,
@@ -250,6 +252,16 @@ impl Connection {
     /// Closes the connection for all clones. Requests in flight fail.
     pub fn close(&self) {
         self.lose(Lost::ClosedHere);
+    }
+
+    /// From now on a time limit begins again whenever bytes move, as it does between brokers.
+    pub fn measure_silence(&self) {
+        self.shared.measures_silence.store(true, Ordering::Relaxed);
+    }
+
+    /// When bytes of a response last arrived.
+    pub fn heard_at(&self) -> Option<Instant> {
+        self.shared.in_flight.read_at()
     }
 
     /// Starts a [`Watchdog`], which ends with the connection. `ask` must not use this connection.
@@ -464,11 +476,9 @@ impl PendingFrame {
                 return frame.map_err(|_| connection.lost_error());
             }
             let in_flight = &connection.shared.in_flight;
-            let restart = if connection.shared.between_brokers {
-                in_flight.silent_since()
-            } else {
-                in_flight.throttled_until()
-            };
+            let measures_silence = connection.shared.measures_silence.load(Ordering::Relaxed);
+            let silent_since = in_flight.silent_since().filter(|_| measures_silence);
+            let restart = silent_since.max(in_flight.throttled_until());
             match restart {
                 Some(until) if since < until => since = until,
                 _ => break,

@@ -118,6 +118,16 @@ impl ConnectError {
             let source = explain_handshake(io::Error::other(source.clone()));
             return Self::Tls { address, source };
         }
+        // A TLS record begins with its type, an alert or a handshake, and the major version 3.
+        if let Lost::Frame(FrameError::TooLarge { len, .. }) = reason
+            && matches!(len >> 16, 0x1503 | 0x1603)
+        {
+            let cause = "this listener speaks TLS; set security.protocol to SSL or SASL_SSL";
+            return Self::Tls {
+                address,
+                source: io::Error::other(cause),
+            };
+        }
         Self::Handshake { address, reason }
     }
 

@@ -48,6 +48,8 @@ struct State {
     /// When bytes of the oldest request or of a response last moved. `None` while this side does
     /// not read.
     progress_at: Option<Instant>,
+    /// When bytes of a response last arrived.
+    read_at: Option<Instant>,
 }
 
 impl InFlight {
@@ -76,9 +78,15 @@ impl InFlight {
     pub(crate) fn note_read(&self) {
         let mut state = self.state.lock();
         state.progress_at = Some(Instant::now());
+        state.read_at = state.progress_at;
         if let Some(oldest) = state.waiting.front_mut() {
             oldest.undelivered_bytes = 0;
         }
+    }
+
+    /// When bytes of a response last arrived.
+    pub(crate) fn read_at(&self) -> Option<Instant> {
+        self.state.lock().read_at
     }
 
     /// Notes that this side stops reading, until [`Self::note_read`].

@@ -6,6 +6,8 @@
 use std::{
     fmt, io,
     path::{Path, PathBuf},
+    pin::Pin,
+    sync::Arc,
     time::Duration,
 };
 
@@ -49,6 +51,16 @@ enum Target {
     Http(Server, Uri),
     /// A token that the application already has.
     Fixed(Secret),
+    Signer(Arc<dyn Signer>),
+}
+
+/// The result of a [`Signer`]: a token, or the reason why there is none.
+pub type Signing<'a> = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send + 'a>>;
+
+/// Makes a new token for each login.
+pub trait Signer: fmt::Debug + Send + Sync {
+    /// The token.
+    fn sign(&self) -> Signing<'_>;
 }
 
 /// Why a URL cannot be used.
@@ -134,7 +146,7 @@ impl Endpoint {
     pub fn file(&self) -> Option<&Path> {
         match &self.target {
             Target::File(path) => Some(path),
-            Target::Http(..) | Target::Fixed(_) => None,
+            Target::Http(..) | Target::Fixed(_) | Target::Signer(_) => None,
         }
     }
 
@@ -150,6 +162,10 @@ impl Endpoint {
         let (server, uri) = match &self.target {
             Target::File(path) => return Ok(read_document(path)?),
             Target::Fixed(token) => return Ok(token.reveal().to_owned().into()),
+            Target::Signer(signer) => {
+                let token = signer.sign().await.map_err(io::Error::other)?;
+                return Ok(token.reveal().to_owned().into());
+            }
             Target::Http(server, uri) => (server, uri),
         };
         let request = request
@@ -228,6 +244,12 @@ impl TokenSource {
     /// A source that always gives this token. Logins fail after the token has expired.
     pub fn fixed(token: Secret) -> Self {
         let (url, target) = ("the application".to_owned(), Target::Fixed(token));
+        Self::new(Endpoint { url, target }, None, Vec::new())
+    }
+
+    /// A source that asks `signer` for each login. `name` stands for it in errors.
+    pub fn signed(name: &str, signer: Arc<dyn Signer>) -> Self {
+        let (url, target) = (name.to_owned(), Target::Signer(signer));
         Self::new(Endpoint { url, target }, None, Vec::new())
     }
 
