@@ -6,7 +6,7 @@ use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use object_store::{
     BackoffConfig, ClientOptions, ObjectStore, RetryConfig,
-    aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum},
+    aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, Checksum},
     azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
     local::LocalFileSystem,
@@ -39,13 +39,9 @@ pub(super) fn build(
     settings: &StoreSettings,
     keys: Option<Keys>,
 ) -> Result<Arc<dyn ObjectStore>, SettingError> {
-    // The HTTP client takes the provider of the process. An error means that it has one.
-    #[expect(deprecated, reason = "the rest of the program uses ring too")]
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let tls = settings.ca_file.as_deref().map(tls).transpose()?;
-    let http = Connector { tls };
+    let http = connector(settings)?;
     let built = match settings.provider {
-        Provider::S3 => s3(settings, keys, http),
+        Provider::S3 => s3(settings, keys, http).map(|it| Arc::new(it) as Arc<dyn ObjectStore>),
         Provider::Google => google(settings, keys, http),
         Provider::Azure => azure(settings, keys, http),
         Provider::Folder => return folder(&settings.bucket),
@@ -57,6 +53,14 @@ pub(super) fn build(
         );
         SettingError::new(URL, what, "check the tier.* keys and the credentials")
     })
+}
+
+pub(super) fn connector(settings: &StoreSettings) -> Result<Connector, SettingError> {
+    // The HTTP client takes the provider of the process. An error means that it has one.
+    #[expect(deprecated, reason = "the rest of the program uses ring too")]
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let tls = settings.ca_file.as_deref().map(tls).transpose()?;
+    Ok(Connector { tls })
 }
 
 fn options(settings: &StoreSettings) -> ClientOptions {
@@ -88,7 +92,12 @@ fn tls(path: &Path) -> Result<ClientConfig, SettingError> {
 
 type Built = object_store::Result<Arc<dyn ObjectStore>>;
 
-fn s3(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {
+/// The S3 client also finds the keys of an identity.
+pub(super) fn s3(
+    settings: &StoreSettings,
+    keys: Option<Keys>,
+    http: Connector,
+) -> object_store::Result<AmazonS3> {
     use AmazonS3ConfigKey as Key;
     let (token, login) = match (keys, settings.credentials.clone()) {
         (Some(Keys::Aws { id, secret, token }), _) => (
@@ -154,7 +163,7 @@ fn s3(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {
     let builder = all.fold(builder, |builder, (key, value)| {
         builder.with_config(key, value)
     });
-    Ok(Arc::new(builder.build()?))
+    builder.build()
 }
 
 fn google(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {

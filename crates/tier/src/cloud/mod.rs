@@ -3,10 +3,12 @@
 //!
 //! - `client`: builds the client of a store
 //! - `http`: time limits and TLS
+//! - [`identity`]: the same AWS credentials for other services
 //! - `keys`: reads keys from files
 
 mod client;
 mod http;
+pub mod identity;
 mod keys;
 
 use std::{
