@@ -9,9 +9,10 @@ use uuid::Uuid;
 
 use super::TopicImage;
 use crate::{
+    features::DURABILITY,
     mirror::{
         MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord, Promoted,
-        TopicState,
+        RetiredSource, TopicState,
     },
     records::Record,
 };
@@ -144,7 +145,7 @@ impl MirrorsImage {
             .insert((record.topic_id, record.partition), Arc::new(record));
     }
 
-    pub(super) fn remove_topic(&mut self, topic: &TopicImage) {
+    pub(super) fn remove_topic(&mut self, topic: &TopicImage, metadata_version: i16) {
         let Some(removed) = self.topics.remove(&topic.id) else {
             return;
         };
@@ -154,9 +155,16 @@ impl MirrorsImage {
         if removed.is_promoted()
             && let Some(mirror) = self.mirrors.get_mut(&removed.mirror)
         {
-            Arc::make_mut(mirror)
-                .retired_topics
-                .push(topic.name.to_string());
+            let (mirror, name) = (Arc::make_mut(mirror), topic.name.to_string());
+            let topic_id = removed.source_topic_id;
+            if DURABILITY <= metadata_version && !topic_id.is_nil() {
+                mirror.forget_retired(&name);
+                mirror.retired_sources.push(RetiredSource {
+                    name: name.clone(),
+                    topic_id,
+                });
+            }
+            mirror.retired_topics.push(name);
         }
     }
 

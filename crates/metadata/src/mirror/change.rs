@@ -82,6 +82,23 @@ wire_enum! {
         Diverge { topic_id: Uuid, partition: i32, leader_epoch: i32, offsets: OffsetRange, } = 25,
         /// The copy lacks these offsets, because a client has deleted them in the source.
         Skip { topic_id: Uuid, partition: i32, leader_epoch: i32, offsets: OffsetRange, } = 26,
+        /// The first copy has reached the source's end. This and the later changes need level 31.
+        Complete { topic_id: Uuid, partition: i32, leader_epoch: i32, } = 27,
+        /// The leader is about to copy a gap, which may hide a tombstone.
+        PassGap { topic_id: Uuid, partition: i32, leader_epoch: i32, } = 28,
+        /// The coordinator is about to add the fence ACL, which the source does not have.
+        ClaimFence { topic_id: Uuid, } = 29,
+        /// Lets the mirror copy a topic again that was promoted and then deleted.
+        Unretire { mirror: String, topic: String, } = 30,
+        /// The source has taken over with our ACLs and quotas, so from now on they follow it.
+        ShareAccess {
+            mirror: String,
+            acls: bool,
+            quotas: bool,
+            excluded_principals: Vec<String>,
+        } = 31,
+        /// Deletes a fenced topic that had no record in these leader epochs, for a copy.
+        DropBlank { topic_id: Uuid, leader_epochs: Vec<i32>, } = 32,
     }
 }
 

@@ -18,5 +18,5 @@ mod records;
 pub use change::{Change, ConfigValue, PromotedTopic, SourceTopic};
 pub use records::{
     AbortedTransaction, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord,
-    OffsetRange, Promoted, Promotion, PromotionMode, Settings, TopicState,
+    OffsetRange, Promoted, Promotion, PromotionMode, RetiredSource, Settings, TopicState,
 };

@@ -52,6 +52,17 @@ message! {
         pub retired_topics: Vec<String>;
         /// Whether the mirror is deleted.
         pub is_removed: bool;
+        /// From level 31 on: the originals of the retired topics. Another topic of such a name is
+        /// copied.
+        pub retired_sources: Vec<RetiredSource>, tag 0 in 0..;
+    }
+
+    /// The original of a topic that was promoted and then deleted.
+    pub struct RetiredSource {
+        /// Its name.
+        pub name: String;
+        /// Its id in the source.
+        pub topic_id: Uuid;
     }
 
     /// The part of a mirror that a user can change.
@@ -104,6 +115,9 @@ message! {
         pub fences_source: bool;
         /// In the state [`TopicState::Fenced`]: the id of the cluster that takes over.
         pub fenced_by: String;
+        /// From level 31 on: whether the mirror has added no ACL for its fence. Then an ACL that
+        /// looks like the fence belongs to somebody else.
+        pub is_fence_unclaimed: bool, tag 0 in 0..;
     }
 
     /// The intent to promote.
@@ -141,6 +155,10 @@ message! {
         pub diverged: Option<OffsetRange>, tag 1 in 0..;
         /// The last offsets that a client deleted in the source before they were copied.
         pub skipped: Option<OffsetRange>, tag 2 in 0..;
+        /// From level 31 on: whether the copy has once had all records of the source.
+        pub is_complete: bool, tag 3 in 0..;
+        /// From level 31 on: whether the copy has passed a gap since its last second read.
+        pub has_new_gap: bool, tag 4 in 0..;
     }
 
     /// Offsets of one partition.
@@ -188,7 +206,28 @@ impl TopicState {
     }
 }
 
+impl MirrorRecord {
+    /// Whether this topic of the source was promoted here and then deleted. If its id is not known,
+    /// its name counts.
+    pub fn has_retired(&self, name: &str, source_topic_id: Uuid) -> bool {
+        let known = self.retired_sources.iter().find(|it| it.name == name);
+        let is_other =
+            known.is_some_and(|it| !source_topic_id.is_nil() && it.topic_id != source_topic_id);
+        !is_other && self.retired_topics.iter().any(|it| it == name)
+    }
+
+    pub(crate) fn forget_retired(&mut self, name: &str) {
+        self.retired_topics.retain(|it| it != name);
+        self.retired_sources.retain(|it| it.name != name);
+    }
+}
+
 impl MirrorTopicRecord {
+    /// Whether a fence ACL in the source may be the work of this mirror.
+    pub const fn owns_fence(&self) -> bool {
+        self.fences_source && !self.is_fence_unclaimed
+    }
+
     /// Whether a promotion has finished, and the topic has not become a copy again.
     pub fn is_promoted(&self) -> bool {
         !self.state.is_mirrored() && self.promotion.is_some()

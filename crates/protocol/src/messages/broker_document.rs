@@ -25,6 +25,8 @@ pub const MIRROR_STATUS: i8 = 5;
 pub const MIRROR_GROUPS: i8 = 6;
 /// Which of the open transactions in `name`, a JSON list, the broker coordinates.
 pub const OPEN_TRANSACTIONS: i8 = 7;
+/// The led partitions that have never had a record.
+pub const MIRROR_BLANKS: i8 = 8;
 
 message! {
     /// Names one document.

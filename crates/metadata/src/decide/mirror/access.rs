@@ -3,11 +3,14 @@
 //! The mirror's ledger has each value as it was copied, so this is a three-way merge.
 //!
 //! **Invariants:**
-//! - An ACL or a quota that somebody has made, changed or deleted here stays that way.
+//! - An ACL or a quota that somebody has made, changed or deleted here stays that way. Only a DENY
+//!   of the source comes back, so that a copy is no less strict than its original.
 //! - Once a topic is promoted, its clients depend on this cluster while the source is dismantled.
 //!   From then on, a deletion is copied only for an ACL that names an unpromoted topic.
+//! - After a switch, two clusters [`share`] their rules: whichever has made one, it follows the
+//!   source for as long as both have the same.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_protocol::{
     ErrorCode,
@@ -36,6 +39,13 @@ pub const ACL: &str = "acl ";
 /// The prefix of quotas in the ledger.
 pub const QUOTA: &str = "quota ";
 
+/// The prefix of a rule that was made here, and that the source has too. The source may have copied
+/// it from here, so it must not come back after its deletion.
+const OWN: &str = "own ";
+
+/// The entry of the ledger that says that the source has taken over with our rules.
+const SHARED: &str = "shared";
+
 /// Keeps an entry of the metadata log small. The next merge does the rest.
 const RECORDS_MAX: usize = 2000;
 
@@ -53,7 +63,7 @@ pub struct Merged {
     pub kept: usize,
 }
 
-/// The ACL that stops the producers of a topic in a Kafka source. It is never copied.
+/// The ACL that stops the producers of a topic in a Kafka source.
 pub fn fence(topic: &str) -> AclCreation {
     AclCreation {
         resource_type: ResourceType::Topic.number(),
@@ -64,6 +74,74 @@ pub fn fence(topic: &str) -> AclCreation {
         operation: Operation::Write.number(),
         permission_type: DENY,
     }
+}
+
+/// Whether a mirror of this cluster may have added `acl` to its source as a fence.
+pub fn is_own_fence(image: &MetadataImage, acl: &AclCreation) -> bool {
+    let topic = image
+        .topic(&acl.resource_name)
+        .and_then(|it| image.mirrors.topic(it.id));
+    topic.is_some_and(|it| it.owns_fence()) && *acl == fence(&acl.resource_name)
+}
+
+/// Notes our present rules as copies of the source's, because its mirror has copied these kinds of
+/// rules from here, except those of the `excluded` principals.
+pub(super) fn share(
+    image: &MetadataImage,
+    mirror: &str,
+    (acls, quotas): (bool, bool),
+    excluded: &[String],
+) -> Result<Vec<Record>, Refusal> {
+    let mirror = super::lookup::running_mirror(image, mirror)?;
+    let (acls, quotas) = (
+        acls && mirror.settings.copies_acls,
+        quotas && mirror.settings.copies_quotas,
+    );
+    let is_shared = |principal: &str| !excluded.iter().any(|it| it == principal);
+    let mut wanted = BTreeMap::from([(SHARED.to_owned(), String::new())]);
+    // The source has no ACLs of the topics that it does not copy, and these never follow it.
+    for (pattern, rule) in image
+        .acls
+        .iter()
+        .filter(|it| acls && is_shared(&it.1.principal))
+    {
+        wanted.insert(acl_key(pattern, rule), String::new());
+    }
+    for (entity, limits) in image.quotas.iter().filter(|_| quotas) {
+        let parts = entity.to_parts();
+        if principal_of(&parts).is_none_or(|it| is_shared(&it)) {
+            wanted.extend(
+                limits
+                    .iter()
+                    .map(|(kind, limit)| (quota_key(&parts, kind.key()), limit.to_string())),
+            );
+        }
+    }
+    let mut changed = Vec::new();
+    for (key, copied) in image.mirrors.ledger(&mirror.name) {
+        if wanted.get(key).is_some_and(|it| it == copied) {
+            wanted.remove(key);
+        } else if !wanted.contains_key(key)
+            && (acls && key.starts_with(ACL) || quotas && key.starts_with(QUOTA))
+        {
+            changed.push((key.to_owned(), None));
+        }
+    }
+    changed.extend(
+        wanted
+            .into_iter()
+            .filter(|it| it.0.len() <= KEY_BYTES_MAX)
+            .map(|(key, value)| (key, Some(value))),
+    );
+    let record = |(key, value)| {
+        MirrorLedgerRecord {
+            mirror: mirror.name.clone(),
+            key,
+            value,
+        }
+        .into()
+    };
+    Ok(changed.into_iter().map(record).collect())
 }
 
 /// `acls` and `quotas` are all that the source has, or `None` if they are unknown.
@@ -82,10 +160,12 @@ pub fn copy_access(
     else {
         return Merged::default();
     };
+    let is_shared = image.mirrors.ledger(&mirror.name).any(|it| it.0 == SHARED);
     let mut merge = Merge {
         image,
         mirror,
-        has_promoted: topics().any(|it| it.is_promoted()),
+        is_shared,
+        has_promoted: !is_shared && topics().any(|it| it.is_promoted()),
         merged: Merged::default(),
     };
     if let Some(acls) = acls.filter(|_| mirror.settings.copies_acls) {
@@ -100,6 +180,7 @@ pub fn copy_access(
 struct Merge<'a> {
     image: &'a MetadataImage,
     mirror: &'a MirrorRecord,
+    is_shared: bool,
     has_promoted: bool,
     merged: Merged,
 }
@@ -116,6 +197,8 @@ struct Remote {
     value: String,
     /// `None` while it is not copied. The ledger still remembers a deletion that was made here.
     creation: Option<Result<Vec<Record>, Refusal>>,
+    /// Whether it comes back after a deletion here.
+    is_binding: bool,
 }
 
 impl Merge<'_> {
@@ -132,13 +215,23 @@ impl Merge<'_> {
             let value = String::new();
             (acl_key(pattern, rule), Local { value, deletion })
         });
-        let acls = acls.iter().filter(|it| **it != fence(&it.resource_name));
+        let acls = acls.iter().filter(|it| !is_own_fence(self.image, it));
         let acls: Vec<_> = acls.map(binding).collect();
         let there = acls.iter().zip(create_rules(self.image, &acls));
         let there = there.map(|((pattern, rule), creation)| {
             let creation = self.covers(pattern, rule).then_some(creation);
             let value = String::new();
-            (acl_key(pattern, rule), Remote { value, creation })
+            // In a shared cluster, the other rules may also be deleted at their origin.
+            let is_copy = names_topic(pattern) || !(self.has_promoted || self.is_shared);
+            let is_binding = rule.permission == DENY && is_copy;
+            (
+                acl_key(pattern, rule),
+                Remote {
+                    value,
+                    creation,
+                    is_binding,
+                },
+            )
         });
         let here = here.collect();
         self.merge(ACL, here, there.collect());
@@ -170,7 +263,15 @@ impl Merge<'_> {
                 let creation = alter_quotas(self.image, &[alteration]).pop();
                 let creation = creation.filter(|_| !self.excludes_user(&parts));
                 let value = quota.value.0.to_string();
-                there.insert(quota_key(&parts, &quota.key), Remote { value, creation });
+                let is_binding = false;
+                there.insert(
+                    quota_key(&parts, &quota.key),
+                    Remote {
+                        value,
+                        creation,
+                        is_binding,
+                    },
+                );
             }
         }
         self.merge(QUOTA, here, there);
@@ -182,15 +283,36 @@ impl Merge<'_> {
         mut here: BTreeMap<String, Local>,
         there: BTreeMap<String, Remote>,
     ) {
-        let ledger = self.image.mirrors.ledger(&self.mirror.name);
-        let mut ledger: BTreeMap<_, _> = ledger.filter(|it| it.0.starts_with(prefix)).collect();
-        for (key, Remote { value, creation }) in there {
-            let copied = ledger.remove(key.as_str());
+        let (image, mirror) = (self.image, self.mirror);
+        let ledger = || image.mirrors.ledger(&mirror.name);
+        let own = ledger().filter_map(|it| it.0.strip_prefix(OWN));
+        let mut own: BTreeSet<_> = own.filter(|it| it.starts_with(prefix)).collect();
+        let mut ledger: BTreeMap<_, _> = ledger().filter(|it| it.0.starts_with(prefix)).collect();
+        for (
+            key,
+            Remote {
+                value,
+                creation,
+                is_binding,
+            },
+        ) in there
+        {
+            let (copied, is_own) = (ledger.remove(key.as_str()), own.remove(key.as_str()));
             let Some(creation) = creation else { continue };
             let local = here.get(&key).map(|it| it.value.as_str());
+            let is_deleted_own = is_own && copied.is_none();
             match creation {
-                _ if local == Some(value.as_str()) => {}
-                _ if local != copied => self.merged.kept += 1,
+                _ if local == Some(value.as_str()) => {
+                    if copied == local || KEY_BYTES_MAX < key.len() + OWN.len() {
+                        continue;
+                    }
+                    if self.is_shared {
+                        self.write(key, Some(value), Vec::new());
+                    } else if !is_own && copied.is_none() {
+                        self.write(format!("{OWN}{key}"), Some(String::new()), Vec::new());
+                    }
+                }
+                _ if is_deleted_own || local != copied && !is_binding => self.merged.kept += 1,
                 Ok(_) if KEY_BYTES_MAX < key.len() => {
                     let message = format!("The names of the {key:.100} are too long.");
                     self.merged
@@ -200,6 +322,9 @@ impl Merge<'_> {
                 Ok(records) => self.write(key, Some(value), records),
                 Err(refusal) => self.merged.refused.push(refusal),
             }
+        }
+        for key in own {
+            self.write(format!("{OWN}{key}"), None, Vec::new());
         }
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);
@@ -230,9 +355,7 @@ impl Merge<'_> {
     }
 
     fn excludes_user(&self, entity: &[EntityData]) -> bool {
-        let user = entity.iter().find(|it| it.entity_type == USER);
-        let name = user.and_then(|it| it.entity_name.as_ref());
-        name.is_some_and(|name| self.excludes(&format!("User:{name}")))
+        principal_of(entity).is_some_and(|it| self.excludes(&it))
     }
 
     fn excludes(&self, principal: &str) -> bool {
@@ -242,6 +365,11 @@ impl Merge<'_> {
             .iter()
             .any(|it| it == principal)
     }
+}
+
+fn principal_of(entity: &[EntityData]) -> Option<String> {
+    let user = entity.iter().find(|it| it.entity_type == USER)?;
+    Some(format!("User:{}", user.entity_name.as_ref()?))
 }
 
 fn names_topic(pattern: &ResourcePattern) -> bool {

@@ -9,7 +9,7 @@
 //! - `lookup`: finds the objects of a change, or refuses it
 //!
 //! **Invariants:**
-//! - Only Promote and Unfence make a topic writable. Only CopyAgain deletes one.
+//! - Only Promote and Unfence make a topic writable. Only CopyAgain and DropBlank delete one.
 //! - A change that has been made already has no records.
 
 pub mod access;
@@ -32,7 +32,7 @@ use super::{
     placement::{PARTITIONS_PER_REQUEST_MAX, too_many_partitions},
 };
 use crate::{
-    features::{METADATA_VERSION, MIRRORS},
+    features::{DURABILITY, METADATA_VERSION, MIRRORS},
     image::{MetadataImage, Phase},
     mirror::Change,
     records::Record,
@@ -50,7 +50,7 @@ pub fn change_mirrors(
 ) -> Vec<Result<Vec<Record>, Refusal>> {
     let (mut image, mut room) = (image.clone(), PARTITIONS_PER_REQUEST_MAX);
     let next = |change: &Change| {
-        check_cluster(&image)?;
+        check_cluster(&image, change)?;
         let records = decide(&image, change, schema, &mut random)?;
         if matches!(
             change,
@@ -73,10 +73,19 @@ pub fn change_mirrors(
     changes.iter().map(next).collect()
 }
 
-fn check_cluster(image: &MetadataImage) -> Result<(), Refusal> {
-    if image.metadata_version() < MIRRORS {
+fn check_cluster(image: &MetadataImage, change: &Change) -> Result<(), Refusal> {
+    let level = match change {
+        Change::Complete { .. }
+        | Change::PassGap { .. }
+        | Change::ClaimFence { .. }
+        | Change::Unretire { .. }
+        | Change::DropBlank { .. }
+        | Change::ShareAccess { .. } => DURABILITY,
+        _ => MIRRORS,
+    };
+    if image.metadata_version() < level {
         let message =
-            format!("Mirrors need {METADATA_VERSION} {MIRRORS}. Raise it with kafka-features.sh.");
+            format!("Mirrors need {METADATA_VERSION} {level}. Raise it with kafka-features.sh.");
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
     }
     if image.tier.phase() == Some(Phase::Restoring) {
@@ -125,6 +134,16 @@ fn decide(
             partitions::skip(image, (*topic_id, *partition), *leader_epoch, offsets.clone()),
         Change::Verify { topic_id, partition, leader_epoch } =>
             partitions::verify(image, (*topic_id, *partition), *leader_epoch),
+        Change::Complete { topic_id, partition, leader_epoch } =>
+            partitions::complete(image, (*topic_id, *partition), *leader_epoch),
+        Change::PassGap { topic_id, partition, leader_epoch } =>
+            partitions::pass_gap(image, (*topic_id, *partition), *leader_epoch),
+        Change::ClaimFence { topic_id } => promotion::claim_fence(image, *topic_id),
+        Change::DropBlank { topic_id, leader_epochs } =>
+            topics::drop_blank(image, *topic_id, leader_epochs),
+        Change::Unretire { mirror, topic } => topics::unretire(image, mirror, topic),
+        Change::ShareAccess { mirror, acls, quotas, excluded_principals } =>
+            access::share(image, mirror, (*acls, *quotas), excluded_principals),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>
             promotion::start(image, mirror, topic_ids, *mode, *now_ms, random()),
         Change::CancelPromotion { mirror, topic_ids } =>
@@ -138,9 +157,7 @@ fn decide(
         Change::Unfence { topic_ids, cluster_id } => standby::unfence(image, topic_ids, cluster_id),
         Change::Reverse { mirror, topic_id, source_topic_id } =>
             standby::reverse(image, mirror, *topic_id, *source_topic_id),
-        Change::CopyAccess { mirror, acls, quotas } => {
-            lookup::running_mirror(image, mirror)?;
-            Ok(access::copy_access(image, mirror, acls.as_deref(), quotas.as_deref()).records)
-        }
+        Change::CopyAccess { mirror, acls, quotas } => lookup::running_mirror(image, mirror)
+            .map(|_| access::copy_access(image, mirror, acls.as_deref(), quotas.as_deref()).records),
     }
 }

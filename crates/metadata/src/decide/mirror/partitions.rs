@@ -117,7 +117,17 @@ pub(super) fn skip(
 }
 
 pub(super) fn verify(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
-    report(image, place, epoch, |it| it.is_verified = true)
+    report(image, place, epoch, |it| {
+        (it.is_verified, it.has_new_gap) = (true, false);
+    })
+}
+
+pub(super) fn complete(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
+    report(image, place, epoch, |it| it.is_complete = true)
+}
+
+pub(super) fn pass_gap(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
+    report(image, place, epoch, |it| it.has_new_gap = true)
 }
 
 fn report(

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     decide::Refusal,
+    features::DURABILITY,
     image::MetadataImage,
     mirror::{MirrorTopicRecord, Promoted, PromotedTopic, Promotion, PromotionMode, TopicState},
 };
@@ -50,7 +51,10 @@ pub(super) fn start(
     change_all(image, &topics, |it| {
         it.state = TopicState::Draining;
         it.promotion = Some(promotion.clone());
-        it.fences_source |= mode == PromotionMode::Fenced;
+        if mode == PromotionMode::Fenced && !it.fences_source {
+            it.fences_source = true;
+            it.is_fence_unclaimed = DURABILITY <= image.metadata_version();
+        }
     })
 }
 
@@ -76,7 +80,16 @@ pub(super) fn fence_removed(image: &MetadataImage, topic_id: Uuid) -> Decision {
         .topic(topic_id)
         .filter(|it| it.state == TopicState::Copying);
     let topic = topic.ok_or_else(|| outdated("The promotion"))?;
-    Ok(edited(&**topic, |it| it.fences_source = false))
+    Ok(edited(&**topic, |it| {
+        (it.fences_source, it.is_fence_unclaimed) = (false, false);
+    }))
+}
+
+pub(super) fn claim_fence(image: &MetadataImage, topic_id: Uuid) -> Decision {
+    let topic = image.mirrors.topic(topic_id);
+    let topic = topic.filter(|it| it.state == TopicState::Draining && it.fences_source);
+    let topic = topic.ok_or_else(|| outdated("The promotion"))?;
+    Ok(edited(&**topic, |it| it.is_fence_unclaimed = false))
 }
 
 pub(super) fn stop(image: &MetadataImage, id: Uuid, is_stopped: bool) -> Decision {

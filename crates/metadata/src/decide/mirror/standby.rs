@@ -13,6 +13,7 @@ use super::{
     partitions::{facts, next_epochs},
 };
 use crate::{
+    features::DURABILITY,
     image::MetadataImage,
     mirror::{MirrorTopicRecord, TopicState},
 };
@@ -107,6 +108,7 @@ pub(super) fn reverse(
         // can be long ago, so the continuation gets a second read like any first copy.
         records.extend(edited(&facts(image, (topic_id, index)), |it| {
             (it.caught_up_ms, it.is_verified) = (0, false);
+            it.is_complete = DURABILITY <= image.metadata_version();
         }));
     }
     Ok(records)

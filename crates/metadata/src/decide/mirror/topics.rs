@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::{
     Decision,
-    lookup::{self, invalid},
+    lookup::{self, edited, invalid},
     partitions::epoch_above,
 };
 use crate::{
@@ -47,9 +47,9 @@ pub(super) fn add(
         return Err(invalid(format!(
             "The internal topic {name} cannot be mirrored."
         )));
-    } else if mirror.retired_topics.contains(name) {
+    } else if mirror.has_retired(name, source.source_topic_id) {
         return Err(invalid(format!(
-            "Topic '{name}' was promoted and then deleted. Only another mirror can copy it again."
+            "Topic '{name}' was promoted and then deleted. Use `odradek mirror recopy`."
         )));
     } else if mirror.source_cluster_id.is_empty() {
         return Err(lookup::outdated("The source"));
@@ -79,7 +79,16 @@ pub(super) fn add(
         generation: 1,
         ..MirrorTopicRecord::default()
     }));
+    created
+        .records
+        .extend(edited(mirror, |it| it.forget_retired(name)));
     above_source(created.records, &source.source_epochs)
+}
+
+pub(super) fn unretire(image: &MetadataImage, mirror: &str, topic: &str) -> Decision {
+    Ok(edited(lookup::running_mirror(image, mirror)?, |it| {
+        it.forget_retired(topic);
+    }))
 }
 
 pub(super) fn add_partitions(image: &MetadataImage, id: Uuid, source_epochs: &[i32]) -> Decision {
@@ -179,6 +188,18 @@ pub(super) fn copy_again(image: &MetadataImage, mirror: &str, topic_id: Uuid) ->
     }
     // The removal of a promoted topic retires its name, so the mirror's record comes after it.
     let mut mirror = mirror.clone();
-    mirror.retired_topics.retain(|it| it != name);
+    mirror.forget_retired(name);
     Ok(vec![RemoveTopicRecord { topic_id }.into(), mirror.into()])
+}
+
+/// The end of a fence raises the leader epochs, so in these epochs the topic stays without records.
+pub(super) fn drop_blank(image: &MetadataImage, topic_id: Uuid, leader_epochs: &[i32]) -> Decision {
+    let Some(topic) = image.topic_by_id(topic_id) else {
+        return Ok(Vec::new());
+    };
+    let epochs = topic.partitions.iter().map(|it| &it.leader_epoch.0);
+    if image.mirrors.state(topic_id) != TopicState::Fenced || !epochs.eq(leader_epochs) {
+        return Err(lookup::outdated("The topic"));
+    }
+    Ok(vec![RemoveTopicRecord { topic_id }.into()])
 }
