@@ -57,7 +57,9 @@ impl Mirrors {
     }
 
     /// `budget` limits the memory of fetched records.
-    pub(crate) fn start(&self, budget: Arc<ResponseBudget>, Tasks { tracker, stop }: &Tasks) {
+    pub(crate) fn start(&self, budget: Arc<ResponseBudget>, tasks: &Tasks) {
+        let Tasks { tracker, stop } = tasks;
+        self.groups.start(tasks);
         tracker.spawn(Arc::clone(&self.fetchers).run(budget, stop.clone()));
         tracker.spawn(Arc::clone(&self.coordinators).run(stop.clone()));
     }

@@ -55,7 +55,13 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
         | "remote.copy.lag.ms"
         | "remote.log.copy.disable"
         | "remote.log.delete.on.disable"
-        | "unclean.leader.election.enable" => (Skip, Skip),
+        | "unclean.leader.election.enable"
+        // See `redpanda_tiering`.
+        | "redpanda.remote.delete"
+        | "redpanda.remote.read"
+        | "redpanda.remote.write"
+        | "retention.local.target.bytes"
+        | "retention.local.target.ms" => (Skip, Skip),
         _ => (Unsupported, Skip),
     };
     if is_set_on_topic {
@@ -63,4 +69,38 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
     } else {
         if_inherited
     }
+}
+
+/// Kafka's configs for a topic that Redpanda tiers. `value` finds a config of that topic.
+pub fn redpanda_tiering<'a>(
+    value: impl Fn(&str) -> Option<&'a str>,
+) -> Vec<(&'static str, String)> {
+    let is_compacted = value("cleanup.policy").is_some_and(|it| it.contains("compact"));
+    if value("redpanda.remote.write") != Some("true") || is_compacted {
+        return Vec::new();
+    }
+    let positive = |key| value(key)?.parse::<i64>().ok().filter(|it| 0 < *it);
+    let limits = [
+        (
+            "local.retention.bytes",
+            "retention.local.target.bytes",
+            "retention.bytes",
+        ),
+        (
+            "local.retention.ms",
+            "retention.local.target.ms",
+            "retention.ms",
+        ),
+    ];
+    let local = limits.into_iter().filter_map(|(key, target, total)| {
+        Some((
+            key,
+            positive(target)?
+                .min(positive(total).unwrap_or(i64::MAX))
+                .to_string(),
+        ))
+    });
+    local
+        .chain([("remote.storage.enable", "true".to_owned())])
+        .collect()
 }

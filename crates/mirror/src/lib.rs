@@ -3,7 +3,10 @@
 //!
 //! - [`Selection`]: the patterns for topics or groups.
 //! - [`config_rule`]: the fate of each topic config.
-//! - [`SourceError`]: why a source cannot be used.
+//! - [`SourceError`]: why a source cannot be used; [`client_file`]: the kind of its login.
+//! - [`acls`]: what the source's ACLs cover, and whether a fence stops its producers.
+//!
+//! With the feature `iam`, `iam` logs in to Amazon MSK. It alone reads files and sends requests.
 //!
 //! With the feature `broker`:
 //!
@@ -11,6 +14,8 @@
 //! - `fetch`: decides about the responses to a leader's fetches.
 //! - `views`: merges the metadata of two brokers of a source.
 
+pub mod acls;
+pub mod client_file;
 mod configs;
 #[cfg(feature = "broker")]
 #[allow(missing_docs, reason = "only the broker uses these items")]
@@ -18,12 +23,14 @@ pub mod coordinator;
 #[cfg(feature = "broker")]
 #[allow(missing_docs, reason = "only the broker uses these items")]
 pub mod fetch;
+#[cfg(feature = "iam")]
+pub mod iam;
 mod selection;
 #[allow(missing_docs, reason = "the messages explain the variants")]
 mod source_error;
 #[cfg(feature = "broker")]
 pub mod views;
 
-pub use configs::{ConfigRule, config_rule};
+pub use configs::{ConfigRule, config_rule, redpanda_tiering};
 pub use selection::{InvalidPattern, Selection};
 pub use source_error::SourceError;

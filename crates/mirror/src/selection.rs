@@ -11,6 +11,9 @@ const INTERNAL_TOPICS: [&str; 5] = [
     "__transaction_state",
 ];
 
+/// Amazon MSK writes to the topics with this prefix all the time, to measure its own health.
+const MSK_CANARY: &str = "__amazon_msk_canary";
+
 /// The names that match an included pattern and no excluded one. The default selects nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Selection {
@@ -41,9 +44,9 @@ impl Selection {
         is_in(&self.include) && !is_in(&self.exclude)
     }
 
-    /// Like [`Self::matches`], but false for Kafka's internal topics.
+    /// Like [`Self::matches`], but false for the internal topics of Kafka and of Amazon MSK.
     pub fn copies_topic(&self, name: &str) -> bool {
-        !INTERNAL_TOPICS.contains(&name) && self.matches(name)
+        !INTERNAL_TOPICS.contains(&name) && !name.starts_with(MSK_CANARY) && self.matches(name)
     }
 }
 

@@ -81,7 +81,7 @@ impl SourceError {
 
 const fn remedy(error: &ConnectError) -> &'static str {
     match error {
-        ConnectError::Tls { .. } => "check the truststore and the keystore in",
+        ConnectError::Tls { .. } => "check security.protocol, the truststore and the keystore in",
         ConnectError::Login { .. } => "check the SASL mechanism and the credentials in",
         ConnectError::Handshake { .. } => "check the port, and security.protocol in",
         _ => {

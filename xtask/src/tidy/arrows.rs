@@ -27,6 +27,8 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-metadata",
             "odradek-protocol",
             "odradek-replication",
+            "odradek-security",
+            "odradek-tier",
         ],
     ),
     ("odradek-placement", &[]),

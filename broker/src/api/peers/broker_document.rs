@@ -5,8 +5,8 @@
 use odradek_protocol::{
     ErrorCode,
     messages::broker_document::{
-        BrokerDocumentRequest, BrokerDocumentResponse, MIRROR_GROUPS, MIRROR_PROGRESS,
-        MIRROR_STATUS, OPEN_TRANSACTIONS,
+        BrokerDocumentRequest, BrokerDocumentResponse, MIRROR_BLANKS, MIRROR_GROUPS,
+        MIRROR_PROGRESS, MIRROR_STATUS, OPEN_TRANSACTIONS,
     },
 };
 use tokio::sync::oneshot;
@@ -36,7 +36,10 @@ pub(in crate::api) async fn handle(
     if request.kind == MIRROR_GROUPS {
         return Box::pin(ctx.services.mirrors.groups.answer(&request)).await;
     }
-    if matches!(request.kind, MIRROR_PROGRESS | MIRROR_STATUS) {
+    if matches!(
+        request.kind,
+        MIRROR_BLANKS | MIRROR_PROGRESS | MIRROR_STATUS
+    ) {
         return Box::pin(ctx.services.mirrors.coordinators.answer(&request)).await;
     }
     let answered = async {

@@ -51,7 +51,7 @@ pub(super) async fn handle(
             }
             let coordinators = &ctx.services.mirrors.coordinators;
             match Box::pin(coordinators.recopy_obstacle(&mirror, topic_id)).await {
-                Some(obstacle) => Err(invalid(format!("{obstacle}, so nothing is deleted."))),
+                Some(obstacle) => Err(invalid(obstacle)),
                 None => Ok((Change::CopyAgain { mirror, topic_id }, what)),
             }
         }
@@ -134,6 +134,10 @@ fn change(
             let change = Change::CancelPromotion { mirror, topic_ids };
             (change, "promotion cancelled")
         }
+        action::RECOPY if let Some(topic) = retired(image, request) => (
+            Change::Unretire { mirror, topic },
+            "topic selected for a new copy",
+        ),
         action::RECOPY => {
             let topic_id = recopied(image, &request.topics)?;
             let change = Change::CopyAgain { mirror, topic_id };
@@ -223,6 +227,19 @@ fn topic_ids(image: &MetadataImage, topics: &[LocalTopic]) -> Result<Vec<Uuid>, 
         Err(Refusal::new(ErrorCode::ResourceNotFound, message))
     });
     ids.collect()
+}
+
+/// The topic of a recopy that is already deleted here.
+fn retired(image: &MetadataImage, request: &MirrorChange) -> Option<String> {
+    let [LocalTopic { name, topic_id }] = &request.topics[..] else {
+        return None;
+    };
+    let is_retired = image
+        .mirrors
+        .get(&request.name)?
+        .retired_topics
+        .contains(name);
+    (is_retired && topic_id.is_nil()).then(|| name.clone())
 }
 
 /// The ACLs were checked for the name, so the id may not belong to another topic. It is unknown if

@@ -2,7 +2,8 @@
 //!
 //! **Invariants:**
 //! - A copy never replaces an offset that the group has committed here since the topic became a
-//!   copy, and none is stored after the promotion. Both are checked under the shard's lock.
+//!   copy. After the promotion a copy only rises, and not above the promoted end. Both are checked
+//!   under the shard's lock.
 //! - Only copies are deleted.
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -31,6 +32,15 @@ pub(crate) struct SourceOffset {
     pub(crate) offset: i64,
     pub(crate) leader_epoch: Option<LeaderEpoch>,
     pub(crate) metadata: String,
+}
+
+/// The result of following a group in promoted topics.
+#[derive(Debug, Default)]
+pub(crate) struct Late {
+    /// The group has committed in the source since the last look.
+    pub(crate) has_followed: bool,
+    /// It has started here at an earlier offset than it has reached there.
+    pub(crate) is_overtaken: bool,
 }
 
 /// The differences between the source's offsets and ours.
@@ -91,6 +101,102 @@ impl Coordinator {
         Ok(merge.overtaken)
     }
 
+    /// Follows a group that has gone on reading promoted topics in the source.
+    pub(crate) async fn raise_copies(
+        &self,
+        group: &str,
+        source: &[SourceOffset],
+    ) -> Result<Late, GroupError> {
+        let (shard, mut late, mut appends) = (self.shard_of(group)?, Late::default(), Vec::new());
+        {
+            let (mut state, image) = (shard.active()?, self.metadata.image());
+            let Some(entry) = state.groups.get(group) else {
+                return Ok(late);
+            };
+            let mut raised = Vec::new();
+            for it in source {
+                let (topic, partition) = (Arc::clone(&it.topic.name), it.partition);
+                let promoted = image.mirrors.promoted(it.topic.id, partition);
+                let offset = promoted.map_or(0, |at| at.end.min(it.offset));
+                let ours = entry.offsets.get(&topic, partition);
+                let Some(ours) =
+                    ours.filter(|ours| ours.topic_id == it.topic.id && ours.offset < offset)
+                else {
+                    continue;
+                };
+                if ours.origin != Origin::Copied || !entry.group.is_empty() {
+                    late.is_overtaken = true;
+                } else if !entry.offsets.is_in_flight(&topic, partition) {
+                    let metadata = it.metadata.as_str().into();
+                    let committed = CommittedOffset {
+                        offset,
+                        leader_epoch: None,
+                        metadata,
+                        ..ours.clone()
+                    };
+                    raised.push(Pending {
+                        topic,
+                        partition,
+                        committed,
+                    });
+                }
+            }
+            late.has_followed = !raised.is_empty();
+            while !raised.is_empty() {
+                let some = raised.split_off(raised.len().saturating_sub(OFFSETS_PER_BATCH));
+                let records = commit::records(group, &some).map_err(StateLogError::from)?;
+                appends.push(self.store(&shard, &mut state, group.to_owned(), some, records));
+            }
+        }
+        for append in appends {
+            append.done().await?;
+        }
+        Ok(late)
+    }
+
+    /// The topics in which all offsets of a group are copies.
+    pub(crate) fn copied_topics(&self, group: &str) -> Result<BTreeSet<Uuid>, GroupError> {
+        let shard = self.shard_of(group)?;
+        let state = shard.active()?;
+        let topics = |are_copied: bool| -> BTreeSet<_> {
+            let all = state
+                .groups
+                .get(group)
+                .into_iter()
+                .flat_map(|it| it.offsets.iter());
+            all.filter(|it| (it.2.origin == Origin::Copied) == are_copied)
+                .map(|it| it.2.topic_id)
+                .collect()
+        };
+        Ok(&topics(true) - &topics(false))
+    }
+
+    /// The offsets that groups have committed here in these topics: group, topic id, partition and
+    /// offset.
+    pub(crate) fn own_offsets(&self, topics: &BTreeSet<Uuid>) -> Vec<(Arc<str>, Uuid, i32, i64)> {
+        let mut found = Vec::new();
+        for shard in self.shards() {
+            let Ok(state) = shard.active() else { continue };
+            let image = self.metadata.image();
+            for (name, entry) in &state.groups {
+                // An offset from before the topic became a copy is replaced by the source's.
+                let is_own = |it: &CommittedOffset| {
+                    it.has_moved(&image)
+                        || it.origin != Origin::Copied
+                            && !image.mirrors.state(it.topic_id).is_mirrored()
+                };
+                let own = entry
+                    .offsets
+                    .iter()
+                    .filter(|it| topics.contains(&it.2.topic_id) && is_own(it.2));
+                found.extend(
+                    own.map(|(_, index, it)| (Arc::clone(name), it.topic_id, index, it.offset)),
+                );
+            }
+        }
+        found
+    }
+
     /// The mirror topics in which a group has committed here.
     pub(crate) fn moved_topics(&self, group: &str) -> Result<BTreeSet<Uuid>, GroupError> {
         let shard = self.shard_of(group)?;
@@ -112,8 +218,8 @@ impl Coordinator {
             .is_some_and(|it| !it.group.is_empty()))
     }
 
-    /// The loaded partitions of `__consumer_offsets`, and their groups that have copied offsets in
-    /// one of these topics.
+    /// The loaded partitions of `__consumer_offsets`, and their groups that have not moved here, and
+    /// have copied offsets in one of these topics.
     pub(crate) fn copied_groups(&self, topics: &BTreeSet<Uuid>) -> (BTreeSet<i32>, Vec<Arc<str>>) {
         let (mut loaded, mut groups) = (BTreeSet::new(), Vec::new());
         for shard in self.shards() {
@@ -121,7 +227,9 @@ impl Coordinator {
             loaded.insert(shard.partition());
             for (name, entry) in &state.groups {
                 let mut all = entry.offsets.iter().map(|(.., it)| it);
-                if all.any(|it| it.origin == Origin::Copied && topics.contains(&it.topic_id)) {
+                if all.any(|it| it.origin == Origin::Copied && topics.contains(&it.topic_id))
+                    && moved(&self.metadata.image(), &entry.offsets).is_empty()
+                {
                     groups.push(Arc::clone(name));
                 }
             }

@@ -53,7 +53,10 @@ impl CommittedOffset {
     /// that has lost its end. The group must not skip the new records between the two.
     pub(crate) fn position(&self, image: &MetadataImage, index: i32) -> (i64, Option<LeaderEpoch>) {
         if self.origin == Origin::Copied
-            && !image.mirrors.state(self.topic_id).is_mirrored()
+            && image
+                .mirrors
+                .topic(self.topic_id)
+                .is_some_and(|it| it.is_promoted() && it.is_forced())
             && let Some(promoted) = image.mirrors.promoted(self.topic_id, index)
             && promoted.end < self.offset
         {

@@ -1,7 +1,11 @@
 //! Reads the source's ACLs and quotas. The controller merges them into ours.
 
 use odradek_connection::Connection;
-use odradek_metadata::{decide::mirror::access::copy_access, mirror::Change};
+use odradek_metadata::{
+    ResourceKind,
+    decide::mirror::access::{copy_access, is_own_fence},
+    mirror::Change,
+};
 use odradek_protocol::{
     ErrorCode,
     acl::{ANY, ResourceType},
@@ -9,6 +13,7 @@ use odradek_protocol::{
         create_acls::AclCreation,
         describe_acls::DescribeAclsRequest,
         describe_client_quotas::{DescribeClientQuotasRequest, EntryData},
+        describe_configs::{DescribeConfigsRequest, DescribeConfigsResource},
         mirror::MirrorProblem,
     },
 };
@@ -19,6 +24,9 @@ use super::{
     observation::Stored,
 };
 use crate::mirror::source::Source;
+
+/// A large merge takes several entries of the metadata log. The next round does the rest.
+const ENTRIES_MAX: usize = 50;
 
 /// Copies the ACLs and quotas once, if the mirror has these options.
 pub(super) async fn copy(ctx: &Context) -> Findings {
@@ -32,11 +40,14 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     };
     let (source, mut acls, mut quotas) = (ctx.source(&stored), None, None);
     if stored.mirror.settings.copies_acls {
-        match all_acls(&source).await {
+        match all_acls(&source, &stored).await {
             Ok(None) => findings
                 .notes
                 .push("the source has no authorizer, so no ACLs".to_owned()),
-            Ok(found) => acls = found,
+            Ok(found) => {
+                acls = found;
+                findings.problems.extend(laxer_here(ctx, &source).await);
+            }
             Err(problem) => findings.problems.push(problem),
         }
     }
@@ -47,17 +58,32 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
         }
     }
     // Usually nothing has changed, and the controller is spared the request.
-    let merged = copy_access(&stored.image, &ctx.name, acls.as_deref(), quotas.as_deref());
-    if !merged.records.is_empty() {
-        let mirror = ctx.name.clone();
-        let copied = ctx
+    let merge = || {
+        copy_access(
+            &ctx.parts.metadata.image(),
+            &ctx.name,
+            acls.as_deref(),
+            quotas.as_deref(),
+        )
+    };
+    let mut merged = merge();
+    for _ in 0..ENTRIES_MAX {
+        if merged.records.is_empty() {
+            break;
+        }
+        let (mirror, acls, quotas) = (ctx.name.clone(), acls.clone(), quotas.clone());
+        if let Err(problem) = ctx
             .commit(Change::CopyAccess {
                 mirror,
                 acls,
                 quotas,
             })
-            .await;
-        findings.problems.extend(copied.err());
+            .await
+        {
+            findings.problems.push(problem);
+            break;
+        }
+        merged = merge();
     }
     findings
         .problems
@@ -72,7 +98,90 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
             merged.kept
         ));
     }
+    findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
     findings
+}
+
+/// The change that gives new copies their ACLs, if the mirror copies ACLs.
+pub(super) async fn with_new_topics(
+    ctx: &Context,
+    stored: &Stored,
+) -> Result<Option<Change>, MirrorProblem> {
+    if !stored.mirror.settings.copies_acls {
+        return Ok(None);
+    }
+    let (mirror, acls) = (
+        ctx.name.clone(),
+        all_acls(&ctx.source(stored), stored).await?,
+    );
+    Ok(Some(Change::CopyAccess {
+        mirror,
+        acls,
+        quotas: None,
+    }))
+}
+
+/// Why the same ACLs allow more here than in the source.
+async fn laxer_here(ctx: &Context, source: &Source) -> Option<MirrorProblem> {
+    const OPEN: &str = "allow.everyone.if.no.acl.found";
+    let authorization = ctx.parts.replicas.live_config().now().authorization.clone();
+    let message = match authorization {
+        None => "this cluster has no authorizer, so the copied ACLs limit nobody; set \
+                 authorizer.class.name here, or do not copy ACLs"
+            .to_owned(),
+        Some(ours) if ours.allow_without_rules => {
+            let broker = source
+                .metadata(Some(&[]))
+                .await
+                .ok()?
+                .brokers
+                .first()?
+                .node_id;
+            let configs = broker_configs(&source.broker(broker).await.ok()?, broker, None)
+                .await
+                .ok()??;
+            // Kafka lists this key only if it is set, and hides its value.
+            let is_open = configs.iter().any(|it| it.0 == OPEN && it.1 != "false");
+            if is_open || configs.iter().all(|it| it.0 != "authorizer.class.name") {
+                return None;
+            }
+            format!(
+                "a topic without ACLs is closed in the source, and open here; set {OPEN}=false here"
+            )
+        }
+        Some(_) => return None,
+    };
+    Some(problem("LaxerThanSource", message))
+}
+
+/// These configs of one broker of the source, or all; `None` if it does not show them.
+pub(super) async fn broker_configs(
+    connection: &Connection,
+    broker: i32,
+    keys: Option<&[&str]>,
+) -> Result<Option<Vec<(String, String)>>, MirrorProblem> {
+    let resource = DescribeConfigsResource {
+        resource_type: ResourceKind::Broker.code(),
+        resource_name: broker.to_string(),
+        configuration_keys: keys.map(|it| it.iter().map(ToString::to_string).collect()),
+    };
+    let request = DescribeConfigsRequest {
+        resources: vec![resource],
+        ..Default::default()
+    };
+    let result = connection
+        .call(&request)
+        .await
+        .map_err(unanswered)?
+        .results
+        .pop();
+    let configs = result
+        .filter(|it| !it.error_code.is_error())
+        .map(|it| it.configs.into_iter());
+    Ok(configs.map(|all| {
+        all.map(|it| (it.name, it.value.unwrap_or_default()))
+            .collect()
+    }))
 }
 
 /// Without Describe on the cluster, ListGroups silently leaves groups out. DescribeAcls needs the
@@ -132,8 +241,16 @@ pub(super) async fn acls(
     Ok(Some(all.collect()))
 }
 
-async fn all_acls(source: &Source) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
-    acls(&source.any().await?, &any_acl()).await
+/// `stored` is from before the request, so a fence that is being removed is left out too.
+async fn all_acls(
+    source: &Source,
+    stored: &Stored,
+) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
+    let mut found = acls(&source.any().await?, &any_acl()).await?;
+    if let Some(all) = &mut found {
+        all.retain(|it| !is_own_fence(&stored.image, it));
+    }
+    Ok(found)
 }
 
 async fn all_quotas(source: &Source) -> Result<Option<Vec<EntryData>>, MirrorProblem> {

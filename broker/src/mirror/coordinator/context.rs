@@ -12,6 +12,7 @@ use odradek_protocol::{
     },
 };
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::{
     findings::{Findings, Job, problem},
@@ -30,8 +31,11 @@ use crate::{
     replica::Replicas,
 };
 
-/// Longer than the slowest observation.
-const PEER_TIME_MAX: Duration = Duration::from_secs(10);
+/// Longer than the observation of a distant source, and shorter than a client's request.
+const PEER_TIME_MAX: Duration = Duration::from_secs(25);
+
+/// The result of a periodic round counts for this long after the next one is due.
+const ROUND_AGE_MAX: Duration = Duration::from_mins(2);
 
 /// The parts of the broker that coordinators use.
 #[derive(Debug)]
@@ -140,7 +144,10 @@ impl Context {
         self.parts.replicas.live_config().now().mirror.sync_interval
     }
 
-    pub(super) fn report(&self, job: Job, findings: Findings) {
+    pub(super) fn report(&self, job: Job, mut findings: Findings) {
+        let is_periodic = matches!(job, Job::Topics | Job::Access | Job::Groups);
+        findings.valid_until =
+            is_periodic.then(|| Instant::now() + self.interval() + ROUND_AGE_MAX);
         self.memory.lock().findings.insert(job, findings);
     }
 

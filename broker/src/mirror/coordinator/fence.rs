@@ -5,6 +5,7 @@
 //! **Invariants:**
 //! - The source is changed only after the controller has confirmed that the user still wants it.
 //! - A fence never grants a permission, and never takes one from a reader.
+//! - Only an ACL that this mirror has added is removed. An ACL counts only if it is enforced.
 
 use std::collections::BTreeSet;
 
@@ -13,21 +14,25 @@ use odradek_metadata::{
     decide::mirror::access::fence,
     mirror::{Change, TopicState},
 };
-use odradek_mirror::coordinator::fence::{WITHOUT_FENCE, acl_for};
+use odradek_mirror::{
+    acls::{ENFORCEMENT_KEYS, Enforcement, allows},
+    coordinator::fence::{WITHOUT_FENCE, acl_for},
+};
 use odradek_protocol::{
     ErrorCode,
-    acl::DENY,
+    acl::{DENY, Operation},
     messages::{
         create_acls::{AclCreation, CreateAclsRequest},
         create_topics::CreateTopicsRequest,
         delete_acls::{DeleteAclsFilter, DeleteAclsRequest},
         describe_acls::DescribeAclsRequest,
+        metadata::MetadataRequest,
         mirror::{LocalTopic, MirrorChange, MirrorProblem, action},
     },
 };
 
 use super::{
-    access::{acls, any_acl},
+    access::{acls, any_acl, broker_configs},
     context::Context,
     findings::{check, problem, unanswered},
     observation::{Observation, SourceTopic, Stored, Topic},
@@ -74,27 +79,69 @@ pub(super) async fn ensure(
         let found = selected(stored, connection.call(&request).await.map_err(unanswered)?)?;
         *sealed = Sealed::at(topics.iter().filter_map(|it| found.get(it.name())));
         observed == *sealed
-    } else if unfenced(&connection, topics).await?.is_empty() {
+    } else {
         let partitions = origins.iter().flat_map(|it| &it.partitions);
-        let leaders: BTreeSet<_> = partitions
+        let leaders = partitions
             .map(|it| it.leader)
             .filter(|it| 0 <= *it)
             .collect();
-        let mut have_it = true;
-        for leader in leaders {
-            let leader = ctx.source(stored).broker(leader).await?;
-            have_it &= unfenced(&leader, topics).await?.is_empty();
-        }
-        have_it
-    } else {
-        deny_writes(ctx, stored, &connection, topics).await?;
-        false
+        ensure_acls(ctx, stored, &connection, topics, &leaders).await?
     };
     let message = "the fence has not yet reached all brokers of the source; if this lasts, check \
                    that nothing removes it, such as Strimzi's user operator";
     is_enforced
         .then_some(())
         .ok_or_else(|| problem("FencePending", message))
+}
+
+/// Adds the ACLs that are missing. Returns whether all `leaders` enforce them.
+async fn ensure_acls(
+    ctx: &Context,
+    stored: &Stored,
+    connection: &Connection,
+    topics: &[Topic<'_>],
+    leaders: &BTreeSet<i32>,
+) -> Result<bool, MirrorProblem> {
+    let (source, impossible) = (ctx.source(stored), |why| {
+        problem("FenceImpossible", format!("{why}; {WITHOUT_FENCE}"))
+    });
+    let is_missing = !unfenced(connection, topics).await?.is_empty();
+    for &id in leaders {
+        let leader = source.broker(id).await?;
+        let configs = broker_configs(&leader, id, Some(&ENFORCEMENT_KEYS)).await?;
+        let mut seen = Enforcement {
+            uses_iam: source.uses_iam(),
+            host: &leader.address().host,
+            configs: configs
+                .as_ref()
+                .map(|all| all.iter().map(|it| (&*it.0, &*it.1)).collect()),
+            denies_us: false,
+        };
+        if let Some(why) = seen.bypass() {
+            return Err(impossible(why));
+        } else if is_missing {
+            deny_writes(ctx, stored, connection, topics).await?;
+            return Ok(false);
+        } else if !unfenced(&leader, topics).await?.is_empty() {
+            return Ok(false);
+        }
+        let request = MetadataRequest {
+            include_topic_authorized_operations: true,
+            ..metadata_request(Some(&names(topics)))
+        };
+        let mut described = leader
+            .call(&request)
+            .await
+            .map_err(unanswered)?
+            .topics
+            .into_iter();
+        seen.denies_us = described
+            .all(|it| allows(it.topic_authorized_operations, Operation::Write) == Some(false));
+        if let Some(why) = seen.doubt() {
+            return Err(impossible(why));
+        }
+    }
+    Ok(!is_missing)
 }
 
 /// The topics whose promotion was cancelled, and whose source may still be fenced.
@@ -119,8 +166,15 @@ pub(super) async fn lift(ctx: &Context, stored: &Stored) -> Result<(), MirrorPro
             seal(ctx, stored, &connection, &existing, action::UNSEAL).await?;
         }
     } else {
-        confirm(ctx, stored, &topics).await?;
-        allow_writes(&connection, &topics).await?;
+        let own: Vec<_> = topics
+            .iter()
+            .copied()
+            .filter(|it| it.record.owns_fence())
+            .collect();
+        if !own.is_empty() {
+            confirm(ctx, stored, &own).await?;
+            allow_writes(&connection, &own).await?;
+        }
     }
     let removed: Vec<_> = topics
         .iter()
@@ -206,6 +260,13 @@ async fn deny_writes(
     topics: &[Topic<'_>],
 ) -> Result<(), MirrorProblem> {
     let present = acls(source, &any_acl()).await?;
+    let mut topics = topics.to_vec();
+    topics.retain(|topic| {
+        !present
+            .iter()
+            .flatten()
+            .any(|it| *it == fence(topic.name()))
+    });
     let creations: Result<_, _> = topics
         .iter()
         .map(|it| acl_for(it.name(), present.as_deref()))
@@ -213,7 +274,17 @@ async fn deny_writes(
     let request = CreateAclsRequest {
         creations: creations?,
     };
-    confirm(ctx, stored, topics).await?;
+    confirm(ctx, stored, &topics).await?;
+    let claims = topics.iter().filter(|it| !it.record.owns_fence());
+    let claims = claims
+        .map(|it| Change::ClaimFence {
+            topic_id: it.image.id,
+        })
+        .collect();
+    ctx.commit_all(claims)
+        .await?
+        .into_iter()
+        .collect::<Result<(), _>>()?;
     for result in source.call(&request).await.map_err(unanswered)?.results {
         changed(result.error_code, result.error_message)?;
     }

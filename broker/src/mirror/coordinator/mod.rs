@@ -6,12 +6,14 @@
 //! - [`context`]: the state of one coordinator, and its way to other brokers.
 //! - [`observe`]: asks the source and our leaders.
 //! - [`sync`]: copies topics, configs and group offsets; [`access`]: ACLs and quotas.
+//! - [`blank`]: replaces a topic that has never had a record.
 //! - [`promoter`]: carries out promotions; [`fence`]: the only code that changes the source.
 //!
 //! **Invariant:** two brokers may both think that they coordinate a mirror. The controller checks
 //! the precondition of each change, so the stale one does no harm.
 
 mod access;
+mod blank;
 mod context;
 mod fence;
 mod metrics;

@@ -1,16 +1,19 @@
 //! Makes an [`Observation`]: asks our leaders, and then the source.
 //!
 //! In that order, a copy is ahead of the source only if the source has lost records. Each request
-//! has a short time limit, and a broker that misses it leaves only its own partitions unknown.
+//! ends after a short silence, and a silent broker leaves only its own partitions unknown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::join_all;
 use odradek_connection::{CallError, Connection};
+use odradek_metadata::TopicImage;
 use odradek_mirror::Selection;
+use odradek_protocol::ErrorCode;
 use odradek_protocol::messages::{
     broker_document::MIRROR_PROGRESS,
     describe_cluster::DescribeClusterRequest,
@@ -25,6 +28,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     context::Context,
+    discovery::{Fate, fate},
     findings::{problem, unanswered},
     observation::{
         Observation, Reports, SourcePartition, SourceTopic, SourceTopics, Stored, Topic,
@@ -55,7 +59,11 @@ enum End {
 pub(super) async fn for_status(ctx: &Context, stored: Stored) -> Observation {
     let mut seen = Box::pin(observe(ctx, &stored, None)).await;
     if !stored.mirror.is_paused {
-        let _ = timeout(CATCH_UP_TIME_MAX, catch_up(ctx, &mut seen)).await;
+        let _ = timeout(
+            ctx.source(&stored).patience(CATCH_UP_TIME_MAX),
+            catch_up(ctx, &mut seen),
+        )
+        .await;
     }
     seen
 }
@@ -71,7 +79,7 @@ pub(super) async fn for_promotion(
         && !topics.iter().any(|it| it.record.is_forced())
     {
         let source = ctx.source(stored);
-        let marked = in_time(stored, mark_copies(&source, stored, found)).await;
+        let marked = in_time(&source, stored, mark_copies(&source, stored, found)).await;
         add_ends(&source, found, End::Log).await;
         if let Err(problem) = marked {
             seen.source = Err(problem);
@@ -80,13 +88,19 @@ pub(super) async fn for_promotion(
     seen
 }
 
-/// The selected topics of the source, without their ends.
+/// The selected topics of the source. Only those whose names are taken here have their ends.
 pub(super) async fn for_sync(
     source: &Source,
     stored: &Stored,
 ) -> Result<SourceTopics, MirrorProblem> {
     let mut topics = list_topics(source, stored, None).await?;
     add_copies(source, stored, &mut topics).await?;
+    let is_taken = |name: &String, topic: &mut SourceTopic| {
+        topic.peer.is_some() && matches!(fate(stored, name, topic), Fate::Skip(_))
+    };
+    let mut taken = topics.extract_if(.., is_taken).collect();
+    add_ends(source, &mut taken, End::HighWatermark).await;
+    topics.append(&mut taken);
     Ok(topics)
 }
 
@@ -132,9 +146,13 @@ pub(super) fn selected(
         .map_err(|error| problem("InvalidPattern", error.to_string()))?;
     let topics = response.topics.into_iter().filter_map(|mut topic| {
         let name = topic.name.take().filter(|_| !topic.is_internal)?;
-        let is_selected = selection.copies_topic(&name) && !mirror.retired_topics.contains(&name);
-        let is_wanted = is_selected || stored.topic(&name).is_some();
-        Some((name, source_topic(is_wanted.then_some(topic)?)?))
+        if stored.topic(&name).is_some() {
+            return Some((name, source_topic(topic)?));
+        }
+        // A topic that the source cannot describe now must not look as if it needed no copy.
+        let is_wanted =
+            selection.copies_topic(&name) && topic.error_code != ErrorCode::UnknownTopicOrPartition;
+        is_wanted.then(|| (name, source_topic(topic).unwrap_or_default()))
     });
     Ok(topics.collect())
 }
@@ -159,8 +177,7 @@ fn source_topic(mut topic: MetadataResponseTopic) -> Option<SourceTopic> {
             .map(|it| it.replica_nodes.len())
             .min()? as i16,
         partitions: partitions.collect::<Option<_>>()?,
-        as_copy: None,
-        is_mirrored: false,
+        ..SourceTopic::default()
     })
 }
 
@@ -169,10 +186,10 @@ async fn observe(ctx: &Context, stored: &Stored, only: Option<&[Topic<'_>]>) -> 
     let source = ctx.source(stored);
     let found = async {
         let listed = list_topics(&source, stored, only);
-        let mut topics = in_time(stored, listed).await?;
+        let mut topics = in_time(&source, stored, listed).await?;
         add_ends(&source, &mut topics, End::HighWatermark).await;
         // This comes last, or records that the source has copied from us could look like its own.
-        in_time(stored, add_copies(&source, stored, &mut topics)).await?;
+        in_time(&source, stored, add_copies(&source, stored, &mut topics)).await?;
         Ok(topics)
     };
     Observation {
@@ -184,30 +201,37 @@ async fn observe(ctx: &Context, stored: &Stored, only: Option<&[Topic<'_>]>) -> 
 }
 
 async fn in_time<T>(
+    source: &Source,
     stored: &Stored,
     request: impl Future<Output = Result<T, MirrorProblem>>,
 ) -> Result<T, MirrorProblem> {
-    timeout(METADATA_TIME_MAX, request).await.map_err(|_| {
-        let message = format!(
-            "{} has not answered within {METADATA_TIME_MAX:?}; check that the source runs, and \
+    source
+        .unless_silent(None, METADATA_TIME_MAX, request)
+        .await
+        .ok_or_else(|| {
+            let message = format!(
+                "{} has not answered within {METADATA_TIME_MAX:?}; check that the source runs, and \
              that all brokers here reach it",
-            stored.mirror.settings.bootstrap_servers
-        );
-        problem("SourceUnreachable", message)
-    })?
+                stored.mirror.settings.bootstrap_servers
+            );
+            problem("SourceUnreachable", message)
+        })?
 }
 
 async fn ask_leaders(ctx: &Context, topics: &[Topic<'_>]) -> Reports {
-    let partitions = topics.iter().flat_map(|it| &it.image.partitions);
+    let topics: Vec<_> = topics.iter().map(|it| it.image).collect();
+    reports_of(ctx, MIRROR_PROGRESS, &topics).await
+}
+
+/// Asks the leaders of these topics for a document of this `kind`.
+pub(super) async fn reports_of(ctx: &Context, kind: i8, topics: &[&TopicImage]) -> Reports {
+    let partitions = topics.iter().flat_map(|it| &it.partitions);
     let leaders: BTreeSet<_> = partitions.filter_map(|it| it.leader).collect();
     let asked = leaders.into_iter().map(|leader| async move {
         if leader == ctx.peers.me {
-            return Some(ctx.parts.fetchers.progress(&ctx.name));
+            return Some(ctx.parts.fetchers.reports(kind, &ctx.name));
         }
-        let answer = timeout(
-            LEADER_TIME_MAX,
-            ctx.peers.ask(leader, MIRROR_PROGRESS, &ctx.name),
-        );
+        let answer = timeout(LEADER_TIME_MAX, ctx.peers.ask(leader, kind, &ctx.name));
         Some(answer.await.ok()??.progress)
     });
     let mut reports: Vec<_> = join_all(asked)
@@ -271,6 +295,10 @@ async fn mark_copies(
     let answer = mirrors_of(&source.any().await?).await?;
     for mirror in answer.unwrap_or_default().mirrors {
         let is_ours = stored.image.cluster_id.as_deref() == Some(&mirror.source_cluster_id);
+        let spec = is_ours.then(|| Arc::new(mirror.spec));
+        for topic in topics.values_mut().filter(|it| it.peer.is_none()) {
+            topic.peer.clone_from(&spec);
+        }
         for copy in mirror.topics {
             if let Some(topic) = topics
                 .get_mut(&copy.name)
@@ -278,6 +306,7 @@ async fn mark_copies(
             {
                 topic.is_mirrored = copy.state != state::PROMOTED;
                 topic.as_copy = is_ours.then_some(copy);
+                topic.peer = spec.clone().or_else(|| topic.peer.take());
             }
         }
     }
@@ -298,7 +327,7 @@ async fn add_ends(source: &Source, topics: &mut SourceTopics, end: End) {
         }
     }
     let asked = by_leader.into_iter().map(|(leader, led)| {
-        timeout(LEADER_TIME_MAX, async move {
+        source.unless_silent(Some(leader), LEADER_TIME_MAX, async move {
             let connection = source.broker(leader).await.ok()?;
             match end {
                 End::HighWatermark => high_watermarks(&connection, led).await,

@@ -188,7 +188,7 @@ impl Running<'_> {
         let mut configs = sync::topics(self.ctx, self.stored, found)
             .await?
             .topic_problems;
-        let access = access::copy(self.ctx).await.problems;
+        let access = Box::pin(access::copy(self.ctx)).await.problems;
         let mut groups = sync::groups(self.ctx, self.stored).await?.blockers;
         Ok(by_topic(&self.topics, |topic| {
             let own = [configs.remove(topic.name()), groups.remove(topic.name())];

@@ -93,11 +93,32 @@ impl Coordinators {
     }
 
     /// Asks both clusters why this topic must not be deleted for a new copy.
-    pub(crate) async fn recopy_obstacle(&self, mirror: &str, topic: Uuid) -> Option<&'static str> {
+    pub(crate) async fn recopy_obstacle(&self, mirror: &str, topic: Uuid) -> Option<String> {
         let Some(stored) = Stored::find(self.parts.metadata.image(), mirror) else {
-            return Some("The mirror does not exist");
+            return Some("The mirror does not exist, so nothing is deleted.".to_owned());
         };
-        recopy::obstacle(&self.status(stored, false).await, topic)
+        let name = stored.image.topic_by_id(topic)?.name.to_string();
+        let status = self.status(stored, false).await;
+        if let Some(obstacle) = recopy::obstacle(&status, topic) {
+            return Some(format!("{obstacle}, so nothing is deleted."));
+        }
+        if !recopy::keeps_offsets(&status, topic) {
+            return None;
+        }
+        Some(
+            match Box::pin(self.parts.groups.read_further_here(mirror, &name)).await {
+                Ok(groups) if groups.is_empty() => return None,
+                Ok(groups) => format!(
+                    "These groups have read {name} further here than in the source, and would get \
+                 records again, so nothing is deleted: {}. Stop them. Then copy their offsets to \
+                 the source, or delete them here, with kafka-consumer-groups.sh.",
+                    groups.join(", ")
+                ),
+                Err(cause) => format!(
+                    "The offsets of the groups cannot be compared, so nothing is deleted: {cause}."
+                ),
+            },
+        )
     }
 
     /// Answers another broker's request for a status, or else for the progress of our leaders.
@@ -114,7 +135,7 @@ impl Coordinators {
                 .mirrors
                 .extend(self.own_status(&request.name).await);
         } else {
-            response.progress = self.parts.fetchers.progress(&request.name);
+            response.progress = self.parts.fetchers.reports(request.kind, &request.name);
         }
         response
     }

@@ -1,7 +1,7 @@
 //! The periodic copying of topics, partition counts, configs and group offsets.
 //!
-//! **Invariant:** a topic is created only together with the source's configs. With our defaults,
-//! retention could delete its history. No topic is deleted here.
+//! **Invariant:** a topic is created only together with the source's configs and ACLs. With our
+//! defaults, retention could delete its history, and a wildcard could open it to everybody.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,9 +10,10 @@ use std::{
 };
 
 use odradek_metadata::{
-    ResourceKind,
-    mirror::{self, Change},
+    ConfigMap, ResourceKind,
+    mirror::{self, Change, ConfigValue},
 };
+use odradek_mirror::{ConfigRule, config_rule};
 use odradek_protocol::messages::{
     describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult},
     mirror::MirrorProblem,
@@ -20,9 +21,9 @@ use odradek_protocol::messages::{
 use tokio::time::timeout;
 
 use super::{
-    access, configs,
+    access, blank, configs,
     context::Context,
-    discovery::{Fate, fate},
+    discovery::{Fate, fate, shared_access},
     findings::{Findings, Job, check, condense, problem, unanswered},
     observation::{SourceTopic, SourceTopics, Stored},
     observe,
@@ -41,9 +42,11 @@ pub(super) async fn follow_topics(ctx: &Context) {
         let found = Box::pin(discover(ctx, stored.clone())).await;
         let is_reached = found.is_ok();
         ctx.report(Job::Topics, found.unwrap_or_else(Findings::failed));
+        let mut access = Findings::default();
         if is_reached {
-            ctx.report(Job::Access, Box::pin(access::copy(ctx)).await);
+            access = Box::pin(access::copy(ctx)).await;
         }
+        ctx.report(Job::Access, access);
         pause(ctx, &stored, ctx.interval()).await;
     }
 }
@@ -83,8 +86,17 @@ pub(super) async fn pause(ctx: &Context, stored: &Stored, time: Duration) {
 
 /// Copies the offsets of all groups once.
 pub(super) async fn groups(ctx: &Context, stored: &Stored) -> Result<Findings, MirrorProblem> {
-    if stored.mirror.is_paused || !stored.has_copies() {
+    if stored.mirror.is_paused {
         return Ok(Findings::default());
+    }
+    if !stored.has_copies() {
+        // The source is shut down at the end of every move, so its silence is no problem.
+        let report = Box::pin(ctx.parts.groups.sync(&ctx.name)).await;
+        let notes = report.map(|it| it.notes()).unwrap_or_default();
+        return Ok(Findings {
+            notes,
+            ..Findings::default()
+        });
     }
     let failed = |message: String| problem("OffsetsNotCopied", message);
     let report = Box::pin(ctx.parts.groups.sync(&ctx.name))
@@ -133,7 +145,10 @@ pub(super) async fn topics(
     found: &SourceTopics,
 ) -> Result<Findings, MirrorProblem> {
     let (mut round, mut followed) = (Round::default(), Vec::new());
-    for (name, source) in found {
+    if let Some(change) = shared_access(stored, found) {
+        ctx.commit(change).await?;
+    }
+    for (name, source) in found.iter().filter(|it| !it.1.partitions.is_empty()) {
         match fate(stored, name, source) {
             Fate::Follow if stored.topic(name).is_some_and(|it| !it.is_from(source)) => {}
             Fate::Create | Fate::Follow => followed.push(name.clone()),
@@ -151,16 +166,40 @@ pub(super) async fn topics(
             Fate::Replaced | Fate::Outgoing | Fate::Skip(_) => {}
         }
     }
-    round.commit(ctx).await?;
+    round.commit(ctx, None).await?;
+    followed.extend(blank::find(ctx, stored, found).await?);
     for names in followed.chunks(TOPICS_AT_ONCE) {
         let connection = ctx.source(stored).any().await?;
         let described = connection.call(&configs_request(names)).await;
-        for result in described.map_err(unanswered)?.results {
-            if let Some(source) = found.get(&result.resource_name) {
-                round.plan(ctx, stored, source, &result);
+        let mut results = described.map_err(unanswered)?.results;
+        results.retain(|it| round.is_described(it));
+        let new = || {
+            results
+                .iter()
+                .filter(|it| stored.topic(&it.resource_name).is_none())
+        };
+        let mut acls = None;
+        if new().next().is_some() {
+            acls = Box::pin(access::with_new_topics(ctx, stored)).await?;
+        }
+        let taken: Vec<_> = new()
+            .filter_map(|it| Some(stored.image.topic(&it.resource_name)?.id))
+            .collect();
+        let mut drops = blank::secure(ctx, &taken).await?;
+        for result in &results {
+            let name = &result.resource_name;
+            let blank = stored.image.topic(name).filter(|it| taken.contains(&it.id));
+            match (found.get(name), blank.map(|it| drops.remove(&it.id))) {
+                (None, _) | (_, Some(None)) => {}
+                (Some(source), drop) => {
+                    round
+                        .changes
+                        .extend(drop.flatten().map(|it| (name.clone(), it)));
+                    round.plan(ctx, stored, source, result);
+                }
             }
         }
-        round.commit(ctx).await?;
+        round.commit(ctx, acls).await?;
     }
     Ok(round.finish())
 }
@@ -187,6 +226,17 @@ struct Round {
 }
 
 impl Round {
+    fn is_described(&mut self, result: &DescribeConfigsResult) -> bool {
+        let checked = check(
+            result.error_code,
+            "read the topic's configs",
+            "DescribeConfigs on the topic",
+        );
+        checked
+            .map_err(|it| self.findings.add(&result.resource_name, it))
+            .is_ok()
+    }
+
     fn plan(
         &mut self,
         ctx: &Context,
@@ -198,12 +248,13 @@ impl Round {
             &described.resource_name,
             ctx.parts.replicas.live_config().now(),
         );
-        let permission = "DescribeConfigs on the topic";
-        if let Err(problem) = check(described.error_code, "read the topic's configs", permission) {
-            return self.findings.add(name, problem);
-        }
-        let here = stored.image.configs.of_topic(name);
-        let difference = configs::compare(&described.configs, &here, &config.topic_defaults);
+        let (local, none) = (stored.image.configs.of_topic(name), ConfigMap::new());
+        let here = if stored.topic(name).is_some() {
+            &local
+        } else {
+            &none
+        };
+        let difference = configs::compare(&described.configs, here, &config.topic_defaults);
         for config in difference.unsupported {
             self.unsupported
                 .entry(config)
@@ -211,16 +262,26 @@ impl Round {
                 .push(name.clone());
         }
         let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
-        let configs = difference.changes;
+        let mut configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
+            // A blank topic passes on what this cluster decides: its replicas and their configs.
+            let own = local
+                .iter()
+                .filter(|it| config_rule(it.0, true) == ConfigRule::Skip);
+            configs.extend(own.map(|(key, value)| ConfigValue {
+                key: key.to_string(),
+                value: Some(value.to_string()),
+            }));
+            let blank = stored.image.topic(name).and_then(|it| it.partition(0));
+            let usual = config
+                .topics
+                .replication_factor
+                .max(source.replication_factor);
             let topic = mirror::SourceTopic {
                 name: name.clone(),
                 source_topic_id: source.id,
                 source_epochs,
-                replication_factor: config
-                    .topics
-                    .replication_factor
-                    .max(source.replication_factor),
+                replication_factor: blank.map_or(usual, |it| it.replicas_to_be().len() as i16),
                 configs,
             };
             let mirror = ctx.name.clone();
@@ -245,8 +306,10 @@ impl Round {
         self.changes.push((topic.to_owned(), change));
     }
 
-    async fn commit(&mut self, ctx: &Context) -> Result<(), MirrorProblem> {
-        let (names, changes): (Vec<_>, _) = self.changes.drain(..).unzip();
+    /// `last` goes into the same entry, after the changes of the topics.
+    async fn commit(&mut self, ctx: &Context, last: Option<Change>) -> Result<(), MirrorProblem> {
+        let (names, mut changes): (Vec<_>, Vec<_>) = self.changes.drain(..).unzip();
+        changes.extend(last);
         let results = ctx.commit_all(changes).await?;
         for (name, result) in names.iter().zip(results) {
             if let Err(problem) = result {

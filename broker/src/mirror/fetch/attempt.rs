@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_metadata::features::DURABILITY;
 use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchPartition, PartitionData},
@@ -14,7 +15,7 @@ use odradek_storage::purge_point::PurgePoint;
 use tokio::time::Instant;
 
 use super::{
-    context::{Context, PartitionCopy},
+    context::{Context, PartitionCopy, is_first_copy, is_verified},
     problem::{Failure, Problem, Setback},
     rules::{self, Asked, Gaps, Question, Verdict},
 };
@@ -120,7 +121,19 @@ impl Attempt {
         };
         let (position, offset) = (&self.position, self.asked.offset);
         let (start, end) = (data.log_start_offset, data.high_watermark);
+        if !position.is_blank && position.end < start {
+            return Ok(Step::Ask(Question::Range));
+        }
         let mut state = self.copy.state.lock();
+        let was_missing = std::mem::take(&mut state.was_missing);
+        if was_missing
+            && self.copy.name.topic_id.is_nil()
+            && start < position.start
+            && position.end <= position.start
+        {
+            // No batch is left to compare, and the topic has returned with the earlier offsets.
+            return Err(Failure::Recreated.into());
+        }
         if position.end < offset && start < offset {
             // A new leader of the source still has older records.
             state.floor = start;
@@ -155,13 +168,8 @@ impl Attempt {
     fn try_write(&self, context: &Context, write: Write) -> Result<(), Setback> {
         let (partition, at, (topic_id, index)) =
             (&self.copy.partition, self.position, self.copy.key);
-        if !context
-            .local
-            .metadata
-            .image()
-            .mirrors
-            .is_fetching(topic_id, index)
-        {
+        let image = context.local.metadata.image();
+        if !image.mirrors.is_fetching(topic_id, index) {
             return Ok(());
         }
         let has_gaps = !matches!(
@@ -171,8 +179,18 @@ impl Attempt {
                 ..
             }
         );
-        if has_gaps && !at.is_blank && partition.config().cleanup_compact {
+        let is_compacted = partition.config().cleanup_compact;
+        if has_gaps && !at.is_blank && is_compacted {
             self.gaps(context).check()?;
+        }
+        // The source's configs may have been other ones when it made the gap.
+        if has_gaps && (is_compacted || !is_first_copy(&image, self.copy.key)) {
+            self.copy.state.lock().meet_gap();
+            if DURABILITY <= image.metadata_version() && is_verified(&image, partition) {
+                // The next leader must know of the gap too.
+                context.report.notify_one();
+                return Ok(());
+            }
         }
         let written = match write {
             Write::Append { fetched, .. } => partition.append_mirrored(at, &fetched),

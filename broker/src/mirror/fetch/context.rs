@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_config::Config;
 use odradek_connection::{Connection, budget::ResponseBudget};
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, features::DURABILITY};
 use parking_lot::{Mutex, RwLock};
 use tokio::{
     sync::Notify,
@@ -88,7 +88,14 @@ pub(super) fn is_verified(image: &MetadataImage, partition: &Partition) -> bool 
     let record = image
         .mirrors
         .partition(partition.identity().topic_id, partition.index());
-    !partition.config().cleanup_compact || record.is_some_and(|it| it.is_verified)
+    let is_read = !partition.config().cleanup_compact || record.is_some_and(|it| it.is_verified);
+    is_read && record.is_none_or(|it| !it.has_new_gap)
+}
+
+/// Whether the copy is known never to have had all records of the source.
+pub(super) fn is_first_copy(image: &MetadataImage, (topic_id, index): Key) -> bool {
+    let record = image.mirrors.partition(topic_id, index);
+    DURABILITY <= image.metadata_version() && record.is_none_or(|it| !it.is_complete)
 }
 
 /// The offset at which a copy without records was complete, if the metadata has one.

@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt as _, future::join_all, stream};
 use odradek_connection::Connection;
 use odradek_protocol::messages::fetch::{FetchRequest, PartitionData};
 use tokio::{
@@ -17,8 +17,9 @@ use super::{
     attempt::{Attempt, Step, Write},
     context::Context,
     inquiry::{self, Inquiry},
+    overlap::{self, Comparison},
     problem::Problem,
-    reader::{BY_NAME_VERSION, version_max},
+    reader::{BY_NAME_VERSION, Reader, version_max},
     routing::Leaders,
     rules::Question,
     session::FetchSession,
@@ -40,6 +41,9 @@ const DIVERGENCE_VERSION: i16 = 12;
 
 /// The writes of a response are divided among at most this many disk jobs.
 const DISK_JOBS_MAX: usize = 4;
+
+/// The most batches that are fetched for a comparison at the same time.
+const COMPARISONS_MAX: usize = 32;
 
 struct Fetcher<'a> {
     context: &'a Arc<Context>,
@@ -155,13 +159,21 @@ impl Fetcher<'_> {
         self.context.throttle.lock().spend(bytes, asked_at);
         self.window.adapt(bytes, asked_at.elapsed());
         let (mut writes, is_full) = (Vec::new(), max_bytes as usize / 2 < bytes);
+        let mut doubtful = Vec::new();
         for (place, data) in results {
             let attempt = &attempts[place];
-            writes.extend(
-                self.decide(attempt, &data, version, is_full)
-                    .map(|it| (attempt.clone(), it)),
-            );
+            let write = self.decide(attempt, &data, version, is_full);
+            let mut state = attempt.copy.state.lock();
+            let is_doubtful = attempt.copy.name.topic_id.is_nil()
+                && state.needs_comparison(write.is_some(), Instant::now())
+                && attempt.position.start < attempt.position.end;
+            match write {
+                Some(write) if is_doubtful => doubtful.push((attempt.clone(), write)),
+                Some(write) => writes.push((attempt.clone(), write)),
+                None => state.is_compared &= !is_doubtful,
+            }
         }
+        writes.extend(self.compared(doubtful).await?);
         if version <= BY_NAME_VERSION && !writes.is_empty() {
             self.check_topic_ids(&mut writes).await?;
         }
@@ -194,6 +206,41 @@ impl Fetcher<'_> {
             Err(setback) => self.context.set_back(copy, setback),
         }
         None
+    }
+
+    /// Without topic ids, only our last batch tells a re-created topic from its predecessor.
+    async fn compared(
+        &self,
+        writes: Vec<(Attempt, Write)>,
+    ) -> Result<Vec<(Attempt, Write)>, Problem> {
+        if writes.is_empty() {
+            return Ok(writes);
+        }
+        let connection = &self
+            .context
+            .source
+            .broker(self.broker)
+            .await
+            .map_err(Problem::of_source)?;
+        let context = &**self.context;
+        let each = writes.into_iter().map(|(attempt, write)| async move {
+            let (name, epoch) = (&attempt.copy.name, attempt.asked.source_epoch);
+            let reader = Reader {
+                context,
+                connection,
+                name,
+                epoch,
+            };
+            let found = overlap::compare(&attempt, &reader, attempt.position.end - 1).await;
+            let may_continue = matches!(found, Ok(Comparison::Equal | Comparison::Unknown));
+            attempt.copy.state.lock().is_compared &= may_continue;
+            may_continue.then_some((attempt, write))
+        });
+        let all: Vec<_> = stream::iter(each.collect::<Vec<_>>())
+            .buffered(COMPARISONS_MAX)
+            .collect()
+            .await;
+        Ok(all.into_iter().flatten().collect())
     }
 
     /// A fetch by name silently continues in a re-created topic, so the ids are read after it.

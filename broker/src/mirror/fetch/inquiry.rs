@@ -18,7 +18,7 @@ use tokio::{
 
 use super::{
     attempt::{Attempt, Write},
-    context::{Context, empty_at},
+    context::{Context, empty_at, is_first_copy},
     divergence,
     overlap::{self, Comparison},
     problem::{Failure, Problem, Setback},
@@ -118,7 +118,13 @@ impl Inquiry {
             Question::Fork(at_most) => return Err(Failure::Diverged(at_most).into()),
             Question::Overlap => {
                 let last = self.attempt.position.end - 1;
-                if overlap::compare(&self.attempt, reader, last).await? == Comparison::Different {
+                let found = overlap::compare(&self.attempt, reader, last).await?;
+                if found != Comparison::Equal
+                    && name.topic_id.is_nil()
+                    && copy.state.lock().was_missing
+                {
+                    return Err(Failure::Recreated.into());
+                } else if found == Comparison::Different {
                     Leaders::ask(connection, &[name]).await?.of(name)?;
                     return Err(Failure::Diverged(asked.offset - 1).into());
                 }
@@ -134,14 +140,17 @@ impl Inquiry {
     /// Returns their offsets.
     fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, Failure> {
         let (copy, at) = (&self.attempt.copy, self.attempt.position);
-        let end = match empty_at(&context.local.metadata.image(), copy.key) {
+        let (image, config) = (context.local.metadata.image(), copy.partition.config());
+        let has_retention = config.retention_ms.is_some() || config.retention_bytes.is_some();
+        let end = match empty_at(&image, copy.key) {
+            // It begins in the very segments that retention deletes next.
+            _ if has_retention && is_first_copy(&image, copy.key) => log_start,
             // A first copy begins wherever the source does. A log whose records have all expired
             // can be blank too, but ends above 0.
             None if at.end == 0 => log_start,
             noted => at.end.max(noted.unwrap_or(0)),
         };
-        let config = copy.partition.config();
-        if end < log_start && (config.retention_ms.is_some() || config.retention_bytes.is_some()) {
+        if end < log_start && has_retention {
             return Err(Failure::BehindRetention { end, log_start });
         }
         Ok(end..log_start)

@@ -31,7 +31,10 @@ use odradek_config::Config;
 use odradek_connection::budget::ResponseBudget;
 use odradek_metadata::{MetadataImage, mirror::MirrorRecord};
 use odradek_mirror::fetch::{last_values, problem, rules, session, state, throttle};
-use odradek_protocol::messages::mirror_progress::{OpenTransaction, PartitionProgress};
+use odradek_protocol::messages::{
+    broker_document::MIRROR_BLANKS,
+    mirror_progress::{OpenTransaction, PartitionProgress},
+};
 use parking_lot::Mutex;
 use tokio::{
     task::{AbortHandle, JoinSet},
@@ -41,7 +44,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::source::Sources;
 use crate::{disk::DiskPool, metadata::MetadataHandle, replica::Replicas};
-use context::{Context, Key, Local, PartitionCopy, empty_at, is_verified};
+use context::{Context, Key, Local, PartitionCopy, empty_at, is_first_copy, is_verified};
 use session::SourcePartition;
 
 /// See the module's documentation.
@@ -173,8 +176,25 @@ impl Fetchers {
         (copies, all)
     }
 
+    /// The document of this `kind`: the blank partitions that this broker leads, or its progress.
+    pub(crate) fn reports(&self, kind: i8, mirror: &str) -> Vec<PartitionProgress> {
+        if kind != MIRROR_BLANKS {
+            return self.progress(mirror);
+        }
+        let blank = self.local.replicas.online().into_iter().filter_map(|it| {
+            let leader_epoch = it.leads_in()?.0;
+            (it.view().log_end_offset() == 0).then(|| PartitionProgress {
+                topic_id: it.identity().topic_id,
+                partition: it.index(),
+                leader_epoch,
+                ..PartitionProgress::default()
+            })
+        });
+        blank.collect()
+    }
+
     /// The partitions of `mirror` that this broker leads, also paused, failed and promoted ones.
-    pub(crate) fn progress(&self, mirror: &str) -> Vec<PartitionProgress> {
+    fn progress(&self, mirror: &str) -> Vec<PartitionProgress> {
         let image = self.local.metadata.image();
         let context = self
             .running
@@ -214,9 +234,14 @@ impl Fetchers {
                 })
             });
         let copy = context.and_then(|it| it.copies.read().get(&key).cloned());
-        let (source_end, problem) = copy.map_or((None, None), |copy| {
+        let (source_end, problem, is_checked) = copy.map_or((None, None, true), |copy| {
             let state = copy.state.lock();
-            (state.source_end(), state.problem(Instant::now()))
+            let is_checked = state.is_compared && !state.has_unread_gap();
+            (
+                state.source_end(),
+                state.problem(Instant::now()),
+                is_checked,
+            )
         });
         let progress = PartitionProgress {
             topic_id: key.0,
@@ -224,7 +249,10 @@ impl Fetchers {
             leader_epoch: epoch.0,
             high_watermark: partition.high_watermark(),
             source_end: source_end.unwrap_or(-1),
-            is_verified: has_begun && is_verified(image, &partition),
+            is_verified: has_begun
+                && is_checked
+                && !is_first_copy(image, key)
+                && is_verified(image, &partition),
             is_settled,
             open_transactions: open.collect(),
             problem: problem.unwrap_or_default(),

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use odradek_metadata::{
     MetadataImage,
+    features::DURABILITY,
     mirror::{Change, OffsetRange},
 };
 use tokio::time::{sleep, timeout};
 
 use super::{
-    context::{Context, PartitionCopy, empty_at, is_verified},
+    context::{Context, PartitionCopy, empty_at, is_first_copy, is_verified},
     problem::Failure,
     state::CopyState,
 };
@@ -68,23 +69,8 @@ async fn report(context: &Context) -> bool {
                 partition,
                 source_epoch,
             });
-        } else if copy.partition.config().cleanup_compact {
-            let time_ms = time_to_note(context, &image, &copy);
-            changes.extend(time_ms.map(|time_ms| Change::CaughtUp {
-                topic_id,
-                partition,
-                leader_epoch,
-                time_ms,
-            }));
-            if !is_verified(&image, &copy.partition)
-                && copy.state.lock().is_verified(position.high_watermark)
-            {
-                changes.push(Change::Verify {
-                    topic_id,
-                    partition,
-                    leader_epoch,
-                });
-            }
+        } else {
+            changes.extend(progress(context, &image, &copy, position));
         }
     }
     if changes.is_empty() {
@@ -99,6 +85,49 @@ async fn report(context: &Context) -> bool {
         *copy.state.lock() = CopyState::default();
     }
     true
+}
+
+/// The news about a copy that works.
+fn progress(
+    context: &Context,
+    image: &MetadataImage,
+    copy: &PartitionCopy,
+    at: MirrorPosition,
+) -> Vec<Change> {
+    let ((topic_id, partition), leader_epoch, mut changes) = (copy.key, at.epoch.0, Vec::new());
+    if copy.partition.config().cleanup_compact
+        && let Some(time_ms) = time_to_note(context, image, copy)
+    {
+        changes.push(Change::CaughtUp {
+            topic_id,
+            partition,
+            leader_epoch,
+            time_ms,
+        });
+    }
+    let state = copy.state.lock();
+    if is_first_copy(image, copy.key) && state.caught_up_at().is_some() {
+        changes.push(Change::Complete {
+            topic_id,
+            partition,
+            leader_epoch,
+        });
+    }
+    if !is_verified(image, &copy.partition) {
+        let verify = Change::Verify {
+            topic_id,
+            partition,
+            leader_epoch,
+        };
+        changes.extend(state.is_verified(at.high_watermark).then_some(verify));
+    } else if state.has_unread_gap() && DURABILITY <= image.metadata_version() {
+        changes.push(Change::PassGap {
+            topic_id,
+            partition,
+            leader_epoch,
+        });
+    }
+    changes
 }
 
 /// Notes that a copy without records is complete, so that it can fall behind like any other.

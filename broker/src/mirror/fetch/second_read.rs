@@ -1,4 +1,4 @@
-//! Reads a compacted partition again after its first copy, and compares the two logs.
+//! Reads a compacted partition again after its first copy or a gap, and compares the two logs.
 //!
 //! Each replica of the source compacts at its own pace. So a first copy may get an old value from
 //! one leader, and miss its tombstone at the next, however little time has passed.
@@ -9,7 +9,10 @@
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
 
 use odradek_connection::Connection;
-use odradek_protocol::messages::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+use odradek_protocol::{
+    ErrorCode,
+    messages::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP},
+};
 use odradek_storage::read::{Located, ReadRequest};
 use tokio::time::{Instant, sleep};
 
@@ -29,7 +32,7 @@ const CHUNK_BYTES: i32 = 1 << 20;
 /// fetchers.
 const FETCHER_BYTES_PER_KEY: usize = 128;
 
-/// A read is given up if the copy does not reach the same offset within this time.
+/// A read is given up if the copy stands still for this long before it reaches the same offset.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(10);
 
 const CATCH_UP_POLL: Duration = Duration::from_millis(20);
@@ -71,17 +74,20 @@ fn is_due(context: &Context, copy: &PartitionCopy) -> bool {
     let is_needed = !is_verified(&context.local.metadata.image(), &copy.partition);
     let high_watermark = copy.partition.high_watermark();
     let mut state = copy.state.lock();
-    let is_due = is_needed && state.caught_up_at().is_some() && !state.is_verified(high_watermark);
+    let is_due = (is_needed || state.has_unread_gap())
+        && state.caught_up_at().is_some()
+        && !state.is_verified(high_watermark);
     state.second_read_problem.take_if(|_| !is_due);
     is_due
 }
 
 async fn verify(reader: &Reader<'_>, copy: &PartitionCopy) -> Result<(), Problem> {
     // A new seed rules out a collision of hashes, but its passes may find another offset first.
-    let mut last = None;
+    let (mut last, gaps) = (None, copy.state.lock().gaps());
     for seed in [0, 1, 1] {
         let Some(offset) = difference(reader, &copy.partition, seed).await? else {
-            copy.state.lock().has_second_read = true;
+            let mut state = copy.state.lock();
+            state.has_second_read = state.gaps() == gaps;
             reader.context.report.notify_one();
             break;
         };
@@ -129,9 +135,15 @@ async fn read_source(
     let mut offset = reader.offset(EARLIEST_TIMESTAMP).await?;
     loop {
         let max_bytes = reader.context.allowance().await.min(CHUNK_BYTES);
-        let data = reader
-            .fetch(offset, max_bytes, Isolation::Committed)
-            .await?;
+        let data = match reader.fetch(offset, max_bytes, Isolation::Committed).await {
+            // Retention has overtaken the read. The comparison ignores the records below the start.
+            Err(problem @ Problem::Refused(ErrorCode::OffsetOutOfRange)) => {
+                let start = reader.offset(EARLIEST_TIMESTAMP).await?;
+                offset = (offset < start).then_some(start).ok_or(problem)?;
+                continue;
+            }
+            data => data?,
+        };
         let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
         let chunk = Chunk {
             records: records_of(&data),
@@ -155,9 +167,11 @@ async fn read_source(
 }
 
 async fn catch_up(partition: &Partition, end: i64) -> Result<(), Problem> {
-    let deadline = Instant::now() + CATCH_UP_TIME_MAX;
-    while partition.high_watermark() < end {
-        if deadline < Instant::now() {
+    let (mut reached, mut since) = (partition.high_watermark(), Instant::now());
+    while reached < end {
+        if reached < partition.high_watermark() {
+            (reached, since) = (partition.high_watermark(), Instant::now());
+        } else if CATCH_UP_TIME_MAX < since.elapsed() {
             return Err(local("the copy is too far behind"));
         }
         sleep(CATCH_UP_POLL).await;
@@ -172,6 +186,7 @@ async fn read_copy(
 ) -> Result<LastValues, Problem> {
     let mut offset = partition.log_start();
     loop {
+        offset = offset.max(partition.log_start());
         let (partition, end) = (Arc::clone(partition), partition.last_stable());
         let job = move || {
             let next = values.read(Side::Copy, offset, read_chunk(&partition, offset, end)?);

@@ -27,6 +27,16 @@ impl Groups {
         let failed = |error: String| format!("the configs of groups are not copied: {error}");
         let (mut notes, mut changes) = (Vec::new(), Vec::new());
         match self.describe_configs(mirror, groups).await {
+            // Some managed services have no configs of groups.
+            Ok(results)
+                if 1 < results.len()
+                    && results.iter().all(|it| {
+                        it.error_code.is_error()
+                            && it.error_code != ErrorCode::GroupAuthorizationFailed
+                    }) =>
+            {
+                notes.push(failed(results[0].error_code.to_string()));
+            }
             Ok(results) => {
                 for result in results {
                     changes.extend(self.difference(mirror, result, &mut notes));

@@ -1,6 +1,9 @@
-//! The high watermarks of our copies, from their leaders.
+//! The high watermarks of our copies and of their originals, from their leaders.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use odradek_protocol::{
@@ -12,8 +15,8 @@ use odradek_protocol::{
 };
 use tokio::time::timeout;
 
-use super::{Groups, Lane};
-use crate::coordinator::offsets::copied::SourceOffset;
+use super::{Groups, Lane, read::ReadError};
+use crate::{coordinator::offsets::copied::SourceOffset, mirror::source::Source};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -30,11 +33,7 @@ impl Groups {
                 topics
                     .entry(&it.topic.name)
                     .or_default()
-                    .push(ListOffsetsPartition {
-                        partition_index: it.partition,
-                        timestamp: LATEST_TIMESTAMP,
-                        ..Default::default()
-                    });
+                    .push(latest(it.partition));
             }
         }
         let mut asked = Vec::new();
@@ -83,6 +82,71 @@ fn request(topics: Asked<'_>) -> ListOffsetsRequest {
     });
     ListOffsetsRequest {
         topics: topics.collect(),
+        ..Default::default()
+    }
+}
+
+/// Whether the copy has yet to reach one of these offsets, given its `ends`. It never reaches an
+/// offset beyond the source's own end, for which a client resets its position in either cluster.
+pub(super) async fn is_any_ahead(
+    source: &Source,
+    offsets: &[SourceOffset],
+    ends: &[Option<i64>],
+) -> Result<bool, ReadError> {
+    let ahead: Vec<_> = offsets
+        .iter()
+        .zip(ends)
+        .filter(|(it, end)| **end < Some(it.offset))
+        .collect();
+    let names: BTreeSet<_> = ahead.iter().map(|it| it.0.topic.name.to_string()).collect();
+    if names.is_empty() || ahead.iter().any(|it| it.1.is_none()) {
+        return Ok(!names.is_empty());
+    }
+    let described = source.metadata(Some(&Vec::from_iter(names))).await?.topics;
+    let mut by_leader = BTreeMap::<i32, Asked<'_>>::new();
+    for (it, _) in &ahead {
+        let topic = described
+            .iter()
+            .filter(|topic| topic.name.as_deref() == Some(&it.topic.name));
+        let partition = topic
+            .flat_map(|it| &it.partitions)
+            .find(|found| found.partition_index == it.partition);
+        let topics = by_leader
+            .entry(partition.map_or(-1, |it| it.leader_id))
+            .or_default();
+        topics
+            .entry(&it.topic.name)
+            .or_default()
+            .push(latest(it.partition));
+    }
+    let mut theirs = BTreeMap::new();
+    for (leader, topics) in by_leader {
+        for topic in source
+            .broker(leader)
+            .await?
+            .call(&request(topics))
+            .await?
+            .topics
+        {
+            let found = topic
+                .partitions
+                .iter()
+                .filter(|it| !it.error_code.is_error() && 0 <= it.offset);
+            theirs.extend(found.map(|it| ((topic.name.clone(), it.partition_index), it.offset)));
+        }
+    }
+    let is_beyond = |it: &SourceOffset| {
+        theirs
+            .get(&(it.topic.name.to_string(), it.partition))
+            .is_some_and(|end| *end < it.offset)
+    };
+    Ok(!ahead.iter().all(|it| is_beyond(it.0)))
+}
+
+fn latest(partition_index: i32) -> ListOffsetsPartition {
+    ListOffsetsPartition {
+        partition_index,
+        timestamp: LATEST_TIMESTAMP,
         ..Default::default()
     }
 }

@@ -3,25 +3,42 @@
 //! A stale offset doubles records. A missing one, or one beyond the end of the copy, makes the
 //! client reset its position. So the group waits until it has no members in the source, its offsets
 //! are read again, and our high watermarks have reached them. Its first commit in a topic ends the
-//! checks, and so does the promotion.
+//! checks.
+//!
+//! A consumer without membership blocks no promotion, and may commit in the source afterwards. So
+//! the offsets in a promoted topic are read once more, but no failure holds the group back.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
+    fmt::Display,
     sync::Arc,
     time::Duration,
 };
 
 use odradek_coordinator::group::GroupError;
-use tokio::time::{Instant, timeout};
+use odradek_metadata::{MetadataImage, TopicImage};
+use odradek_protocol::Uuid;
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
 
 use super::{
-    Groups, Mirror, Topics, read,
+    Groups, Mirror, Topics,
+    ends::is_any_ahead,
+    is_followed, read,
     store::{HAS_MEMBERS, IS_AHEAD},
 };
 
-/// The client's heartbeats wait behind its request.
-const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
+/// The client's heartbeats wait behind its request. A slower check goes on for its next request.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The result of a slow check waits this long for the client.
+const RESULT_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// The source of a promoted topic may be gone.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Clients retry quickly. The source is asked about one group only this often.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -33,14 +50,44 @@ const FORGET_AFTER: Duration = Duration::from_secs(30);
 const HELD_GROUPS_MAX: usize = 1000;
 const PASSES_MAX: usize = 10_000;
 
+/// When a check has ended, and why its group has to wait.
+type Outcome = Option<(Instant, Option<String>)>;
+
+/// A look at the source for one group.
+#[derive(Debug, Clone)]
+pub(super) struct Check {
+    topics: BTreeSet<Uuid>,
+    began: Instant,
+    outcome: watch::Receiver<Outcome>,
+}
+
+impl Check {
+    /// A quick check has answered the request that started it, and the next request needs its own.
+    fn is_usable(&self) -> bool {
+        match &*self.outcome.borrow() {
+            Some((ended, _)) => {
+                ANSWER_TIME_MAX / 2 < *ended - self.began && ended.elapsed() < RESULT_AGE_MAX
+            }
+            None => true,
+        }
+    }
+}
+
 impl Groups {
     /// Fails with [`GroupError::Loading`] until a group may read these topics. May be cancelled.
-    pub(crate) async fn admit(&self, group: &str, topics: &[String]) -> Result<(), GroupError> {
+    pub(crate) async fn admit(
+        self: &Arc<Self>,
+        group: &str,
+        topics: &[String],
+    ) -> Result<(), GroupError> {
         let image = self.metadata.image();
         let mut by_mirror = BTreeMap::<&str, Topics>::new();
         for name in topics {
             if let Some(topic) = image.topic(name)
-                && let Some(mirror) = image.mirrors.writer_of(topic.id)
+                && let Some(record) = image.mirrors.topic(topic.id).filter(|it| is_followed(it))
+                && let Some(mirror) = image.mirrors.get(&record.mirror)
+                && (record.state.is_mirrored()
+                    || !mirror.is_paused && self.may_be_stale(group, topic.id)?)
             {
                 let topics = by_mirror.entry(&mirror.name).or_default();
                 topics.insert(Arc::clone(&topic.name), Arc::clone(topic));
@@ -52,8 +99,14 @@ impl Groups {
         Ok(())
     }
 
+    /// Whether a group is about to start in a promoted topic, at offsets that were copied.
+    fn may_be_stale(&self, group: &str, topic_id: Uuid) -> Result<bool, GroupError> {
+        Ok(!self.coordinator.has_members(group)?
+            && self.coordinator.copied_topics(group)?.contains(&topic_id))
+    }
+
     async fn admit_to(
-        &self,
+        self: &Arc<Self>,
         mirror: &str,
         group: &str,
         mut topics: Topics,
@@ -81,20 +134,84 @@ impl Groups {
         {
             return Err(GroupError::Loading);
         }
-        let checked = timeout(CHECK_TIME_MAX, self.check(&mirror, group, &topics)).await;
-        let why = match checked.unwrap_or_else(|_| Err("no answer in time".into())) {
-            Ok(None) => {
-                mirror.pass(group, &topics);
-                return Ok(());
-            }
-            Ok(Some(why)) => why.to_owned(),
-            Err(error) => format!(
-                "cannot get its offsets from the source ({error}); if the source is lost, force a \
-                 promotion"
-            ),
+        let mut outcome = self
+            .check_of(&mirror, group, &topics)
+            .ok_or(GroupError::Loading)?;
+        let why = match timeout(ANSWER_TIME_MAX, outcome.wait_for(Option::is_some)).await {
+            Ok(Ok(outcome)) => outcome.as_ref().and_then(|it| it.1.clone()),
+            _ => Some(cannot_ask(&"no answer yet")),
+        };
+        let Some(why) = why else {
+            mirror.pass(group, &topics);
+            return Ok(());
         };
         mirror.hold(group, why);
         Err(GroupError::Loading)
+    }
+
+    /// Joins the group's check, or starts one. `None` while one for other topics runs.
+    fn check_of(
+        self: &Arc<Self>,
+        mirror: &Mirror,
+        group: &str,
+        topics: &Topics,
+    ) -> Option<watch::Receiver<Outcome>> {
+        let (mut checks, ids) = (
+            mirror.checks.lock(),
+            topics.values().map(|it| it.id).collect(),
+        );
+        checks.retain(|_, it| it.is_usable());
+        match checks.get(group) {
+            Some(check) if check.topics.is_superset(&ids) => return Some(check.outcome.clone()),
+            Some(check) if check.outcome.borrow().is_none() => return None,
+            _ if HELD_GROUPS_MAX <= checks.len() => return None,
+            _ => {}
+        }
+        let ((tracker, stop), (sender, outcome)) = (self.tasks.get()?, watch::channel(None));
+        checks.insert(
+            group.to_owned(),
+            Check {
+                topics: ids,
+                began: Instant::now(),
+                outcome: outcome.clone(),
+            },
+        );
+        let (groups, mirror, group, topics) = (
+            Arc::clone(self),
+            mirror.clone(),
+            group.to_owned(),
+            topics.clone(),
+        );
+        let work = async move {
+            let why = groups.why_to_wait(&mirror, &group, &topics).await;
+            sender.send_replace(Some((Instant::now(), why)));
+        };
+        tracker.spawn(stop.clone().run_until_cancelled_owned(Box::pin(work)));
+        Some(outcome)
+    }
+
+    async fn why_to_wait(&self, mirror: &Mirror, group: &str, topics: &Topics) -> Option<String> {
+        let (image, mut check) = (
+            self.metadata.image(),
+            Box::pin(self.check(mirror, group, topics)),
+        );
+        let has_copies = |image: &MetadataImage| {
+            topics
+                .values()
+                .any(|it| image.mirrors.state(it.id).is_mirrored())
+        };
+        if !has_copies(&image) {
+            self.source(mirror)
+                .unless_silent(None, SILENCE_MAX, check)
+                .await;
+            return None;
+        }
+        let mut images = self.metadata.watch();
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            checked = &mut check => checked.map_or_else(|it| Some(cannot_ask(&it)), |it| it.map(str::to_owned)),
+            () = async { drop(images.wait_for(|it| !has_copies(it)).await) } => Some("waits for a promotion".to_owned()),
+        }
     }
 
     /// Copies the group's offsets. Returns why it has to wait.
@@ -106,30 +223,39 @@ impl Groups {
     ) -> Result<Option<&'static str>, Box<dyn Error + Send + Sync>> {
         let source = self.source(mirror);
         let group = read::find(&source, name).await?;
-        if group.has_members() {
+        let is_copy =
+            |it: &Arc<TopicImage>| self.metadata.image().mirrors.state(it.id).is_mirrored();
+        if group.has_members() && topics.values().any(is_copy) {
             return Ok(Some(HAS_MEMBERS));
         }
         let lock = mirror.lock.lock().await;
-        let offsets = group.offsets(topics, true).await?;
+        let mut offsets = group.offsets(topics, true).await?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
-        let unsettled = self.store(&group, &offsets, &unchanged).await?;
+        let late = offsets.take_promoted(&self.metadata.image());
+        self.follow(&group, &late, &unchanged).await;
+        let unsettled = self.store(&source, &group, &offsets, &unchanged).await?;
         drop(lock);
-        if unchanged.len() < topics.len() {
+        if topics
+            .values()
+            .any(|it| is_copy(it) && !unchanged.contains(&it.id))
+        {
             return Err("a topic is deleted or re-created there".into());
         }
         // The next round reports the failures.
         self.copy_configs(mirror, &[&group]).await;
         let ends = self.ends(&offsets.stable).await;
-        let is_ahead = offsets
-            .stable
-            .iter()
-            .zip(ends)
-            .any(|(it, end)| end < Some(it.offset));
+        let is_ahead = is_any_ahead(&source, &offsets.stable, &ends).await?;
         Ok(unsettled
             .into_values()
             .next()
             .or_else(|| is_ahead.then_some(IS_AHEAD)))
     }
+}
+
+fn cannot_ask(cause: &dyn Display) -> String {
+    format!(
+        "cannot get its offsets from the source ({cause}); if the source is lost, force a promotion"
+    )
 }
 
 impl Mirror {

@@ -5,7 +5,7 @@
 //!
 //! - [`round`]: copies all groups. [`gate`]: copies the one group that wants to start.
 //! - [`read`]: asks the source. [`store`]: writes the offsets here. [`configs`]: the configs.
-//! - [`ends`]: our high watermarks. [`report`]: the result of a round.
+//! - [`ends`]: the high watermarks. [`report`]: the result of a round.
 //!
 //! **Invariant:** a round or the gate holds the mirror's lock from its read to its write, so an
 //! older offset never replaces a newer one.
@@ -18,24 +18,33 @@ mod report;
 mod round;
 mod store;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use odradek_config::Config;
-use odradek_metadata::{MetadataImage, TopicImage, mirror::MirrorRecord};
+use odradek_metadata::{
+    MetadataImage, TopicImage,
+    mirror::{MirrorRecord, MirrorTopicRecord},
+};
 use odradek_mirror::Selection;
 use odradek_protocol::{BrokerId, Uuid, messages::peer_hello};
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::source::{Source, Sources};
 use crate::{
     coordinator::{Coordinator, share_state::ShareStates},
+    machine::tasks::Tasks,
     metadata::MetadataHandle,
     peer::{brokers::BrokerConnections, dial::Dialler},
 };
 
-/// Another broker may itself wait for a source broker that hangs.
-const ROUND_TIME_MAX: Duration = Duration::from_secs(15);
+/// Another broker's round has its own time limits, and a watchdog notices if that broker is gone.
+const ROUND_TIME_MAX: Duration = Duration::from_mins(5);
 
 /// Mirror topics by name.
 type Topics = BTreeMap<Arc<str>, Arc<TopicImage>>;
@@ -50,6 +59,8 @@ pub(crate) struct Groups {
     sources: Arc<Sources>,
     peers: BrokerConnections<Lane>,
     mirrors: Mutex<BTreeMap<String, Mirror>>,
+    /// For the checks of the gate, which outlive the requests of clients.
+    tasks: OnceLock<(TaskTracker, CancellationToken)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +78,8 @@ struct Mirror {
     lock: Arc<tokio::sync::Mutex<()>>,
     /// The groups that the gate holds back: when it last looked, and why.
     held: Arc<Mutex<BTreeMap<String, (Instant, String)>>>,
+    /// The running and the recent checks of the gate, by group.
+    checks: Arc<Mutex<BTreeMap<String, gate::Check>>>,
     /// When a group has passed the gate for a topic.
     passed: Arc<Mutex<BTreeMap<(String, Uuid), Instant>>>,
 }
@@ -92,7 +105,12 @@ impl Groups {
             sources: Arc::clone(sources),
             peers,
             mirrors: Mutex::default(),
+            tasks: OnceLock::new(),
         })
+    }
+
+    pub(crate) fn start(&self, Tasks { tracker, stop }: &Tasks) {
+        self.tasks.get_or_init(|| (tracker.clone(), stop.clone()));
     }
 
     fn mirror(&self, name: &str) -> Result<Mirror, String> {
@@ -110,6 +128,7 @@ impl Groups {
             groups: Arc::new(groups),
             lock: known.map_or_else(Arc::default, |it| Arc::clone(&it.lock)),
             held: Arc::default(),
+            checks: Arc::default(),
             passed: Arc::default(),
         };
         mirrors.insert(name.to_owned(), mirror.clone());
@@ -127,12 +146,27 @@ impl Groups {
 
 /// The topics that a mirror still writes to.
 fn copies(image: &MetadataImage, mirror: &str) -> Topics {
-    let copies = image
-        .mirrors
-        .topics_of(mirror)
-        .filter(|it| it.state.is_mirrored());
-    let copies = copies.filter_map(|it| image.topic_by_id(it.topic_id));
-    copies
+    topics_where(image, mirror, |it| it.state.is_mirrored())
+}
+
+/// The topics whose groups may still commit in the source, and then come here.
+fn followed(image: &MetadataImage, mirror: &str) -> Topics {
+    topics_where(image, mirror, is_followed)
+}
+
+/// After a forced promotion, the source's offsets may mean other records.
+fn is_followed(topic: &MirrorTopicRecord) -> bool {
+    topic.state.is_mirrored() || topic.is_promoted() && !topic.is_forced()
+}
+
+fn topics_where(
+    image: &MetadataImage,
+    mirror: &str,
+    is_wanted: fn(&MirrorTopicRecord) -> bool,
+) -> Topics {
+    let wanted = image.mirrors.topics_of(mirror).filter(|it| is_wanted(it));
+    let wanted = wanted.filter_map(|it| image.topic_by_id(it.topic_id));
+    wanted
         .map(|it| (Arc::clone(&it.name), Arc::clone(it)))
         .collect()
 }

@@ -3,7 +3,10 @@
 //! **Invariant:** the order is state, offsets, topic ids. So the offsets of an empty group are its
 //! last ones, and they do not belong to a re-created topic.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures_util::future::join_all;
 use odradek_connection::{CallError, Connection};
@@ -11,11 +14,15 @@ use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     ErrorCode, LeaderEpoch, Uuid,
     messages::{
+        describe_groups::DescribeGroupsRequest,
         describe_share_group_offsets::{
             DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
         },
         list_groups::{ListGroupsRequest, ListedGroup},
-        offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic},
+        offset_fetch::{
+            OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+            OffsetFetchResponseTopic,
+        },
     },
 };
 
@@ -62,8 +69,11 @@ pub(super) struct Offsets {
     pub(super) unstable: BTreeSet<Arc<str>>,
 }
 
-/// All groups, and the reasons why some may be missing.
-pub(super) async fn list(source: &Source) -> Result<(Vec<Listed>, Vec<ReadError>), ReadError> {
+/// All wanted groups, and the reasons why some may be missing.
+pub(super) async fn list(
+    source: &Source,
+    is_wanted: &(impl Fn(&str) -> bool + Sync),
+) -> Result<(Vec<Listed>, Vec<ReadError>), ReadError> {
     let metadata = source.metadata(Some(&[OFFSETS_TOPIC.to_owned()])).await?;
     let (mut groups, mut errors) = (Vec::new(), Vec::new());
     // No broker lists the groups of a partition without a leader.
@@ -75,7 +85,7 @@ pub(super) async fn list(source: &Source) -> Result<(Vec<Listed>, Vec<ReadError>
     {
         errors.push(ReadError::Refused(ErrorCode::CoordinatorNotAvailable));
     }
-    let ask = |id| async move { list_at(&source.broker(id).await?).await };
+    let ask = |id| async move { list_at(&source.broker(id).await?, is_wanted).await };
     let asked: Vec<_> = metadata.brokers.iter().map(|it| ask(it.node_id)).collect();
     for answer in join_all(asked).await {
         match answer {
@@ -104,10 +114,7 @@ fn drop_disputed(groups: &mut Vec<Listed>) -> bool {
 /// One group. If it does not exist, it is dead and has no offsets.
 pub(super) async fn find(source: &Source, name: &str) -> Result<Listed, ReadError> {
     let coordinator = source.coordinator(name).await?;
-    let found = list_at(&coordinator)
-        .await?
-        .into_iter()
-        .find(|it| it.group.group_id == name);
+    let found = list_at(&coordinator, &|it| it == name).await?.pop();
     Ok(found.unwrap_or_else(|| Listed {
         group: ListedGroup {
             group_id: name.to_owned(),
@@ -118,14 +125,105 @@ pub(super) async fn find(source: &Source, name: &str) -> Result<Listed, ReadErro
     }))
 }
 
-async fn list_at(coordinator: &Connection) -> Result<Vec<Listed>, ReadError> {
-    let response = coordinator.call(&ListGroupsRequest::default()).await?;
+async fn list_at(
+    coordinator: &Connection,
+    is_wanted: &(impl Fn(&str) -> bool + Sync),
+) -> Result<Vec<Listed>, ReadError> {
+    let mut response = coordinator.call(&ListGroupsRequest::default()).await?;
     check(response.error_code)?;
+    response.groups.retain(|it| is_wanted(&it.group_id));
+    add_states(coordinator, &mut response.groups).await?;
     let listed = |group| Listed {
         group,
         coordinator: coordinator.clone(),
     };
     Ok(response.groups.into_iter().map(listed).collect())
+}
+
+/// Before version 4, ListGroups has no states.
+async fn add_states(coordinator: &Connection, groups: &mut [ListedGroup]) -> Result<(), ReadError> {
+    let mut unknown: BTreeMap<_, _> = groups
+        .iter_mut()
+        .filter(|it| it.group_state.is_empty())
+        .map(|it| (it.group_id.clone(), it))
+        .collect();
+    if unknown.is_empty() {
+        return Ok(());
+    }
+    let request = DescribeGroupsRequest {
+        groups: unknown.keys().cloned().collect(),
+        ..Default::default()
+    };
+    for described in coordinator.call(&request).await?.groups {
+        if let Some(group) = unknown
+            .get_mut(&described.group_id)
+            .filter(|_| !described.error_code.is_error())
+        {
+            group.group_state = described.group_state;
+        }
+    }
+    Ok(())
+}
+
+/// The offsets of many groups, in their order. Each coordinator gets one request, if it can.
+pub(super) async fn offsets_of(
+    groups: &[Listed],
+    topics: &Topics,
+) -> Vec<Result<Offsets, ReadError>> {
+    let mut batches = BTreeMap::<_, Vec<&Listed>>::new();
+    for group in groups.iter().filter(|it| !it.is_share_group()) {
+        if group
+            .coordinator
+            .version_of::<OffsetFetchRequest>()
+            .is_ok_and(|it| SINGLE_GROUP_VERSION < it)
+        {
+            batches
+                .entry(group.coordinator.address())
+                .or_default()
+                .push(group);
+        }
+    }
+    let mut asked = Vec::new();
+    for batch in batches.values() {
+        let named = batch.iter().map(|it| OffsetFetchRequestGroup {
+            group_id: it.name().to_owned(),
+            topics: None,
+            ..Default::default()
+        });
+        let request = OffsetFetchRequest {
+            groups: named.collect(),
+            require_stable: true,
+            ..Default::default()
+        };
+        asked.push(async move { batch[0].coordinator.call(&request).await });
+    }
+    let mut answers = BTreeMap::new();
+    for (batch, response) in batches.values().zip(join_all(asked).await) {
+        match response {
+            Ok(response) => answers.extend(
+                response
+                    .groups
+                    .into_iter()
+                    .map(|it| (it.group_id.clone(), Ok(it))),
+            ),
+            Err(error) => answers.extend(
+                batch
+                    .iter()
+                    .map(|it| (it.name().to_owned(), Err(error.clone()))),
+            ),
+        }
+    }
+    let mut each = Vec::new();
+    for group in groups {
+        let answer = answers.remove(group.name());
+        each.push(async move {
+            let Some(answer) = answer.transpose()? else {
+                return group.offsets(topics, false).await;
+            };
+            group.parse(answer.error_code, answer.topics, topics)
+        });
+    }
+    join_all(each).await
 }
 
 /// The ids of those `topics` whose originals the source still has.
@@ -183,9 +281,18 @@ impl Listed {
             .coordinator
             .call_up_to(SINGLE_GROUP_VERSION, &request)
             .await?;
-        check(response.error_code)?;
+        self.parse(response.error_code, response.topics, topics)
+    }
+
+    fn parse(
+        &self,
+        code: ErrorCode,
+        answer: Vec<OffsetFetchResponseTopic>,
+        topics: &Topics,
+    ) -> Result<Offsets, ReadError> {
+        check(code)?;
         let mut offsets = Offsets::default();
-        for found in response.topics {
+        for found in answer {
             let Some(topic) = topics.get(found.name.as_str()) else {
                 continue;
             };
@@ -249,6 +356,16 @@ impl Offsets {
     pub(super) fn topics(&self) -> BTreeSet<Arc<str>> {
         let stable = self.stable.iter().map(|it| &it.topic.name);
         stable.chain(&self.unstable).cloned().collect()
+    }
+
+    /// Takes the offsets of the topics that are promoted.
+    pub(super) fn take_promoted(&mut self, image: &MetadataImage) -> Vec<SourceOffset> {
+        let is_copy = |id| image.mirrors.state(id).is_mirrored();
+        self.unstable
+            .retain(|it| image.topic(it).is_some_and(|it| is_copy(it.id)));
+        self.stable
+            .extract_if(.., |it| !is_copy(it.topic.id))
+            .collect()
     }
 
     fn add(&mut self, offset: SourceOffset) {

@@ -25,6 +25,8 @@ pub(crate) struct GroupsReport {
     /// Groups that read in both clusters. Each blocks only its own topics.
     pub(super) overtaken: BTreeSet<String>,
     pub(super) notes: BTreeSet<String>,
+    /// By topic: the groups that have read further here than in the source.
+    pub(super) further_here: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl GroupsReport {
@@ -63,12 +65,22 @@ impl GroupsReport {
         }
     }
 
+    pub(super) fn note_further_here(&mut self, topic: &str, group: &str) {
+        let known = self.further_here.entry(topic.to_owned()).or_default();
+        if known.len() < SENTENCES_MAX {
+            known.insert(format!("{group:.255}"));
+        }
+    }
+
     /// Adds the report of another broker.
     pub(super) fn join(&mut self, other: Self) {
         self.shards.extend(other.shards);
         self.count += other.count;
         for (topic, reasons) in other.unsettled {
             self.unsettled.entry(topic).or_default().extend(reasons);
+        }
+        for (topic, groups) in other.further_here {
+            self.further_here.entry(topic).or_default().extend(groups);
         }
         self.problems.extend(other.problems);
         self.overtaken.extend(other.overtaken);

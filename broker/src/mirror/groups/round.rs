@@ -3,16 +3,20 @@
 //! **Invariant:** a report without blockers for a topic covers every partition of
 //! `__consumer_offsets`, here and in the source, and was made with the asker's metadata or newer.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use odradek_protocol::{
-    BrokerId,
+    BrokerId, Uuid,
     messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse, MIRROR_GROUPS},
 };
 
 use super::{
-    Groups, Lane, Mirror, Topics, copies,
+    Groups, Lane, Mirror, Topics, copies, followed,
     read::{self, Listed, Offsets, ReadError},
     report::GroupsReport,
     store::IS_OVERTAKEN,
@@ -25,15 +29,41 @@ const GROUPS_AT_ONCE: usize = 256;
 /// How long a broker may take to get the asker's metadata.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(2);
 
+/// The offsets that groups have committed here, by group, topic id and partition, as long as the
+/// source is not known to have reached them.
+type Own = BTreeMap<(Arc<str>, Uuid, i32), i64>;
+
 impl Groups {
     /// Lets every group coordinator copy its groups. May be cancelled.
     pub(crate) async fn sync(&self, mirror: &str) -> Result<GroupsReport, String> {
-        let mut report = GroupsReport::default();
         if self.mirror(mirror)?.record.settings.groups.is_empty()
-            || copies(&self.metadata.image(), mirror).is_empty()
+            || followed(&self.metadata.image(), mirror).is_empty()
         {
-            return Ok(report);
+            return Ok(GroupsReport::default());
         }
+        self.ask_all(mirror).await
+    }
+
+    /// The groups whose offsets in `topic` would go back if the mirror copied them again.
+    pub(crate) async fn read_further_here(
+        &self,
+        mirror: &str,
+        topic: &str,
+    ) -> Result<Vec<String>, String> {
+        let mut report = self.ask_all(mirror).await?;
+        if !report.is_complete() {
+            return Err(report
+                .problems
+                .pop_first()
+                .unwrap_or_else(|| "some groups are being loaded".to_owned()));
+        }
+        Ok(Vec::from_iter(
+            report.further_here.remove(topic).unwrap_or_default(),
+        ))
+    }
+
+    async fn ask_all(&self, mirror: &str) -> Result<GroupsReport, String> {
+        let mut report = GroupsReport::default();
         let created = self.coordinator.ensure_offsets_topic().await;
         created.map_err(|error| format!("create {OFFSETS_TOPIC}: {error}"))?;
         let image = self.metadata.image();
@@ -119,19 +149,28 @@ impl Groups {
         if image.applied_index < index {
             return Err("its metadata is behind".to_owned());
         }
-        let (mirror, topics) = (self.mirror(&request.name)?, copies(&image, &request.name));
+        let (mirror, topics) = (self.mirror(&request.name)?, followed(&image, &request.name));
+        let ids = topics.values().map(|it| it.id).collect();
+        let own = self.coordinator.own_offsets(&ids).into_iter();
+        let mut own: Own = own
+            .map(|(group, id, index, offset)| ((group, id, index), offset))
+            .collect();
         let mut report = GroupsReport {
             notes: mirror.held_groups(),
             ..GroupsReport::default()
         };
         let copied = async {
-            let groups = self.own_groups(&mirror, &topics, &mut report).await?;
+            let groups = self.own_groups(&mirror, &mut report).await?;
             for groups in groups.chunks(GROUPS_AT_ONCE) {
-                self.copy(&mirror, groups, &topics, &mut report).await?;
+                self.copy(&mirror, groups, &topics, &mut own, &mut report)
+                    .await?;
             }
             Ok::<_, ReadError>(())
         };
         Box::pin(copied).await.map_err(|it| it.to_string())?;
+        for (group, id, _) in own.keys() {
+            report.note_further_here(image.topic_by_id(*id).map_or("", |it| &it.name), group);
+        }
         Ok(report)
     }
 
@@ -139,18 +178,19 @@ impl Groups {
     async fn own_groups(
         &self,
         mirror: &Mirror,
-        topics: &Topics,
         report: &mut GroupsReport,
     ) -> Result<Vec<Listed>, ReadError> {
         let (source, image) = (self.source(mirror), self.metadata.image());
-        let ids = topics.values().map(|it| it.id).collect();
+        let ids = copies(&image, &mirror.record.name)
+            .values()
+            .map(|it| it.id)
+            .collect();
         let (shards, mut known) = self.coordinator.copied_groups(&ids);
-        let (mut groups, errors) = read::list(&source).await?;
-        groups.retain(|it| {
-            let place = Coordinator::partition_of(&image, it.name());
-            place.is_some_and(|it| shards.contains(&it.partition))
-                && mirror.groups.matches(it.name())
-        });
+        let is_own = |group: &str| {
+            let place = Coordinator::partition_of(&image, group);
+            place.is_some_and(|it| shards.contains(&it.partition)) && mirror.groups.matches(group)
+        };
+        let (mut groups, errors) = read::list(&source, &is_own).await?;
         report.shards = shards;
         for error in &errors {
             report
@@ -175,22 +215,33 @@ impl Groups {
         mirror: &Mirror,
         groups: &[Listed],
         topics: &Topics,
+        own: &mut Own,
         report: &mut GroupsReport,
     ) -> Result<(), ReadError> {
-        let lock = mirror.lock.lock().await;
-        let asked: Vec<_> = groups.iter().map(|it| it.offsets(topics, false)).collect();
+        let (lock, source) = (mirror.lock.lock().await, self.source(mirror));
         let mut found: Vec<(&Listed, Offsets)> = Vec::new();
-        for (group, answer) in groups.iter().zip(join_all(asked).await) {
+        for (group, answer) in groups.iter().zip(read::offsets_of(groups, topics).await) {
             match answer {
                 Ok(offsets) => found.push((group, offsets)),
                 Err(error) => drop(report.problems.insert(not_copied(group.name(), &error))),
             }
         }
-        let unchanged =
-            read::unchanged(&self.source(mirror), &self.metadata.image(), topics).await?;
+        let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
+        for (group, offsets) in &mut found {
+            for it in &offsets.stable {
+                let key = (group.name().into(), it.topic.id, it.partition);
+                if own.get(&key).is_some_and(|ours| *ours <= it.offset) {
+                    own.remove(&key);
+                }
+            }
+            let late = offsets.take_promoted(&self.metadata.image());
+            report
+                .notes
+                .extend(self.follow(group, &late, &unchanged).await);
+        }
         let stores: Vec<_> = found
             .iter()
-            .map(|it| self.store(it.0, &it.1, &unchanged))
+            .map(|it| self.store(&source, it.0, &it.1, &unchanged))
             .collect();
         let stored = join_all(stores).await;
         drop(lock);

@@ -13,9 +13,13 @@ use odradek_protocol::Uuid;
 
 use super::{
     Groups,
+    ends::is_any_ahead,
     read::{Listed, Offsets},
 };
-use crate::coordinator::{offsets::copied::SourceOffset, share_offsets::ShareOffsets};
+use crate::{
+    coordinator::{offsets::copied::SourceOffset, share_offsets::ShareOffsets},
+    mirror::source::Source,
+};
 
 pub(super) const HAS_MEMBERS: &str =
     "has members in the source; stop them, and start them in this cluster";
@@ -33,6 +37,7 @@ impl Groups {
     /// `unchanged` has the topics whose originals the source still has.
     pub(super) async fn store(
         &self,
+        source: &Source,
         group: &Listed,
         offsets: &Offsets,
         unchanged: &BTreeSet<Uuid>,
@@ -49,7 +54,8 @@ impl Groups {
             IS_LOST,
         ));
         let stored = if group.is_share_group() {
-            self.raise_start_offsets(group.name(), &usable).await
+            self.raise_start_offsets(source, group.name(), &usable)
+                .await
         } else {
             let none = BTreeSet::new();
             let complete = if unsettled.is_empty() {
@@ -75,8 +81,39 @@ impl Groups {
         Ok(unsettled)
     }
 
+    /// Follows a consumer group in promoted topics. Returns what its owners should know.
+    pub(super) async fn follow(
+        &self,
+        group: &Listed,
+        offsets: &[SourceOffset],
+        unchanged: &BTreeSet<Uuid>,
+    ) -> Option<String> {
+        let offsets: Vec<_> = offsets
+            .iter()
+            .filter(|it| unchanged.contains(&it.topic.id))
+            .cloned()
+            .collect();
+        if offsets.is_empty() || group.is_share_group() {
+            return None;
+        }
+        let late = self
+            .coordinator
+            .raise_copies(group.name(), &offsets)
+            .await
+            .ok()?;
+        let why = if late.is_overtaken {
+            "has read a promoted topic further in the source than here, so it gets records again"
+        } else if late.has_followed {
+            "still reads a promoted topic in the source; keep the mirror until it has started here"
+        } else {
+            return None;
+        };
+        Some(format!("the group {:.255} {why}", group.name()))
+    }
+
     async fn raise_start_offsets(
         &self,
+        cluster: &Source,
         group: &str,
         source: &[SourceOffset],
     ) -> Result<Unsettled, GroupError> {
@@ -93,6 +130,7 @@ impl Groups {
             .map(|it| (it.topic.id, it.partition))
             .collect();
         let ends = self.ends(source).await;
+        let is_behind = is_any_ahead(cluster, source, &ends).await.unwrap_or(true);
         let present = shares.read(group, &partitions).await;
         let (image, mut raised) = (self.metadata.image(), Vec::new());
         for ((it, end), present) in source.iter().zip(ends).zip(present) {
@@ -100,7 +138,7 @@ impl Groups {
             let wanted = end
                 .map(|end| end.min(it.offset))
                 .filter(|it| present < Some(*it));
-            if wanted.or(present) < Some(it.offset) {
+            if is_behind && wanted.or(present) < Some(it.offset) {
                 unsettled.insert(Arc::clone(&it.topic.name), IS_AHEAD);
             }
             if image.mirrors.state(it.topic.id).is_mirrored() {

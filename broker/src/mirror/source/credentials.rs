@@ -6,24 +6,66 @@
 //! **Invariant:** credentials are used only for servers that the file itself names. Otherwise the
 //! right to create a mirror would include the right to read every password in the folder.
 
-use std::{collections::BTreeMap, env, io, path::Path, sync::Arc};
+use std::{collections::BTreeMap, env, fmt, io, path::Path, sync::Arc};
 
 use odradek_connection::{Address, Security, login::Login};
+use odradek_mirror::client_file;
+#[cfg(feature = "process")]
+use odradek_mirror::iam::login as iam_login;
 use odradek_security::{
     mechanism::Mechanism,
     tls::{KeyProblem, TlsSettings, client::ClientConfig},
 };
 use odradek_text::{ReadError, properties, providers::Providers};
+use parking_lot::Mutex;
 
 use super::SourceError;
 use crate::diagnostics::error_chain::ErrorChain;
 
 type Values = BTreeMap<String, String>;
 
+/// The last login with IAM, and the file that it came from. It keeps its temporary keys.
+#[derive(Default)]
+pub(super) struct IamLogin(Mutex<Option<(Values, Arc<Login>)>>);
+
+impl IamLogin {
+    pub(super) fn is_used(&self) -> bool {
+        self.0.lock().is_some()
+    }
+
+    fn of(&self, values: &Values) -> Result<Option<Arc<Login>>, String> {
+        let value = |key: &str| values.get(key).map(String::as_str);
+        let last = self.0.lock().clone().filter(|it| it.0 == *values);
+        let login = match last {
+            None if client_file::uses_iam(value) => {
+                Some((values.clone(), Arc::new(iam_login(value)?)))
+            }
+            last => last,
+        };
+        self.0.lock().clone_from(&login);
+        Ok(login.map(|it| it.1))
+    }
+}
+
+impl fmt::Debug for IamLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("IamLogin")
+    }
+}
+
+#[cfg(not(feature = "process"))]
+fn iam_login<'a>(_: impl Fn(&str) -> Option<&'a str>) -> Result<Login, String> {
+    Err("this build has no IAM login".to_owned())
+}
+
 /// The settings for `servers`; plaintext if the file does not exist. Blocks.
-pub(super) fn read(path: &Path, servers: &[Address]) -> Result<Security, SourceError> {
+pub(super) fn read(
+    path: &Path,
+    servers: &[Address],
+    iam: &IamLogin,
+) -> Result<Security, SourceError> {
     match odradek_text::read(path, properties::FILE_BYTES_MAX) {
-        Ok(text) => parse(&text, servers)
+        Ok(text) => parse(&text, servers, iam)
             .map_err(|problem| SourceError::Config(format!("{}: {problem}", path.display()))),
         Err(ReadError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
             Ok(Security::default())
@@ -32,7 +74,7 @@ pub(super) fn read(path: &Path, servers: &[Address]) -> Result<Security, SourceE
     }
 }
 
-fn parse(text: &str, servers: &[Address]) -> Result<Security, String> {
+fn parse(text: &str, servers: &[Address], iam: &IamLogin) -> Result<Security, String> {
     let values = values(text)?;
     let value = |key: &str| values.get(key).map(String::as_str);
     let named = value("bootstrap.servers").and_then(|it| Address::parse_list(it).ok());
@@ -60,7 +102,7 @@ fn parse(text: &str, servers: &[Address]) -> Result<Security, String> {
     };
     Ok(Security {
         tls: uses_tls.then(|| tls(&values)).transpose()?,
-        login: uses_sasl.then(|| login(&values)).transpose()?,
+        login: uses_sasl.then(|| login(&values, iam)).transpose()?,
     })
 }
 
@@ -83,7 +125,10 @@ fn tls(values: &Values) -> Result<Arc<ClientConfig>, String> {
     settings.client().map_err(|it| ErrorChain(&it).to_string())
 }
 
-fn login(values: &Values) -> Result<Arc<Login>, String> {
+fn login(values: &Values, iam: &IamLogin) -> Result<Arc<Login>, String> {
+    if let Some(login) = iam.of(values)? {
+        return Ok(login);
+    }
     let value = |key: &str| values.get(key).map(String::as_str);
     let mechanism = value("sasl.mechanism").and_then(|it| it.parse::<Mechanism>().ok());
     let mechanism = mechanism
@@ -103,6 +148,14 @@ mod tests {
         group.id=ignored\n\
         sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
         username=\"mirror\" password=\"hunter2\";\n";
+
+    fn read(path: &Path, servers: &[Address]) -> Result<Security, SourceError> {
+        super::read(path, servers, &IamLogin::default())
+    }
+
+    fn parse(text: &str, servers: &[Address]) -> Result<Security, String> {
+        super::parse(text, servers, &IamLogin::default())
+    }
 
     fn servers(list: &str) -> Vec<Address> {
         Address::parse_list(list).unwrap()

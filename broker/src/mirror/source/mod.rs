@@ -8,12 +8,14 @@
 //! - Leaders and coordinators come from two brokers, if two answer. A broker that is cut off from
 //!   its cluster still names itself.
 //! - A request for metadata never creates a topic.
+//! - A time limit measures silence, and grows with the distance to the source.
 
 mod credentials;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -35,7 +37,7 @@ use odradek_protocol::{
     },
 };
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::{disk::DiskPool, machine::Machine};
 
@@ -62,6 +64,12 @@ const SECOND_BROKER_WITHIN: Duration = Duration::from_secs(1);
 /// An address that has failed is not tried again for this long. Otherwise each of many requests
 /// would wait for the same timeout, or log in with the same wrong password.
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(250);
+
+/// A new connection with TLS and SCRAM needs about this many round trips for its first response.
+const ROUND_TRIPS_TO_CONNECT: u32 = 8;
+
+/// A slower response is due to load, not to distance.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// The last version of `FindCoordinator` with a single key. Kafka 2.8 has no later one.
 const SINGLE_KEY_VERSION: i16 = 3;
@@ -107,6 +115,7 @@ impl Sources {
             network: self.network.clone(),
             disk: Arc::clone(&self.disk),
             routes: Mutex::default(),
+            iam: Arc::default(),
         });
         by_mirror.insert(name.to_owned(), Arc::clone(&source));
         source
@@ -128,6 +137,7 @@ pub(crate) struct Source {
     network: Network,
     disk: Arc<DiskPool>,
     routes: Mutex<Routes>,
+    iam: Arc<credentials::IamLogin>,
 }
 
 #[derive(Debug, Default)]
@@ -137,6 +147,7 @@ struct Routes {
     /// The broker that has answered the last request for metadata.
     preferred: Option<Address>,
     turn: usize,
+    round_trip: Duration,
 }
 
 /// The shared connection to one address. Its lock lets many callers wait for one attempt.
@@ -193,6 +204,36 @@ impl Source {
         self.shared(&address).await
     }
 
+    /// Whether the last connection has logged in with AWS IAM.
+    pub(crate) fn uses_iam(&self) -> bool {
+        self.iam.is_used()
+    }
+
+    /// A time limit that suits a near source, extended for this one.
+    pub(crate) fn patience(&self, near: Duration) -> Duration {
+        near + ROUND_TRIPS_TO_CONNECT * self.routes.lock().round_trip
+    }
+
+    /// Gives `request` up when this broker, or else every broker, has been silent for `time`.
+    pub(crate) async fn unless_silent<T>(
+        &self,
+        broker: Option<i32>,
+        time: Duration,
+        request: impl Future<Output = T>,
+    ) -> Option<T> {
+        let (mut request, mut since) = (pin!(request), Instant::now());
+        loop {
+            if let Ok(answer) = timeout_at(since + self.patience(time), &mut request).await {
+                return Some(answer);
+            }
+            since = self
+                .routes
+                .lock()
+                .heard_at(broker)
+                .filter(|it| since < *it)?;
+        }
+    }
+
     /// A new connection for fetches, whose long polls would delay the requests of others.
     pub(super) async fn connect_for_fetches(
         &self,
@@ -213,7 +254,11 @@ impl Source {
         let first = self.first_to_answer(brokers.clone()).await?.0;
         brokers.retain(|it| it != first.address());
         self.routes.lock().preferred = Some(first.address().clone());
-        let second = timeout(SECOND_BROKER_WITHIN, self.first_to_answer(brokers)).await;
+        let second = timeout(
+            self.patience(SECOND_BROKER_WITHIN),
+            self.first_to_answer(brokers),
+        )
+        .await;
         Ok((first, second.ok().and_then(Result::ok).map(|it| it.0)))
     }
 
@@ -239,7 +284,7 @@ impl Source {
             let attempt = tokio::select! {
                 biased; // The simulation must be repeatable.
                 attempt = attempts.next() => attempt,
-                () = sleep(NEXT_BROKER_AFTER), if 0 < candidates.len() => continue,
+                () = sleep(self.patience(NEXT_BROKER_AFTER)), if 0 < candidates.len() => continue,
             };
             match attempt {
                 Some(Ok(answer)) => return Ok(answer),
@@ -258,7 +303,9 @@ impl Source {
         address: Address,
     ) -> Result<(Connection, MetadataResponse), SourceError> {
         let connection = self.shared(&address).await?;
+        let asked_at = Instant::now();
         let response = connection.call(&metadata_request(Some(&[]))).await?;
+        self.routes.lock().note_round_trip(asked_at.elapsed());
         Ok((connection, response))
     }
 
@@ -300,6 +347,7 @@ impl Source {
             error: Arc::new(error),
             config: self.config_name(),
         })?;
+        connection.measure_silence();
         let found = match connection.call(&metadata_request(Some(&[]))).await {
             Ok(response) if response.brokers.is_empty() => {
                 return Err(SourceError::Starting(address.clone()));
@@ -328,7 +376,10 @@ impl Source {
             return Ok(Security::default());
         };
         let (path, servers) = (dir.join(&self.file_name), self.servers()?);
-        let read = self.disk.run(move || credentials::read(&path, &servers));
+        let iam = Arc::clone(&self.iam);
+        let read = self
+            .disk
+            .run(move || credentials::read(&path, &servers, &iam));
         read.await
             .map_err(|lost| SourceError::Config(format!("{}: {lost}", self.config_name())))?
     }
@@ -343,6 +394,25 @@ impl Source {
 }
 
 impl Routes {
+    /// A response may wait behind others, so one slow response raises the estimate only a little.
+    fn note_round_trip(&mut self, took: Duration) {
+        let most = 2 * self.round_trip + Duration::from_millis(20);
+        self.round_trip = took.min(most).min(ROUND_TRIP_MAX);
+    }
+
+    /// When this broker, or else any, has last sent bytes on its shared connection.
+    fn heard_at(&self, broker: Option<i32>) -> Option<Instant> {
+        let links = self
+            .links
+            .iter()
+            .filter(|it| broker.is_none_or(|id| self.brokers.get(&id) == Some(it.0)));
+        let times = links.filter_map(|(_, link)| match &*link.try_lock().ok()? {
+            Link::Open(connection) => connection.heard_at(),
+            Link::Unused | Link::Failed(..) => None,
+        });
+        times.max()
+    }
+
     /// All addresses, the most promising one first.
     fn candidates(&self, servers: &[Address]) -> Vec<Address> {
         let all = self.preferred.iter().chain(servers);

@@ -1,6 +1,6 @@
 //! Compares the configs of a copy with those of its source. The source wins until the promotion.
 
-use crate::{ConfigRule, config_rule};
+use crate::{ConfigRule, config_rule, redpanda_tiering};
 use odradek_config::topic::{self, IS_TIERED, TopicDefaults};
 use odradek_metadata::{ConfigMap, mirror::ConfigValue};
 use odradek_protocol::messages::describe_configs::DescribeConfigsResourceResult;
@@ -24,7 +24,20 @@ pub fn compare(
     defaults: &TopicDefaults,
 ) -> Difference {
     let mut difference = Difference::default();
-    for config in source {
+    let tiering = redpanda_tiering(|key| source.iter().find(|it| it.name == key)?.value.as_deref());
+    let tiering = tiering
+        .into_iter()
+        .map(|(key, value)| DescribeConfigsResourceResult {
+            name: key.to_owned(),
+            value: Some(value),
+            config_source: SET_ON_TOPIC,
+            ..Default::default()
+        });
+    let tiering: Vec<_> = tiering.collect();
+    let others = source
+        .iter()
+        .filter(|it| tiering.iter().all(|own| own.name != it.name));
+    for config in others.chain(&tiering) {
         let (key, Some(value)) = (config.name.as_str(), &config.value) else {
             continue;
         };

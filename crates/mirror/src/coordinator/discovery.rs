@@ -1,15 +1,19 @@
 //! Decides the fate of each selected topic of the source.
 //!
 //! **Invariant:** an existing topic becomes a copy only if the source has fenced it and then
-//! promoted its own copy of it, which leaves equal logs. No other topic is touched.
+//! promoted its own copy of it, which leaves equal logs. A copy replaces another topic only if
+//! that has never had a record.
 
-use odradek_metadata::mirror::TopicState;
+use odradek_metadata::{
+    TopicImage,
+    mirror::{Change, TopicState},
+};
 use odradek_protocol::messages::mirror::{MirrorProblem, promotion, state};
 use uuid::Uuid;
 
 use super::{
     findings::problem,
-    observation::{DIVERGED, SourceTopic, Stored},
+    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, Stored},
 };
 
 #[derive(Debug, PartialEq, Eq)]
@@ -42,6 +46,13 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
         return Fate::Outgoing;
     }
     let Some(local) = stored.image.topic(name) else {
+        if stored.mirror.has_retired(name, source.id) {
+            return Fate::Skip(problem(
+                RETIRED,
+                "its copy was promoted and then deleted here; exclude it from the mirror, or copy \
+                 it again with `odradek mirror recopy`",
+            ));
+        }
         return Fate::Create;
     };
     let is_fenced = stored.image.mirrors.topic(local.id).is_some_and(|it| {
@@ -62,9 +73,56 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
              `odradek mirror recopy`",
         )),
         None => Fate::Skip(problem(
-            "TopicExists",
-            "a topic with this name already exists here, and a mirror never overwrites one; \
-             exclude it from the mirror, or delete it here if you need none of its records",
+            EXISTS,
+            "a topic with this name already exists here, and a mirror replaces only one that never \
+             had a record; exclude it from the mirror, or delete it here if you need none of its \
+             records",
         )),
     }
+}
+
+/// Stands for the cluster that takes over, while a mirror makes sure that a topic has no record.
+pub const BLANK_FENCE: &str = "(this one)";
+
+/// The topic here that the copy of `source` may replace, if its leaders show that it has no record.
+/// Two clusters that mirror each other must not both give up an empty topic.
+pub fn replaceable<'a>(
+    stored: &'a Stored,
+    name: &str,
+    source: &SourceTopic,
+) -> Option<&'a TopicImage> {
+    let local = stored.image.topic(name)?;
+    let is_ordinary = stored.image.mirrors.topic(local.id).is_none_or(|it| {
+        it.generation == 0 && (it.state == TopicState::Writable || it.fenced_by == BLANK_FENCE)
+    });
+    let is_original = source.peer.is_none()
+        || source
+            .partitions
+            .iter()
+            .any(|it| Some(0) < it.high_watermark);
+    let is_taken = matches!(fate(stored, name, source), Fate::Skip(it) if it.reason == EXISTS);
+    (stored.has_level_31() && is_taken && is_ordinary && is_original).then_some(local)
+}
+
+/// The change after which our ACLs and quotas follow a source that has taken over with them.
+pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
+    let mut taken = found
+        .iter()
+        .filter(|(name, source)| match fate(stored, name, source) {
+            Fate::Reverse(_) => true,
+            Fate::Skip(problem) => problem.reason == DIVERGED,
+            _ => false,
+        });
+    let peer = taken
+        .next()?
+        .1
+        .peer
+        .as_ref()
+        .filter(|it| it.acls || it.quotas)?;
+    stored.has_level_31().then(|| Change::ShareAccess {
+        mirror: stored.mirror.name.clone(),
+        acls: peer.acls,
+        quotas: peer.quotas,
+        excluded_principals: peer.excluded_principals.clone(),
+    })
 }

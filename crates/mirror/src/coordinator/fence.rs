@@ -2,29 +2,24 @@
 
 use odradek_metadata::decide::mirror::access::fence;
 use odradek_protocol::{
-    acl::{EVERY_NAME, PREFIXED, ResourceType},
+    acl::ResourceType,
     messages::{create_acls::AclCreation, mirror::MirrorProblem},
 };
 
 use super::findings::problem;
+use crate::acls::covers;
 
 pub const WITHOUT_FENCE: &str = "stop the producers and promote without a fence";
 
 /// The fence for a topic of a source that has the ACLs `present`, or no authorizer.
 pub fn acl_for(topic: &str, present: Option<&[AclCreation]>) -> Result<AclCreation, MirrorProblem> {
-    let applies = |acl: &AclCreation| {
-        let name = acl.resource_name.as_str();
-        acl.resource_type == ResourceType::Topic.number()
-            && match acl.resource_pattern_type {
-                PREFIXED => topic.starts_with(name),
-                _ => name == topic || name == EVERY_NAME,
-            }
-    };
+    let applies = |acl| covers(acl, ResourceType::Topic, topic);
     let message = match present {
         Some(present) if present.iter().any(applies) => return Ok(fence(topic)),
         Some(_) => format!(
             "{topic} has no ACL in the source, and with allow.everyone.if.no.acl.found a first one \
-             would lock out its readers; add an ALLOW for them there, or {WITHOUT_FENCE}"
+             would lock out its readers; see `odradek mirror check --fence-source`, or \
+             {WITHOUT_FENCE}"
         ),
         None => format!("the source has no authorizer; {WITHOUT_FENCE}"),
     };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_connection::CallError;
 use odradek_protocol::{ErrorCode, messages::mirror::MirrorProblem};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::SourceError;
@@ -33,6 +34,10 @@ pub struct Findings {
     pub groups: usize,
     /// The topics whose group offsets were copied.
     pub with_offsets: BTreeSet<Uuid>,
+    /// Whether the ACLs and quotas were copied.
+    pub with_access: bool,
+    /// After this time, the round is too old to prove that anything was copied.
+    pub valid_until: Option<Instant>,
 }
 
 impl Findings {

@@ -9,10 +9,11 @@ use std::{
 
 use odradek_metadata::{
     MetadataImage, TopicImage,
+    features::DURABILITY,
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
 use odradek_protocol::messages::{
-    mirror::{MirrorProblem, MirrorTopicStatus},
+    mirror::{MirrorProblem, MirrorSpec, MirrorTopicStatus},
     mirror_progress::PartitionProgress,
 };
 use uuid::Uuid;
@@ -23,6 +24,12 @@ use super::findings::problem;
 pub const RECREATED: &str = "SourceTopicRecreated";
 /// The reason for a topic whose copy in the source was promoted without a planned switch.
 pub const DIVERGED: &str = "Diverged";
+/// The reason for a topic whose name belongs to an ordinary topic here.
+pub const EXISTS: &str = "TopicExists";
+/// The reason for a topic whose copy was promoted and then deleted.
+pub const RETIRED: &str = "PromotedAndDeleted";
+/// The reason for a promoted topic whose original has got more records.
+pub const LATE_WRITES: &str = "LateWrites";
 /// The reason for a partition that is not copied any further.
 pub const FAILED: &str = "PartitionFailed";
 
@@ -56,6 +63,8 @@ pub struct SourceTopic {
     pub as_copy: Option<MirrorTopicStatus>,
     /// Whether the source still copies it from any cluster. Known only for a planned promotion.
     pub is_mirrored: bool,
+    /// The settings of the source's own mirror of our cluster. Known if a topic is no copy here.
+    pub peer: Option<Arc<MirrorSpec>>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -130,6 +139,11 @@ impl Stored {
             .filter(|it| it.state.is_mirrored())
             .map(|it| it.topic_id)
             .collect()
+    }
+
+    /// Whether the metadata can have the facts of level 31.
+    pub fn has_level_31(&self) -> bool {
+        DURABILITY <= self.image.metadata_version()
     }
 
     /// Whether any topic still follows the source.

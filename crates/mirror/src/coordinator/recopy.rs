@@ -1,13 +1,13 @@
 //! Decides whether a topic may be deleted, so that its mirror copies it again.
 //!
-//! **Invariant:** a topic is deleted only if it cannot continue, and the source has just shown its
-//! replacement.
+//! **Invariant:** a topic is deleted only if it cannot continue, or if its clients have gone back
+//! to the source without a write here. The source has just shown its replacement.
 
 use crate::Selection;
 use odradek_protocol::messages::mirror::{MirrorStatus, state};
 use uuid::Uuid;
 
-use super::observation::{DIVERGED, RECREATED};
+use super::observation::{DIVERGED, LATE_WRITES, RECREATED};
 
 /// Why the topic with this id must stay, given a fresh status.
 pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
@@ -17,7 +17,11 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     let has = |reason| topic.problems.iter().any(|it| it.reason == reason);
     let has_ends = topic.partitions.iter().any(|it| 0 <= it.source_end_offset);
     let selection = Selection::new(&mirror.spec.topics, &mirror.spec.excluded_topics);
-    if topic.state != state::FAILED && !has(DIVERGED) {
+    let is_unused = topic
+        .partitions
+        .iter()
+        .all(|it| it.end_offset == it.promoted_offset);
+    if topic.state != state::FAILED && !has(DIVERGED) && !(has(LATE_WRITES) && is_unused) {
         Some("The topic has neither failed nor diverged, or is being promoted")
     } else if !selection.is_ok_and(|it| it.matches(&topic.name)) {
         Some("The mirror no longer selects the topic")
@@ -26,4 +30,13 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     } else {
         None
     }
+}
+
+/// Whether the offsets of groups in this topic mean the same records in a new copy.
+pub fn keeps_offsets(mirror: &MirrorStatus, topic_id: Uuid) -> bool {
+    let topic = mirror.topics.iter().filter(|it| it.topic_id == topic_id);
+    let mut reasons = topic
+        .flat_map(|it| &it.problems)
+        .map(|it| it.reason.as_str());
+    !reasons.any(|it| [DIVERGED, RECREATED].contains(&it))
 }

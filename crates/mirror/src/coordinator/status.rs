@@ -1,8 +1,8 @@
 //! The status of a mirror: first from the metadata alone, then with an observation.
 //!
 //! **Invariant:** a topic is in sync only if this observation shows every partition of the source
-//! completely committed here, and the last round has copied its group offsets. A mirror is in sync
-//! only if all selected topics are.
+//! completely committed here, and recent rounds have copied its configs, its group offsets and the
+//! ACLs. A mirror is in sync only if all selected topics are.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,9 @@ use super::{
     discovery::{Fate, fate},
     findings::{Findings, condense, problem},
     lag::Lags,
-    observation::{FAILED, Observation, Partition, RECREATED, SourceTopic, Stored, Topic},
+    observation::{
+        FAILED, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, Stored, Topic,
+    },
 };
 
 /// The status without a look at the source or the leaders.
@@ -74,8 +76,23 @@ pub fn observed(
             });
         add_fate(status, &seen.stored, source);
     }
+    let recent: Vec<_> = findings
+        .iter()
+        .filter(|it| it.valid_until.is_none_or(|it| began <= it))
+        .collect();
+    let settings = &seen.stored.mirror.settings;
+    let has_access =
+        !(settings.copies_acls || settings.copies_quotas) || recent.iter().any(|it| it.with_access);
     for status in topics.values_mut() {
         add_findings(status, findings);
+        let has_offsets = recent
+            .iter()
+            .any(|it| it.with_offsets.contains(&status.topic_id));
+        if status.state == state::IN_SYNC
+            && !(has_offsets && has_access && status.problems.is_empty())
+        {
+            status.state = state::COPYING;
+        }
     }
     let mut status = summary(&seen.stored, topics.into_values().collect());
     status.groups = findings.iter().map(|it| it.groups as i32).sum();
@@ -85,11 +102,11 @@ pub fn observed(
         Err(error) => add_outage(&mut status, error),
     }
     status.problems.dedup();
-    status
-        .notes
-        .extend(seen.stored.mirror.retired_topics.iter().map(|name| {
-            format!("{name} was promoted and then deleted; only a new mirror copies it again")
-        }));
+    if seen.source.is_ok() && seen.stored.has_copies() && recent.len() < findings.len() {
+        let message = "configs, ACLs or group offsets have not been copied for minutes; check the \
+                       speed and the quotas of the source";
+        status.problems.push(problem("SyncIsLate", message));
+    }
     status.notes.extend(skipped_offsets(&seen.stored));
     if status.state == state::IDLE && status.source_cluster_id.is_empty() {
         status.state = state::UNKNOWN;
@@ -287,7 +304,7 @@ fn late_writes(status: &MirrorTopicStatus) -> Vec<MirrorProblem> {
              that still write there, and save the records with `odradek mirror export`",
             it.partition
         );
-        problem("LateWrites", message)
+        problem(LATE_WRITES, message)
     }))
 }
 
@@ -303,12 +320,6 @@ fn add_findings(status: &mut MirrorTopicStatus, findings: &[&Findings]) {
             let mut new = new.cloned().collect();
             status.blockers.append(&mut new);
         }
-    }
-    let has_offsets = findings
-        .iter()
-        .any(|it| it.with_offsets.contains(&status.topic_id));
-    if status.state == state::IN_SYNC && !has_offsets {
-        status.state = state::COPYING;
     }
     let is_lasting =
         |it: &MirrorProblem| ["NotAuthorized", "Refused"].contains(&it.reason.as_str());

@@ -414,3 +414,32 @@ fn every_topic_key_has_a_rule() {
         );
     }
 }
+
+#[test]
+fn in_sync_needs_recent_rounds_that_have_copied_the_configs_and_the_acls() {
+    let (mut seen, now) = (in_sync(), Instant::now());
+    Arc::make_mut(&mut seen.stored.mirror).settings.copies_acls = true;
+    let state_after = |accident: fn(&mut Findings), seconds| {
+        let mut round = Findings {
+            with_offsets: [OURS].into(),
+            with_access: true,
+            valid_until: Some(now),
+            ..Default::default()
+        };
+        accident(&mut round);
+        status::observed(
+            &seen,
+            &[&round],
+            &Lags::default(),
+            now + Duration::from_secs(seconds),
+        )
+        .state
+    };
+    assert_eq!(state_after(|_| {}, 0), state::IN_SYNC);
+    assert_eq!(state_after(|_| {}, 1), state::COPYING);
+    assert_eq!(state_after(|it| it.with_access = false, 0), state::COPYING);
+    assert_eq!(
+        state_after(|it| it.add("t", problem("Refused", "a config")), 0),
+        state::COPYING
+    );
+}

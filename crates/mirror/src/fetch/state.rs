@@ -4,7 +4,7 @@
 
 use std::{ops::Range, time::Duration};
 
-use odradek_protocol::records::BatchHeader;
+use odradek_protocol::{ErrorCode, records::BatchHeader};
 use tokio::time::Instant;
 
 use super::problem::{Failure, Problem, Setback};
@@ -18,8 +18,12 @@ const PROBLEM_AGE_MIN: Duration = Duration::from_secs(2);
 /// After this long without the records that the source claims to have, the leader asks why.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
+/// After so long without a response, a topic without an id may be another one.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+
 /// See the module's documentation.
 #[derive(Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct CopyState {
     /// The source's log start, at which a blank log begins.
     pub floor: i64,
@@ -37,8 +41,14 @@ pub struct CopyState {
     pub skipped: Option<Range<i64>>,
     /// Why the last second read has not finished.
     pub second_read_problem: Option<Problem>,
-    /// Whether a second read has agreed with the copy.
+    /// Whether a second read has agreed with the copy since its last gap.
     pub has_second_read: bool,
+    /// Whether the source has said that the topic does not exist, and has not served it since.
+    pub was_missing: bool,
+    /// The number of gaps that may hide a tombstone.
+    gaps: u64,
+    /// The time of the last response, and whether it had records.
+    answered: Option<(Instant, bool)>,
     source_end: Option<i64>,
     trouble: Option<Trouble>,
     /// A high watermark of the source that the copy has yet to commit, and its time.
@@ -62,6 +72,9 @@ impl CopyState {
         match setback {
             Setback::Fail(failure) => _ = self.failure.get_or_insert(failure),
             Setback::Retry(problem) => {
+                if problem == Problem::Refused(ErrorCode::UnknownTopicOrPartition) {
+                    (self.was_missing, self.is_compared, self.validated_in) = (true, false, None);
+                }
                 let since = self.trouble.as_ref().map_or(now, |it| it.since);
                 let retry_at = now + (now - since).clamp(BACKOFF.start, BACKOFF.end);
                 self.trouble = Some(Trouble {
@@ -125,6 +138,30 @@ impl CopyState {
     pub fn appended(&mut self, offsets: Range<i64>, was_blank: bool, has_gaps: bool) {
         let continues = was_blank || self.gapless_end == Some(offsets.start);
         self.gapless_end = (continues && !has_gaps).then_some(offsets.end);
+    }
+
+    /// The copy passes a gap, so only another second read can verify it.
+    pub const fn meet_gap(&mut self) {
+        (self.gaps, self.has_second_read, self.gapless_end) = (self.gaps + 1, false, None);
+    }
+
+    /// The number of gaps so far. A second read covers those before its start.
+    pub const fn gaps(&self) -> u64 {
+        self.gaps
+    }
+
+    pub const fn has_unread_gap(&self) -> bool {
+        0 < self.gaps && !self.has_second_read
+    }
+
+    /// Notes a response for a topic without an id. Returns whether the source must show our last
+    /// batch first: the topic may have been created again while it was idle or out of sight.
+    pub fn needs_comparison(&mut self, has_records: bool, now: Instant) -> bool {
+        let (before, had_records) = self
+            .answered
+            .replace((now, has_records))
+            .unwrap_or((now, true));
+        SILENCE_MAX < now - before || has_records && !had_records
     }
 
     /// Whether the first copy is over, and lacks no tombstone or marker below `high_watermark`.

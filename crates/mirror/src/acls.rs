@@ -1,0 +1,147 @@
+//! What the ACLs of a source cover, and whether a fence stops its producers.
+//!
+//! With `allow.everyone.if.no.acl.found=true`, the first ACL on a resource denies everybody else.
+//! Kafka hides the value of that config, so no rule here depends on it.
+
+use odradek_protocol::{
+    acl::{EVERY_NAME, Operation, PREFIXED, ResourceType},
+    messages::create_acls::AclCreation,
+};
+
+/// The authorizers that are known to obey a DENY.
+const OBEDIENT: [&str; 4] = [
+    "io.confluent.kafka.",
+    "kafka.security.auth.SimpleAclAuthorizer",
+    "kafka.security.authorizer.AclAuthorizer",
+    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+];
+
+/// The configs of a broker that [`Enforcement`] looks at.
+pub const ENFORCEMENT_KEYS: [&str; 4] = [
+    "advertised.listeners",
+    "authorizer.class.name",
+    "listeners",
+    "sasl.enabled.mechanisms",
+];
+
+/// Whether an ACL applies to this resource.
+pub fn covers(acl: &AclCreation, kind: ResourceType, name: &str) -> bool {
+    acl.resource_type == kind.number()
+        && match acl.resource_pattern_type {
+            PREFIXED => name.starts_with(&acl.resource_name),
+            _ => [name, EVERY_NAME].contains(&acl.resource_name.as_str()),
+        }
+}
+
+/// Whether the authorized operations of a response (KIP-430) have this one, if it reports them.
+pub const fn allows(rights: i32, operation: Operation) -> Option<bool> {
+    match rights {
+        i32::MIN => None,
+        _ => Some(rights & (1 << operation.number()) != 0),
+    }
+}
+
+/// The signs of whether a source enforces its ACLs.
+#[derive(Debug, Default)]
+pub struct Enforcement<'a> {
+    /// Whether the mirror logs in with IAM.
+    pub uses_iam: bool,
+    /// The name of a broker.
+    pub host: &'a str,
+    /// The configs of that broker; `None` if it does not show them.
+    pub configs: Option<Vec<(&'a str, &'a str)>>,
+    /// Whether the source denies the mirror's own user a write.
+    pub denies_us: bool,
+}
+
+impl Enforcement<'_> {
+    /// Why the source's producers may pass any ACL.
+    pub fn bypass(&self) -> Option<&'static str> {
+        let is_iam = |(key, value): &(&str, &str)| {
+            key.ends_with("listeners") && value.contains("IAM") || value.contains("AWS_MSK_IAM")
+        };
+        match &self.configs {
+            _ if self.uses_iam || self.configs.iter().flatten().any(is_iam) => {
+                Some("the source has IAM logins, and ACLs do not bind IAM identities")
+            }
+            None if self.host.contains(".kafka.") && self.host.contains(".amazonaws.com") => Some(
+                "the source may have IAM logins, which ACLs do not bind; to rule that out, the \
+                 mirror's user needs DescribeConfigs on the cluster",
+            ),
+            _ if self.authorizer().is_some_and(|it| !is_obedient(it)) => {
+                Some("the source has a custom authorizer, which may ignore ACLs")
+            }
+            _ => None,
+        }
+    }
+
+    /// Why a DENY is not known to stop the producers. A super user passes it even if it works.
+    pub fn doubt(&self) -> Option<&'static str> {
+        let is_known = self.denies_us || self.authorizer().is_some();
+        self.bypass().or_else(|| {
+            (!is_known).then_some(
+            "nothing shows that the source enforces its ACLs: it names no authorizer, and lets the \
+             mirror's user write",
+        )
+        })
+    }
+
+    fn authorizer(&self) -> Option<&str> {
+        let found = self
+            .configs
+            .iter()
+            .flatten()
+            .find(|it| it.0 == "authorizer.class.name");
+        found.map(|it| it.1.trim()).filter(|it| !it.is_empty())
+    }
+}
+
+fn is_obedient(class: &str) -> bool {
+    OBEDIENT.iter().any(|it| class.starts_with(it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fence_counts_only_with_a_sign_that_it_stops_writes() {
+        let standard = ("authorizer.class.name", OBEDIENT[3]);
+        let msk = "b-1.shop.x.c2.kafka.eu-west-1.amazonaws.com";
+        let iam = (
+            "advertised.listeners",
+            "CLIENT_SASL_SCRAM://a:9096,CLIENT_IAM://a:9098",
+        );
+        for (host, configs, denies_us, counts) in [
+            ("kafka", Some(vec![standard]), false, true),
+            ("cloud", None, true, true),
+            ("redpanda", Some(vec![]), true, true),
+            ("redpanda", Some(vec![]), false, false),
+            (
+                "opa",
+                Some(vec![("authorizer.class.name", "org.example.Opa")]),
+                true,
+                false,
+            ),
+            (msk, Some(vec![standard]), true, true),
+            (msk, Some(vec![standard, iam]), true, false),
+            (msk, None, true, false),
+        ] {
+            let seen = Enforcement {
+                uses_iam: false,
+                host,
+                configs,
+                denies_us,
+            };
+            assert_eq!(seen.doubt().is_none(), counts, "{seen:?}");
+            assert!(
+                Enforcement {
+                    uses_iam: true,
+                    ..seen
+                }
+                .doubt()
+                .is_some()
+            );
+        }
+    }
+}
