@@ -24,7 +24,8 @@ const SAVE_FIRST: &str = "The source may lack some of their records. After a for
 pub(super) struct Options {
     #[command(flatten)]
     mirror: MirrorOptions,
-    /// The topics. Only failed copies count, and topics that have diverged from the source.
+    /// The topics. Only failed or diverged ones count, and promoted ones that are deleted, or whose
+    /// producers have gone back to the source.
     #[arg(long, value_name = "PATTERN", required = true)]
     topics: Vec<String>,
     /// Delete the topics and their records here. The default only lists them.
@@ -39,7 +40,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let (admin, name) = (options.mirror.admin(), &options.mirror.name);
     let mirror = admin.describe_mirror(name).await?;
     let mut topics = patterns::select(&mirror, &options.topics)?;
-    topics.retain(|it| it.state == MirrorState::Failed || has_problem(it, "Diverged"));
+    topics.retain(|it| cannot_continue(it));
     if topics.is_empty() {
         let message = "None of these topics has failed or diverged, so nothing is deleted.";
         return Err(Failure::Stopped(message.to_owned()));
@@ -59,8 +60,9 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         return Err(Failure::Stopped(message));
     }
     let mut has_records = false;
-    for topic in &topics {
-        let count = stored_offsets(&admin, &topic.name).await?;
+    for topic in topics.iter().filter(|it| !it.id.is_nil()) {
+        let (starts, ends) = end_offsets(&admin, &topic.name).await?;
+        let count = ends - starts;
         has_records |= 0 < count;
         say(&format!("{} has {count} offset(s) here.", topic.name));
     }
@@ -83,12 +85,26 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         admin
             .recopy_mirror_topic(name, &topic.name, topic.id)
             .await?;
-        say(&format!(
-            "Deleted {} here. The mirror copies it again.",
-            topic.name
-        ));
+        let name = &topic.name;
+        say(&if topic.id.is_nil() {
+            format!("The mirror copies {name} again.")
+        } else {
+            format!("Deleted {name} here. The mirror copies it again.")
+        });
     }
     Ok(())
+}
+
+/// Also true if the clients have gone back to the source, and have written nothing here.
+fn cannot_continue(topic: &MirrorTopic) -> bool {
+    let is_unused = topic
+        .partitions
+        .iter()
+        .all(|it| it.end_offset == it.promoted_offset);
+    topic.state == MirrorState::Failed
+        || has_problem(topic, "Diverged")
+        || has_problem(topic, "PromotedAndDeleted")
+        || has_problem(topic, "LateWrites") && is_unused
 }
 
 fn is_in_source(topic: &MirrorTopic) -> bool {
@@ -104,18 +120,21 @@ fn has_problem(topic: &MirrorTopic, reason: &str) -> bool {
     topic.problems.iter().any(|it| it.reason == reason)
 }
 
-/// The number of offsets from the log starts to the high watermarks.
-async fn stored_offsets(admin: &Admin, name: &str) -> Result<i64, Error> {
+/// The sum of a topic's log starts, and that of its high watermarks.
+pub(super) async fn end_offsets(admin: &Admin, name: &str) -> Result<(i64, i64), Error> {
     let incomplete = || Error::Incomplete(name.to_owned());
     let mut described = admin.describe_topics(&[name.to_owned()]).await?;
     let (_, topic) = described.pop().ok_or_else(incomplete)?;
     let partitions = topic?.partitions.len() as i32;
-    let mut count = 0;
-    for (spec, sign) in [(OffsetSpec::Earliest, -1), (OffsetSpec::Latest, 1)] {
+    let mut sums = [0, 0];
+    for (spec, sum) in [OffsetSpec::Earliest, OffsetSpec::Latest]
+        .into_iter()
+        .zip(&mut sums)
+    {
         let wanted = (0..partitions).map(|it| (TopicPartition::new(name, it), spec));
         for found in admin.list_offsets(&wanted.collect()).await.into_values() {
-            count += sign * found?.offset.ok_or_else(incomplete)?;
+            *sum += found?.offset.ok_or_else(incomplete)?;
         }
     }
-    Ok(count)
+    Ok(sums.into())
 }

@@ -30,10 +30,15 @@ pub(super) struct Topic {
     pub(super) offsets: Option<i64>,
     /// Of one replica, without tiered segments.
     pub(super) bytes: Option<u64>,
+    /// From the first batch of each partition.
+    pub(super) estimated_bytes: Option<u64>,
     pub(super) cleanup_policy: Option<String>,
     /// The configs that the copy would have.
     #[serde(skip)]
     pub(super) configs: BTreeMap<String, String>,
+    /// The configs that it would not get from the source.
+    #[serde(skip)]
+    pub(super) other_configs: BTreeMap<String, String>,
 }
 
 impl Findings {

@@ -2,18 +2,24 @@
 //! source Odradek lacks.
 //!
 //! - `survey`: reads the source
+//! - `access`: its ACLs, and whether a fence works; `grants`: the ACLs that a mirror needs
+//! - `records`: looks into its logs
 //! - `target`: compares the result with the cluster that would get the mirror
 //! - `features`: judges the source's configs
 //! - `findings`: the result, as text and as JSON
 //!
 //! **Invariants:** no request changes a cluster, and a part that could not be read is reported.
 
+mod access;
 mod features;
 mod findings;
+mod grants;
+mod records;
 mod survey;
 mod target;
 
 use odradek_client::Admin;
+use odradek_mirror::{InvalidPattern, Selection};
 
 use super::{Failure, admin, patterns, source::SourceOptions};
 use crate::{connection::ConnectionOptions, output};
@@ -32,10 +38,14 @@ pub(super) struct Options {
     /// Print everything as JSON.
     #[arg(long)]
     json: bool,
+    /// Only print a script that gives this user, such as User:mirror, the permissions that it lacks.
+    /// It changes nothing for other clients.
+    #[arg(long, value_name = "PRINCIPAL", conflicts_with = "json")]
+    grants: Option<String>,
 }
 
 /// The mirror that the user has in mind.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 struct Plan {
     /// The topics to copy.
     #[arg(long, value_name = "PATTERN", default_value = patterns::ALL)]
@@ -57,9 +67,47 @@ struct Plan {
     fence_source: bool,
 }
 
+impl Plan {
+    fn topics(&self) -> Result<Selection, InvalidPattern> {
+        Selection::new(
+            &patterns::split(&self.topics),
+            &patterns::split(&self.exclude_topics),
+        )
+    }
+}
+
 pub(super) async fn run(options: Options) -> Result<(), Failure> {
-    let source = Admin::new(options.source.config(None)?);
-    let mut findings = Box::pin(survey::read(&source, &options.plan)).await?;
+    let (config, uses_iam) = (
+        options.source.working_config(None).await?,
+        options.source.uses_iam(),
+    );
+    let servers: Vec<_> = config
+        .bootstrap_servers
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    let source = Admin::new(config);
+    if let Some(principal) = &options.grants {
+        if !principal.contains(':') {
+            return Err(Failure::Stopped(format!(
+                "A principal has a type, as in User:{principal}."
+            )));
+        }
+        let rights = access::rights(&source, uses_iam).await?;
+        let script = grants::script(
+            &options.plan,
+            &options.plan.topics()?,
+            &rights,
+            principal,
+            &servers.join(","),
+        );
+        for line in script {
+            output::line(&line);
+        }
+        output::flush();
+        return Ok(());
+    }
+    let mut findings = Box::pin(survey::read(&source, &options.plan, uses_iam)).await?;
     if let Some(connection) = &options.target
         && let Err(error) = target::compare(&admin(connection), &mut findings).await
     {

@@ -7,7 +7,6 @@ use futures_util::{StreamExt, stream};
 use odradek_client::{
     Admin, Error, ErrorCode, TopicPartition,
     admin::{
-        acls::{AclBinding, AclFilter},
         configs::{ConfigDetail, ConfigResource, ConfigSource},
         group_state::GroupType,
         groups::GroupFilter,
@@ -15,9 +14,9 @@ use odradek_client::{
         quotas::QuotaFilter,
     },
 };
-use odradek_mirror::{ConfigRule, Selection, config_rule};
+use odradek_mirror::{ConfigRule, Selection, acls::allows, config_rule, redpanda_tiering};
 use odradek_protocol::{
-    acl::{EVERY_NAME, Operation, PREFIXED, ResourceType},
+    acl::Operation,
     messages::{
         fetch::FetchRequest,
         metadata::{MetadataRequest, MetadataResponse},
@@ -27,6 +26,7 @@ use odradek_protocol::{
 use super::{
     Plan, features,
     findings::{Findings, Topic},
+    records::Log,
 };
 use crate::tools::{
     mirror::{Failure, grouped::Grouped, patterns},
@@ -34,7 +34,7 @@ use crate::tools::{
 };
 
 /// The last version of Metadata that has the client's rights to the cluster.
-const METADATA_VERSION: i16 = 10;
+pub(super) const METADATA_VERSION: i16 = 10;
 
 /// The first version of Fetch whose brokers tell consumers the ends of leader epochs.
 const FETCH_VERSION_MIN: i16 = 11;
@@ -42,25 +42,32 @@ const FETCH_VERSION_MIN: i16 = 11;
 /// The groups whose offsets are read at the same time.
 const GROUPS_IN_FLIGHT: usize = 16;
 
-struct Survey<'a> {
-    source: &'a Admin,
-    plan: &'a Plan,
-    findings: Findings,
+pub(super) struct Survey<'a> {
+    pub(super) source: &'a Admin,
+    pub(super) plan: &'a Plan,
+    pub(super) uses_iam: bool,
+    pub(super) findings: Findings,
     cluster_rights: i32,
-    missing: Grouped,
-    problems: Grouped,
-    notes: Grouped,
+    /// Whether the source denies the client a write to any topic.
+    pub(super) lacks_write: bool,
+    /// The configs of one broker, if it shows them.
+    pub(super) configs: Option<Vec<(String, String)>>,
+    pub(super) missing: Grouped,
+    pub(super) problems: Grouped,
+    pub(super) notes: Grouped,
 }
 
-pub(super) async fn read(source: &Admin, plan: &Plan) -> Result<Findings, Failure> {
-    let included = patterns::split(&plan.topics);
-    let topics = Selection::new(&included, &patterns::split(&plan.exclude_topics))?;
+pub(super) async fn read(source: &Admin, plan: &Plan, uses_iam: bool) -> Result<Findings, Failure> {
+    let (included, topics) = (patterns::split(&plan.topics), plan.topics()?);
     let groups = Selection::new(&patterns::split(&plan.groups), &[])?;
     let metadata = metadata(source).await?;
     let brokers: Vec<_> = metadata.brokers.iter().map(|it| it.node_id).collect();
     let mut survey = Survey {
         source,
         plan,
+        uses_iam,
+        lacks_write: false,
+        configs: None,
         findings: Findings {
             cluster_id: metadata.cluster_id.clone(),
             brokers: brokers.len(),
@@ -86,19 +93,22 @@ pub(super) async fn read(source: &Admin, plan: &Plan) -> Result<Findings, Failur
     survey.topic_configs().await;
     // Each request to an unreachable broker would only wait for its timeout.
     if reached.len() == brokers.len() {
-        survey.offsets().await;
+        let logs = survey.offsets(&metadata).await;
+        survey.records(logs).await;
         survey.groups(&groups).await;
     }
+    survey.broker_configs(&reached).await;
     if survey.needs(Operation::Describe, "to list all groups") {
         survey.sizes(&reached).await;
-        survey.acls().await;
+        survey
+            .acls(&topics, metadata.brokers.first().map_or("", |it| &it.host))
+            .await;
         survey.users().await;
     }
     if plan.fence_source {
         survey.needs(Operation::Alter, "for the fence");
     }
     survey.quotas().await;
-    survey.broker_configs(&reached).await;
     let mut findings = survey.findings;
     findings.missing_permissions.extend(survey.missing.lines());
     findings.problems.extend(survey.problems.lines());
@@ -119,23 +129,12 @@ async fn metadata(source: &Admin) -> Result<MetadataResponse, Error> {
     Ok(connection.call_up_to(METADATA_VERSION, &request).await?)
 }
 
-/// A source that reports no rights sends `i32::MIN`.
-const fn lacks(rights: i32, operation: Operation) -> bool {
-    rights != i32::MIN && rights & (1 << operation.number()) == 0
+fn lacks(rights: i32, operation: Operation) -> bool {
+    allows(rights, operation) == Some(false)
 }
 
 fn partitions(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
     (0..topic.partitions).map(|index| TopicPartition::new(topic.name.as_str(), index))
-}
-
-fn covers(acl: &AclBinding, topic: &str) -> bool {
-    let resource = &acl.resource;
-    resource.resource_type == ResourceType::Topic.number()
-        && if resource.pattern_type == PREFIXED {
-            topic.starts_with(&resource.name)
-        } else {
-            resource.name == topic || resource.name == EVERY_NAME
-        }
 }
 
 impl Survey<'_> {
@@ -149,7 +148,7 @@ impl Survey<'_> {
         !is_missing
     }
 
-    fn unread(&mut self, what: &str, error: &Error, is_needed: bool) {
+    pub(super) fn unread(&mut self, what: &str, error: &Error, is_needed: bool) {
         let list = if is_needed {
             &mut self.problems
         } else {
@@ -173,12 +172,7 @@ impl Survey<'_> {
             } else if lacks(topic.topic_authorized_operations, Operation::Read) {
                 self.missing.add("READ on topics", name);
             }
-            if topic.topic_id.is_nil() {
-                self.notes.add(
-                    "Without topic ids, a re-created topic can go unnoticed",
-                    name,
-                );
-            }
+            self.lacks_write |= lacks(topic.topic_authorized_operations, Operation::Write);
             if topic
                 .partitions
                 .iter()
@@ -252,6 +246,8 @@ impl Survey<'_> {
             let policy = configs.iter().find(|it| it.name == "cleanup.policy");
             topic.cleanup_policy = policy.and_then(|it| it.value.clone());
             let is_compacted = topic.cleanup_policy.iter().any(|it| it.contains("compact"));
+            let tiering =
+                redpanda_tiering(|key| configs.iter().find(|it| it.name == key)?.value.as_deref());
             for config in configs {
                 let (key, is_own) = (config.name, config.source == ConfigSource::Topic);
                 let Some(value) = config.value else { continue };
@@ -263,12 +259,21 @@ impl Survey<'_> {
                 }
                 if let ConfigRule::Copy | ConfigRule::CopyIfDifferent = config_rule(&key, is_own) {
                     topic.configs.insert(key, value);
+                } else {
+                    topic.other_configs.insert(key, value);
                 }
+            }
+            for (key, value) in tiering {
+                if let Some(note) = features::of_topic(key, &value, true, is_compacted) {
+                    self.notes.add(note, name);
+                }
+                topic.configs.insert(key.to_owned(), value);
             }
         }
     }
 
-    async fn offsets(&mut self) {
+    /// Returns the partitions that have records.
+    async fn offsets(&mut self, metadata: &MetadataResponse) -> Vec<Log> {
         let [starts, ends] = [OffsetSpec::Earliest, OffsetSpec::Latest].map(|spec| {
             let all = self.findings.topics.iter().flat_map(partitions);
             all.map(|it| (it, spec)).collect::<BTreeMap<_, _>>()
@@ -284,13 +289,33 @@ impl Survey<'_> {
                     .add(format!("No offsets: {cause}"), at.to_string());
             }
         }
-        let count = |at: TopicPartition| {
-            let [start, end] = [&starts, &ends].map(|it| it.get(&at)?.as_ref().ok()?.offset);
-            Some(end? - start?)
+        let range = |at: &TopicPartition| {
+            let [start, end] = [&starts, &ends].map(|it| it.get(at)?.as_ref().ok()?.offset);
+            start.zip(end)
         };
         for topic in &mut self.findings.topics {
-            topic.offsets = partitions(topic).map(count).sum();
+            topic.offsets = partitions(topic)
+                .map(|it| range(&it).map(|(start, end)| end - start))
+                .sum();
+            topic.estimated_bytes = topic.offsets.map(|_| 0);
         }
+        let led = metadata.topics.iter().flat_map(|topic| {
+            let name = topic.name.as_deref().unwrap_or_default();
+            topic
+                .partitions
+                .iter()
+                .map(move |it| (TopicPartition::new(name, it.partition_index), it.leader_id))
+        });
+        let logs = led.filter_map(|(at, leader)| {
+            let (start, end) = range(&at).filter(|(start, end)| start < end)?;
+            Some(Log {
+                at,
+                leader,
+                start,
+                end,
+            })
+        });
+        logs.collect()
     }
 
     async fn sizes(&mut self, brokers: &[i32]) {
@@ -355,31 +380,6 @@ impl Survey<'_> {
         }
     }
 
-    async fn acls(&mut self) {
-        // An Odradek source fences without ACLs.
-        let fences_by_acl = self.plan.fence_source && self.source.list_mirrors().await.is_err();
-        let acls = match self.source.describe_acls(&AclFilter::default()).await {
-            Ok(acls) => acls,
-            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
-                let text = "The source has no authorizer, so it cannot be fenced. Promote with \
-                            --producers-stopped.";
-                self.findings
-                    .problems
-                    .extend(fences_by_acl.then(|| text.to_owned()));
-                return;
-            }
-            Err(error) => return self.unread("ACLs", &error, self.plan.acls || fences_by_acl),
-        };
-        self.findings.acls = self.optional(acls.len(), self.plan.acls, "--acls");
-        for topic in self.findings.topics.iter().filter(|_| fences_by_acl) {
-            if !acls.iter().any(|it| covers(it, &topic.name)) {
-                let text = "The fence would be a topic's first ACL, which can lock out its \
-                            readers; add an ALLOW for them";
-                self.problems.add(text, &topic.name);
-            }
-        }
-    }
-
     async fn quotas(&mut self) {
         let is_wanted = self.plan.quotas;
         match self
@@ -399,7 +399,12 @@ impl Survey<'_> {
     }
 
     /// The count if its option is given. Otherwise a note names the option.
-    fn optional(&mut self, count: usize, is_wanted: bool, option: &str) -> Option<usize> {
+    pub(super) fn optional(
+        &mut self,
+        count: usize,
+        is_wanted: bool,
+        option: &str,
+    ) -> Option<usize> {
         if !is_wanted && 0 < count {
             self.notes.add(
                 "The source has rules that are copied only on request",
@@ -423,6 +428,14 @@ impl Survey<'_> {
         }
     }
 
+    pub(super) fn broker_config(&self, key: &str) -> Option<&str> {
+        self.configs
+            .iter()
+            .flatten()
+            .find(|it| it.0 == key)
+            .map(|it| it.1.as_str())
+    }
+
     async fn broker_configs(&mut self, brokers: &[i32]) {
         let resources: Vec<_> = brokers
             .iter()
@@ -436,6 +449,12 @@ impl Survey<'_> {
         let mut notes = BTreeSet::new();
         for configs in found.into_values() {
             let configs = configs.inspect_err(|error| self.unread("broker configs", error, false));
+            if let Ok(configs) = &configs {
+                let pairs = configs
+                    .iter()
+                    .map(|it| (it.name.clone(), it.value.clone().unwrap_or_default()));
+                self.configs = Some(pairs.collect());
+            }
             let configs = configs.unwrap_or_default().into_iter();
             for config in configs.filter(|it| it.source != ConfigSource::Default) {
                 let note = features::of_broker(&config.name, config.value.as_deref());

@@ -2,16 +2,41 @@
 
 use std::collections::BTreeSet;
 
-use odradek_client::{Admin, Error, ErrorCode, admin::topics::NewTopic};
+use odradek_client::{
+    Admin, Error, ErrorCode,
+    admin::{
+        configs::{ConfigDetail, ConfigResource, ConfigValue},
+        topics::NewTopic,
+    },
+};
 
 use super::findings::{Findings, Topic};
 use crate::{
-    tools::{mirror::grouped::Grouped, reason},
+    tools::{
+        mirror::{grouped::Grouped, recopy::end_offsets},
+        reason,
+    },
     words::size,
 };
 
 /// The controller limits the partitions of one request.
 const TOPICS_PER_REQUEST: usize = 20;
+
+/// The topic configs that matter for durability or size and may not be copied, each with the
+/// broker's key for its default.
+const DECIDED_HERE: [(&str, &str); 4] = [
+    ("compression.type", "compression.type"),
+    ("flush.messages", "log.flush.interval.messages"),
+    ("min.insync.replicas", "min.insync.replicas"),
+    (
+        "unclean.leader.election.enable",
+        "unclean.leader.election.enable",
+    ),
+];
+
+const ESTIMATED: &str = "The source shows no sizes, so the disk space is estimated from the first \
+    batches; compare it with the source's metrics";
+const UNKNOWN_SIZE: &str = "The size is unknown, so the disk space is not checked";
 
 pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(), Error> {
     let cluster = target.describe_cluster().await?;
@@ -29,26 +54,63 @@ pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(
         .iter()
         .filter(|it| !copies.contains(&it.name))
         .collect();
-    let (mut refused, mut needed) = (Grouped::default(), 0);
+    let (mut refused, mut notes, mut needed) = (Grouped::default(), Grouped::default(), 0_u64);
+    let first = cluster
+        .brokers
+        .keys()
+        .copied()
+        .take(1)
+        .map(ConfigResource::Broker)
+        .collect::<Vec<_>>();
+    let defaults = target
+        .describe_configs(&first, ConfigDetail::default())
+        .await;
+    let defaults = defaults
+        .into_values()
+        .next()
+        .and_then(Result::ok)
+        .unwrap_or_default();
     for chunk in new.chunks(TOPICS_PER_REQUEST) {
         let topics = chunk.iter().copied().map(new_topic).collect();
         for (name, result) in target.validate_topics(topics).await? {
-            match result {
-                Ok(valid) => {
-                    let default = usize::from(valid.replication_factor.unwrap_or(1).unsigned_abs());
-                    if let Some(topic) = chunk.iter().find(|it| it.name == name) {
-                        let replicas = topic.replicas.max(default).min(cluster.brokers.len());
-                        needed += topic.bytes.unwrap_or(0) * replicas as u64;
-                    }
+            let Some(topic) = chunk.iter().find(|it| it.name == name) else {
+                continue;
+            };
+            let default = match result {
+                Ok(valid) => usize::from(valid.replication_factor.unwrap_or(1).unsigned_abs()),
+                Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => {
+                    refused.add(format!("The target refuses: {}", reason(&error)), name);
+                    continue;
                 }
-                Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => refused.add(
-                    "The target has topics with the same names; delete or exclude them",
-                    name,
-                ),
-                Err(error) => refused.add(format!("The target refuses: {}", reason(&error)), name),
+                Err(_) if end_offsets(target, &name).await?.1 == 0 => {
+                    notes.add(
+                        "The copy replaces a topic of the target that never had a record",
+                        &name,
+                    );
+                    1
+                }
+                Err(_) => {
+                    refused.add(
+                        "The target has topics with the same names; delete or exclude them",
+                        name,
+                    );
+                    continue;
+                }
+            };
+            let replicas = topic.replicas.max(default).min(cluster.brokers.len());
+            for difference in differences(topic, replicas, &defaults) {
+                notes.add(difference, &name);
             }
+            match (topic.bytes, topic.estimated_bytes) {
+                (Some(_), _) => {}
+                (None, Some(_)) => notes.add(ESTIMATED, name),
+                (None, None) => refused.add(UNKNOWN_SIZE, name),
+            }
+            let bytes = topic.bytes.or(topic.estimated_bytes).unwrap_or(0);
+            needed = needed.saturating_add(bytes.saturating_mul(replicas as u64));
         }
     }
+    findings.notes.extend(notes.lines());
     findings.problems.extend(refused.lines());
     let (brokers, mut free): (Vec<_>, u64) = (cluster.brokers.into_keys().collect(), 0);
     for dirs in target.describe_log_dirs(&brokers).await.into_values() {
@@ -66,6 +128,30 @@ pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(
         ));
     }
     Ok(())
+}
+
+/// The settings in which the copy will differ from its original.
+fn differences(topic: &Topic, replicas: usize, defaults: &[ConfigValue]) -> Vec<String> {
+    let configs = DECIDED_HERE.iter().filter_map(|(key, broker_key)| {
+        let there = topic.other_configs.get(*key)?;
+        let here = defaults
+            .iter()
+            .find(|it| it.name == *broker_key)?
+            .value
+            .as_ref()?;
+        (here != there).then(|| {
+            format!(
+                "{key} is not copied, and will be {here} instead of {there}; set it on the copy"
+            )
+        })
+    });
+    let fewer = (replicas < topic.replicas).then(|| {
+        format!(
+            "The copy has {replicas} replica(s) instead of {}; add brokers first",
+            topic.replicas
+        )
+    });
+    configs.chain(fewer).collect()
 }
 
 fn new_topic(topic: &Topic) -> NewTopic {

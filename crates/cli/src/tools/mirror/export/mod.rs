@@ -60,7 +60,8 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let source = Logs::open(
         options
             .source
-            .config(Some(&mirror.spec.bootstrap_servers))?,
+            .working_config(Some(&mirror.spec.bootstrap_servers))
+            .await?,
     )
     .await?;
     if source.admin.describe_cluster().await?.cluster_id != mirror.source_cluster_id {
