@@ -11,7 +11,8 @@ use crate::{
     crd::mirror::{Promote, PromotionMode},
 };
 
-/// The topics of a request. One mistyped pattern fails all, because they may share transactions.
+/// The topics of a request. One mistyped pattern or missing copy fails all, because they may share
+/// transactions.
 pub(super) fn select<'a>(
     request: &Promote,
     mirror: &'a MirrorStatus,
@@ -19,11 +20,11 @@ pub(super) fn select<'a>(
     let invalid = |fault: String| MirrorError::Invalid(format!("spec.promote.topics: {fault}"));
     let matching = |patterns: &[String]| -> Result<Vec<&'a MirrorTopic>, MirrorError> {
         let selection = Selection::new(patterns, &[]).map_err(|it| invalid(it.to_string()))?;
-        let topics = mirror
+        Ok(mirror
             .topics
             .iter()
-            .filter(|it| it.state != MirrorState::Skipped);
-        Ok(topics.filter(|it| selection.matches(&it.name)).collect())
+            .filter(|it| selection.matches(&it.name))
+            .collect())
     };
     for pattern in &request.topics {
         if matching(slice::from_ref(pattern))?.is_empty() {
@@ -33,7 +34,15 @@ pub(super) fn select<'a>(
             )));
         }
     }
-    matching(&request.topics)
+    let topics = matching(&request.topics)?;
+    if let Some(skipped) = topics.iter().find(|it| it.state == MirrorState::Skipped) {
+        return Err(invalid(format!(
+            "the mirror has no copy of {}, so nothing is promoted: solve its problem, and change \
+             spec.promote.attempt",
+            skipped.name
+        )));
+    }
+    Ok(topics)
 }
 
 pub(super) fn is_under_way(topic: &MirrorTopic) -> bool {

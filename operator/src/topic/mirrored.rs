@@ -1,6 +1,6 @@
 //! Finds the KafkaTopics that must wait for a mirror.
 //!
-//! A topic that the operator created would keep the mirror from copying it. A copy follows the
+//! A topic with records would keep the mirror from copying it. A copy follows the
 //! source's configs, and those of a KafkaTopic could delete its history. So the KafkaTopic waits
 //! until the promotion, and then adopts the topic like any other existing one.
 

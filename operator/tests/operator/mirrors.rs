@@ -490,3 +490,18 @@ async fn the_operator_works_without_the_crd_and_without_the_permission_for_it() 
         assert_eq!(target.mirror(|it| it.is_paused), pauses);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_without_a_copy_keeps_all_from_being_promoted() {
+    let target = Target::in_sync(json!({})).await;
+    target.mirror(|it| it.topics[1].state = MirrorState::Skipped);
+    let status = target
+        .change(json!({ "promote": { "topics": [".*"], "mode": "Force" } }))
+        .await;
+    assert_eq!(target.promotions(), []);
+    assert!(
+        status.to_string().contains("has no copy of payments"),
+        "{status}"
+    );
+    assert_eq!(condition(&status, "Promoted")["status"], "False");
+}
