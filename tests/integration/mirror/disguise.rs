@@ -126,7 +126,7 @@ impl Disguise {
 }
 
 /// A frame with its length.
-fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
+pub(super) fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let mut frame = length.to_vec();
@@ -135,7 +135,11 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     Ok(frame.into())
 }
 
-fn edit<M: Message>(header: &RequestHeader, frame: &Bytes, change: impl FnOnce(&mut M)) -> Vec<u8> {
+pub(super) fn edit<M: Message>(
+    header: &RequestHeader,
+    frame: &Bytes,
+    change: impl FnOnce(&mut M),
+) -> Vec<u8> {
     let (body, version) = (frame.slice(4..), header.api_version);
     let mut decoder = Decoder::new(&body);
     ResponseHeader::decode(&mut decoder, header.api_key, version).unwrap();

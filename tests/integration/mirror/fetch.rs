@@ -27,7 +27,7 @@ use crate::{
 
 const COMPACTED: (&str, &str) = ("cleanup.policy", "compact");
 
-async fn mirror_from(pair: &Pair, source: String) {
+pub(super) async fn mirror_from(pair: &Pair, source: String) {
     let spec = MirrorSpec::new(source, [".*"]);
     Box::pin(admin(&pair.target).create_mirror(NAME, &spec))
         .await
@@ -35,7 +35,7 @@ async fn mirror_from(pair: &Pair, source: String) {
 }
 
 /// Waits for a problem of the mirror or of a topic whose message has `text`.
-async fn problem(pair: &Pair, text: &str) -> MirrorStatus {
+pub(super) async fn problem(pair: &Pair, text: &str) -> MirrorStatus {
     let has_it = |status: &MirrorStatus| {
         let of_topics = status.topics.iter().flat_map(|it| &it.problems);
         of_topics
@@ -48,7 +48,7 @@ async fn problem(pair: &Pair, text: &str) -> MirrorStatus {
 }
 
 /// Writes one batch for each word: `k` is a value of the key k, and `-k` its tombstone.
-fn write_keys(broker: &Broker, topic: &str, words: &str) {
+pub(super) fn write_keys(broker: &Broker, topic: &str, words: &str) {
     let mut wire = Wire::connect(broker);
     let id = topic_id(&mut wire, topic);
     for word in words.split(' ') {
@@ -59,7 +59,7 @@ fn write_keys(broker: &Broker, topic: &str, words: &str) {
     }
 }
 
-async fn delete_records(broker: &Broker, topic: &str, below: i64) {
+pub(super) async fn delete_records(broker: &Broker, topic: &str, below: i64) {
     let below = [(TopicPartition::new(topic, 0), DeleteBefore::Offset(below))].into();
     let deleted = Box::pin(admin(broker).delete_records(&below)).await;
     assert!(deleted.values().all(Result::is_ok));

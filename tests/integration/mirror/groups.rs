@@ -38,7 +38,7 @@ const HELD: Result<i64, ErrorCode> = Err(ErrorCode::CoordinatorLoadInProgress);
 const GROUP_RESOURCE: i8 = 32;
 
 /// Ten records of `t` are copied, and so is the offset 4 of the group `g`.
-async fn copied(pair: Pair) -> Pair {
+pub(super) async fn copied(pair: Pair) -> Pair {
     create_topic(&pair.source, "t", 1, &[]).await;
     append(&pair.source, "t", 0..10);
     commit(&pair.source, "g", 4);
@@ -61,7 +61,7 @@ fn commit_at(broker: &Broker, group: &str, position: &[Position; 1]) {
 }
 
 /// Asks as a tool does.
-fn wait_for_offset(broker: &Broker, group: &str, offset: Option<i64>) {
+pub(super) fn wait_for_offset(broker: &Broker, group: &str, offset: Option<i64>) {
     let wanted = Offsets::of(offset.map(|it| ("t", 0, Committed::at(it))).as_slice());
     let mut wire = Wire::connect(broker);
     wait::until("the offset", || {
@@ -70,7 +70,7 @@ fn wait_for_offset(broker: &Broker, group: &str, offset: Option<i64>) {
 }
 
 /// Asks as a consumer does.
-fn start(broker: &Broker, group: &str) -> Result<i64, ErrorCode> {
+pub(super) fn start(broker: &Broker, group: &str) -> Result<i64, ErrorCode> {
     let topic = OffsetFetchRequestTopic {
         name: "t".to_owned(),
         partition_indexes: vec![0],
@@ -89,7 +89,7 @@ fn start(broker: &Broker, group: &str) -> Result<i64, ErrorCode> {
     }
 }
 
-fn started(broker: &Broker, group: &str) -> i64 {
+pub(super) fn started(broker: &Broker, group: &str) -> i64 {
     wait::until("the group may start", || start(broker, group).ok())
 }
 

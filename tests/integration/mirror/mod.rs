@@ -3,6 +3,9 @@
 mod disguise;
 mod fetch;
 mod groups;
+mod imitation;
+mod lived_in;
+mod managed;
 mod promotion;
 mod replica;
 mod sync;

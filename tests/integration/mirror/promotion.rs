@@ -33,7 +33,7 @@ async fn mirrored() -> Pair {
     pair
 }
 
-fn turned(Pair { source, target }: Pair) -> Pair {
+pub(super) fn turned(Pair { source, target }: Pair) -> Pair {
     Pair {
         source: target,
         target: source,

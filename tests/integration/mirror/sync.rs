@@ -18,7 +18,7 @@ use crate::{
     librdkafka::client::{create_topic, delete_topic, read_to_end},
 };
 
-async fn config(admin: &Admin, key: &str) -> String {
+pub(super) async fn config(admin: &Admin, key: &str) -> String {
     let topic = [ConfigResource::Topic("t".into())];
     let mut found = Box::pin(admin.describe_configs(&topic, ConfigDetail::default())).await;
     let configs = found.remove(&topic[0]).unwrap().unwrap();
@@ -56,14 +56,14 @@ fn acls_of(user: &str) -> AclFilter {
     }
 }
 
-async fn grant(admin: &Admin, user: &str, topic: &str, quota: f64) {
+pub(super) async fn grant(admin: &Admin, user: &str, topic: &str, quota: f64) {
     Box::pin(admin.create_acls(&[acl(user, topic)]))
         .await
         .unwrap();
     set_quota(admin, user, Some(quota)).await;
 }
 
-async fn revoke(admin: &Admin, user: &str) {
+pub(super) async fn revoke(admin: &Admin, user: &str) {
     Box::pin(admin.delete_acls(&[acls_of(user)])).await.unwrap();
     set_quota(admin, user, None).await;
 }
@@ -76,7 +76,7 @@ async fn set_quota(admin: &Admin, user: &str, limit: Option<f64>) {
 }
 
 /// Whether the user has an ACL, and its quota.
-async fn access_of(admin: &Admin, user: &str) -> (bool, Option<f64>) {
+pub(super) async fn access_of(admin: &Admin, user: &str) -> (bool, Option<f64>) {
     let acls = Box::pin(admin.describe_acls(&acls_of(user))).await.unwrap();
     let filter = QuotaFilter::exactly(QuotaEntity::user(user));
     let quotas = Box::pin(admin.describe_client_quotas(&filter))
@@ -98,6 +98,7 @@ async fn partitions_and_configs_follow_the_source_and_no_topic_is_overwritten_or
         append(&pair.source, name, 0..2);
     }
     create_topic(&pair.target, "taken", 1, &[]).await;
+    append(&pair.target, "taken", 6..7);
     pair.mirror(&["t.*"]).await;
     let status = pair
         .wait_for_state(&["t", "temporary"], MirrorState::InSync)
@@ -108,7 +109,7 @@ async fn partitions_and_configs_follow_the_source_and_no_topic_is_overwritten_or
     );
     wait_for_reason(&pair, "taken", "TopicExists").await;
     append(&pair.target, "taken", 7..8);
-    assert_eq!(read_to_end(&pair.target, "taken", 0, &[]), numbers(7..8));
+    assert_eq!(read_to_end(&pair.target, "taken", 0, &[]), numbers(6..8));
     assert_eq!(config(&here, "retention.ms").await, "-1");
     assert_eq!(config(&here, "segment.ms").await, "70000");
 

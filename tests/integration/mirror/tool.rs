@@ -29,7 +29,7 @@ use crate::{
 const WAIT: &str = "describe --wait --timeout 30";
 
 #[track_caller]
-fn tool(broker: &Broker, arguments: &str) -> String {
+pub(super) fn tool(broker: &Broker, arguments: &str) -> String {
     let (code, out, error) = said(broker, arguments, "");
     assert_eq!(code, 0, "{arguments}: {out}{error}");
     out
@@ -37,13 +37,13 @@ fn tool(broker: &Broker, arguments: &str) -> String {
 
 /// Runs a command about the mirror [`NAME`], which must print `expected`.
 #[track_caller]
-fn says(broker: &Broker, arguments: &str, expected: &str) {
+pub(super) fn says(broker: &Broker, arguments: &str, expected: &str) {
     let out = tool(broker, &format!("mirror {arguments} --mirror {NAME}"));
     assert!(out.contains(expected), "{arguments}: {out}");
 }
 
 #[track_caller]
-fn fails(broker: &Broker, arguments: &str, expected: &str) {
+pub(super) fn fails(broker: &Broker, arguments: &str, expected: &str) {
     let (code, out, error) = said(broker, &format!("mirror {arguments} --mirror {NAME}"), "");
     assert!(
         code == 1 && error.contains(expected),
@@ -52,7 +52,7 @@ fn fails(broker: &Broker, arguments: &str, expected: &str) {
 }
 
 #[track_caller]
-fn create(target: &Broker, source: &Broker, topics: &str) {
+pub(super) fn create(target: &Broker, source: &Broker, topics: &str) {
     let create = format!("create --source {} --topics {topics}", source.bootstrap());
     says(target, &create, "Created mirror");
 }

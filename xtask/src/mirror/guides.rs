@@ -16,10 +16,13 @@ use odradek_harness::{
     server::{Program, more_listeners},
 };
 
-use super::source::{Kind, SETTINGS};
+use super::{
+    link,
+    source::{Kind, SETTINGS},
+};
 use crate::{credentials::Credentials, workspace};
 
-const SCRIPT_LIMIT: Duration = Duration::from_mins(10);
+const SCRIPT_LIMIT: Duration = Duration::from_mins(20);
 
 /// The tests are super users on the plaintext listeners.
 const AUTHORIZER: &[&str] = &[
@@ -27,16 +30,42 @@ const AUTHORIZER: &[&str] = &[
     "super.users=User:ANONYMOUS",
 ];
 
+/// As between Europe and Australia.
+const ROUND_TRIP: Duration = Duration::from_millis(250);
+
+/// The default of Amazon MSK, and a retention that is at work within seconds.
+const LIVED_IN: &[&str] = &[
+    "allow.everyone.if.no.acl.found=true",
+    "log.initial.task.delay.ms=1000",
+    "log.retention.check.interval.ms=1000",
+];
+
 pub(super) fn migration(kind: Kind, folder: &Path, port: u16) -> anyhow::Result<()> {
     let mirrors = folder.join("mirrors");
     let security = secure_listener(kind, &Credentials::make(&mirrors)?, port)?;
-    let settings = [AUTHORIZER, &[security.as_str()]].concat();
+    let distant = link::start(port + 2, ROUND_TRIP)?;
+    let own = port + 2;
+    let listener = |port| format!("SASL_SSL://127.0.0.1:{port}");
+    let advertised = |line: &str| {
+        let port = if line.starts_with("advertised.") {
+            distant
+        } else {
+            own
+        };
+        line.replace(&listener(own), &listener(port))
+    };
+    let security = security
+        .lines()
+        .map(advertised)
+        .collect::<Vec<_>>()
+        .join("\n");
+    let settings = [AUTHORIZER, LIVED_IN, &[security.as_str()]].concat();
     let source = kind.start(&folder.join("source"), port, 1, &settings)?;
     let config_dir = format!("mirror.config.dir={}", mirrors.display());
-    let settings = [AUTHORIZER, &[config_dir.as_str()]].concat();
+    let settings = [AUTHORIZER, &[LIVED_IN[0], config_dir.as_str()]].concat();
     let target = start_odradek(&folder.join("target"), port + 9, &settings)?;
     let variables = [
-        ("KAFKA", format!("127.0.0.1:{}", port + 2)),
+        ("KAFKA", format!("127.0.0.1:{distant}")),
         ("KAFKA_PLAINTEXT", source.servers()),
         ("ODRADEK", target.bootstrap_servers()),
         ("MIRRORS", mirrors.display().to_string()),

@@ -2,6 +2,7 @@
 //!
 //! - [`applications`]: a bank, Kafka Streams and two groups move while brokers are killed
 //! - [`guides`]: the commands of the migration guide and of the standby page, as printed
+//! - [`link`]: the distance to the source
 //! - [`source`]: Kafka with KRaft or with ZooKeeper
 //! - [`tool`]: `odradek mirror`
 //!
@@ -9,6 +10,7 @@
 
 mod applications;
 mod guides;
+mod link;
 mod source;
 pub(crate) mod tool;
 
@@ -25,7 +27,7 @@ pub(crate) struct Arguments {
     #[arg(
         long,
         value_delimiter = ',',
-        default_value = "standby,guide,applications"
+        default_value = "standby,guide,managed,applications"
     )]
     only: Vec<Part>,
     /// Only these sources.
@@ -43,8 +45,10 @@ pub(crate) struct Arguments {
 enum Part {
     /// docs/operations/standby.md, which needs no Java.
     Standby,
-    /// docs/from-kafka.md, with TLS, SCRAM and ACLs.
+    /// docs/from-kafka.md, with TLS, SCRAM, old ACLs, retention at work, and a distant source.
     Guide,
+    /// The imitations of Amazon MSK, Confluent Cloud and Redpanda, before the newest Kafka.
+    Managed,
     /// The move under kills.
     Applications,
 }
@@ -55,6 +59,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     } = arguments;
     if only.contains(&Part::Standby) {
         run_part("standby", |folder| guides::standby(folder, *port))?;
+    }
+    if only.contains(&Part::Managed) {
+        run_part("managed", |folder| managed(folder, *port))?;
     }
     for &kind in &arguments.source {
         let name = |part| format!("{part}-{kind:?}").to_lowercase();
@@ -70,6 +77,20 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+fn managed(folder: &Path, port: u16) -> anyhow::Result<()> {
+    let kafka = Kind::Kraft.start(folder, port, 1, &[])?;
+    let mut cargo = workspace::cargo(workspace::root(), &workspace::target());
+    cargo.args([
+        "test",
+        "--locked",
+        "--workspace",
+        "--test",
+        "integration",
+        "mirror::managed",
+    ]);
+    workspace::run(cargo.env("ODRADEK_TEST_KAFKA", kafka.servers()))
 }
 
 fn run_part(name: &str, part: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<()> {
