@@ -159,7 +159,21 @@ impl AbortedTransactions {
     }
 
     /// Adds the transactions of restored `offsets` whose markers are in the log now.
-    pub(crate) fn learn(&mut self, aborted: &[Aborted], offsets: &Range<i64>) {
+    /// `markers` has the producer id and the offset of each marker among them.
+    pub(crate) fn learn(
+        &mut self,
+        aborted: &[Aborted],
+        offsets: &Range<i64>,
+        markers: &BTreeSet<(i64, i64)>,
+    ) {
+        // A replay that has missed a marker has joined its transaction to the next one.
+        for it in &mut self.entries {
+            let within = (it.producer_id, it.first_offset)
+                ..(it.producer_id, it.last_offset.max(it.first_offset));
+            if let Some((_, marker)) = markers.range(within).next_back() {
+                it.first_offset = marker + 1;
+            }
+        }
         for (producer_id, range) in aborted.iter().filter(|it| it.1.start() < it.1.end()) {
             let (first_offset, last_offset) = (*range.start(), *range.end());
             match self

@@ -119,6 +119,22 @@ pub(crate) fn producers_at<G>(
     Ok(replayed.producers)
 }
 
+/// The producer state that the batches from `offset` on make by themselves.
+pub(crate) fn producers_from(
+    state: &LogState,
+    segments: &Segments,
+    offset: i64,
+) -> Result<ProducerState, ReadError> {
+    let mut replayed = start_at_snapshot(
+        &state.context,
+        state.dir(),
+        &[],
+        AbortedTransactions::default(),
+    );
+    replay_from(segments, offset..i64::MAX, &mut replayed)?;
+    Ok(replayed.producers)
+}
+
 /// The state as of the newest readable snapshot among `snapshots`.
 fn start_at_snapshot(
     context: &LogContext,

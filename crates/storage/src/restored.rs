@@ -2,7 +2,7 @@
 //!
 //! The new segment is written under a temporary name. It replaces nothing until it is complete.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use odradek_protocol::{Offset, records::RecordBatch};
 
@@ -11,12 +11,14 @@ use crate::{
     config::LogConfig,
     damage::empty_header,
     error::{IoError, LogError},
+    flush::flush_with_producers,
     log::Log,
     positions::BatchStart,
     read::LogView,
+    replay::{list_snapshots, producers_from, remove_snapshot},
     segment::{CLEANED_SUFFIX, Segment},
     segments::Segments,
-    state::LogState,
+    state::{FlushState, LogState},
 };
 
 pub use crate::aborted::Aborted;
@@ -29,6 +31,8 @@ pub struct RestoredSegment {
     /// From the base offset up to the next offset.
     offsets: Range<i64>,
     last_epoch: i32,
+    /// The producer id and the offset of each transaction marker.
+    markers: BTreeSet<(i64, i64)>,
     is_used: bool,
 }
 
@@ -64,6 +68,7 @@ impl LogView {
             output: Output::create(&self.state, Offset(base_offset), now_ms)?,
             offsets: base_offset..base_offset,
             last_epoch: -1,
+            markers: BTreeSet::new(),
             is_used: false,
         })
     }
@@ -80,6 +85,10 @@ impl RestoredSegment {
         let header = batch.header();
         debug_assert!(self.offsets.end <= header.base_offset);
         (self.offsets.end, self.last_epoch) = (header.next_offset(), header.partition_leader_epoch);
+        if header.attributes.is_control() {
+            self.markers
+                .insert((header.producer_id, header.base_offset));
+        }
         self.output.push(batch, config)
     }
 
@@ -140,8 +149,16 @@ impl Log {
             });
         }
         segments.splice(index..index + usize::from(replaces), [Arc::clone(&segment)]);
-        state.aborted.write().learn(aborted, &offsets);
-        state.replace_segments(Segments::new(segments));
+        let segments = Segments::new(segments);
+        let ended = ended_transactions(state, &mut flushing, &segments, &new)?;
+        state.aborted.write().learn(aborted, &offsets, &new.markers);
+        state.replace_segments(segments);
+        for &(producer_id, start) in &ended {
+            state
+                .producers
+                .lock()
+                .correct_transaction(producer_id, start);
+        }
         new.is_used = true;
         // Without its aborted transactions, the next start must not find the segment.
         let named = state.save_aborted(&mut flushing).and_then(|()| {
@@ -153,8 +170,50 @@ impl Log {
         if index == 0 && !replaces {
             state.set_local_start(offsets.start);
         }
+        if !ended.is_empty() {
+            flush_with_producers(state, &mut flushing, 0, now_ms)?;
+        }
         Ok(true)
     }
+}
+
+/// The producers whose transactions look open because a replay has missed their markers in `new`,
+/// each with the start of its next one. Removes the snapshots that may have this mistake.
+fn ended_transactions(
+    state: &LogState,
+    flushing: &mut FlushState,
+    segments: &Segments,
+    new: &RestoredSegment,
+) -> Result<Vec<(i64, Option<i64>)>, LogError> {
+    let has_marker = |&(start, id): &(i64, i64)| {
+        new.markers
+            .range((id, start)..=(id, i64::MAX))
+            .next()
+            .is_some()
+    };
+    let ended: Vec<_> = state
+        .producers
+        .lock()
+        .open_transactions()
+        .filter(has_marker)
+        .collect();
+    if ended.is_empty() {
+        return Ok(Vec::new());
+    }
+    let later = producers_from(state, segments, new.offsets.start)?;
+    for snapshot in list_snapshots(state.disk(), state.dir())? {
+        if new.offsets.start < snapshot {
+            remove_snapshot(state.disk(), state.dir(), snapshot)?;
+        }
+    }
+    flushing.snapshot_offset = None;
+    let next = |id| {
+        later
+            .open_transactions()
+            .find(|it| it.1 == id)
+            .map(|it| it.0)
+    };
+    Ok(ended.iter().map(|it| (it.1, next(it.1))).collect())
 }
 
 #[cfg(test)]

@@ -211,6 +211,18 @@ impl ProducerState {
         self.forget_below(producer_id, end);
     }
 
+    /// The first offset and the producer id of each open transaction.
+    pub(crate) fn open_transactions(&self) -> impl Iterator<Item = (i64, i64)> {
+        self.open.iter().copied()
+    }
+
+    /// Replaces the start of a producer's open transaction; `None` ends it.
+    pub(crate) fn correct_transaction(&mut self, producer_id: i64, start: Option<i64>) {
+        let mut producer = self.take(producer_id, 0);
+        producer.transaction_start = start;
+        self.put(producer_id, producer);
+    }
+
     /// Whether a transaction is open, or its marker may not be below the high watermark yet.
     pub(crate) fn has_undecided(&self) -> bool {
         !self.open.is_empty() || !self.ended.is_empty()
