@@ -16,10 +16,12 @@ use odradek_protocol::{
 use odradek_replication::ReplicaState;
 use odradek_storage::{
     error::LogError,
+    history::HistoryState,
+    producer_state::ProducerLimits,
     restored::{Aborted, RestoredSegment},
     scrub::Finding,
 };
-use odradek_tier::cut::apply;
+use odradek_tier::{bucket::folder_of, cut::apply};
 use tokio::time::sleep;
 
 use super::{
@@ -43,6 +45,8 @@ struct Transactions {
     /// The first offset of each producer's open transaction.
     open: BTreeMap<i64, i64>,
     aborted: Vec<Aborted>,
+    /// The end of the segment objects, and the transactions that are open there.
+    inherited: (i64, BTreeMap<i64, i64>),
 }
 
 pub(super) async fn run(tier: &Tier) {
@@ -162,10 +166,32 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// The transactions that began in the tails before `offset`. The segment objects list their
-    /// aborts, and end where no transaction is open.
+    /// The first offset of each transaction that is open at the end of the segment objects.
+    async fn open_in_objects(&self) -> Result<BTreeMap<i64, i64>, TierError> {
+        let (tier, bucket) = (self.tier, self.tier.bucket()?);
+        let named = tier
+            .unless_lost(|| bucket.named(&self.pointer))
+            .await?
+            .unwrap_or_default();
+        let Some(last) = named.objects.last().filter(|it| !it.is_hole()) else {
+            return Ok(BTreeMap::new());
+        };
+        let state = tier
+            .unless_lost(|| bucket.state(folder_of(&self.pointer), last))
+            .await?;
+        let state =
+            state.and_then(|it| HistoryState::decode(&it.history_state, ProducerLimits::default()));
+        let producers = state.iter().flat_map(HistoryState::producers);
+        Ok(producers
+            .filter_map(|it| Some((it.producer_id, it.transaction_start?)))
+            .collect())
+    }
+
+    /// The transactions that began before `offset`, and end in the tails. The segment objects list
+    /// their own aborts.
     async fn open_at(&self, offset: i64) -> Result<Transactions, TierError> {
         let (mut transactions, mut next) = (Transactions::default(), self.pointer.end);
+        transactions.inherited = (next, Box::pin(self.open_in_objects()).await?);
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
         while next < offset
             && let Some(block) = blocks.next().await?
@@ -239,6 +265,9 @@ impl Transactions {
     fn note(&mut self, batch: &RecordBatch) {
         let header = batch.header();
         let (producer, offset) = (header.producer_id, header.base_offset);
+        if self.inherited.0 <= offset {
+            self.open.append(&mut self.inherited.1);
+        }
         if !header.attributes.is_control() {
             if header.attributes.is_transactional() {
                 self.open.entry(producer).or_insert(offset);

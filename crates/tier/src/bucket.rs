@@ -318,10 +318,20 @@ impl Bucket {
             .collect())
     }
 
-    /// The intact endings of a deleted topic, in the order of their names.
-    pub async fn endings(&self, topic_id: Uuid) -> Result<Vec<Ending>, StoreError> {
+    /// The intact endings of a deleted topic that can continue a restore point of `generation`, in
+    /// the order of their names. A cluster restore can undo a deletion, so only the last counts.
+    pub async fn endings(
+        &self,
+        topic_id: Uuid,
+        generation: i32,
+    ) -> Result<Vec<Ending>, StoreError> {
         let listed = self.store.list(&names::endings(topic_id)).await?.objects;
         let ids = listed.iter().filter_map(|it| names::parse(&it.name));
+        let last = ids
+            .clone()
+            .map(|it| it.generation)
+            .fold(generation, i32::max);
+        let ids = ids.filter(|it| it.generation == last);
         let keys: BTreeSet<_> = ids.map(|it| names::ending(topic_id, &it)).collect();
         let mut endings = Vec::new();
         for key in keys {

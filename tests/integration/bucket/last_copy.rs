@@ -185,8 +185,14 @@ pub(super) async fn compact_until(broker: &Broker, expected: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_marker_aborts_the_records_in_earlier_segments() {
+    for (fold_ms, loses_snapshots) in [("3600000", false), ("3600000", true), ("100", false)] {
+        lose_a_marker(fold_ms, loses_snapshots).await;
+    }
+}
+
+async fn lose_a_marker(fold_ms: &str, loses_snapshots: bool) {
     let bucket = Bucket::new();
-    let setup = bucket.setup().set("tier.backup.fold.ms", "3600000");
+    let setup = bucket.setup().set("tier.backup.fold.ms", fold_ms);
     let mut broker = setup.set("log.scrub.interval.ms", "200").start();
     broker.allow_error("records are damaged");
     create_topic(&broker, "t", 1, &[("segment.ms", "60000")]).await;
@@ -200,6 +206,11 @@ async fn a_restored_marker_aborts_the_records_in_earlier_segments() {
     client.begin_transaction().unwrap();
     send("aborted", 0).await;
     send("aborted", 2).await;
+    if fold_ms == "100" {
+        wait::until("an object has the first record", || {
+            bucket.objects(".segment").pop()
+        });
+    }
     client.abort_transaction(PATIENCE).unwrap();
     client.begin_transaction().unwrap();
     send("committed", 4).await;
@@ -211,6 +222,11 @@ async fn a_restored_marker_aborts_the_records_in_earlier_segments() {
     broker.stop();
     for file in files(&broker, 1) {
         fs::remove_file(file).unwrap();
+    }
+    for file in files_in(&broker.log_dir().join("t-0")) {
+        if loses_snapshots && file.extension().is_some_and(|it| it == "snapshot") {
+            fs::remove_file(file).unwrap();
+        }
     }
     broker.start_again();
     wait_for_repairs(&broker, 1);

@@ -80,6 +80,29 @@ async fn a_restore_that_cannot_fit_is_refused() {
     let bucket = Bucket::new();
     let mut broker = bucket.setup().start();
     create_topic(&broker, "t", 1, &[]).await;
+    let good = restore_point(&broker);
+    for end in [3, 6] {
+        send_all(
+            &producer(&broker, &[]),
+            "t",
+            Some(0),
+            &vec![(None, "x".repeat(400_000)); 3],
+        )
+        .await;
+        wait_for_backup(&broker);
+        let cut = format!(
+            r#"{{"version":1,"partitions":[{{"topic":"t","partition":0,"offset":{end}}}]}}"#
+        );
+        assert_eq!(
+            crate::cli::said(
+                &broker,
+                "delete-records --offset-json-file /dev/stdin",
+                &cut
+            )
+            .0,
+            0
+        );
+    }
     append(&broker, "t", 0..5);
     wait_for_backup(&broker);
     broker.stop();
@@ -91,6 +114,11 @@ async fn a_restore_that_cannot_fit_is_refused() {
         &broker,
         &format!("{RESTORE} --new-name copy"),
         "needs 1 MiB on broker",
+    );
+    fails(
+        &broker,
+        &format!("{RESTORE} --new-name copy --time {good} --until now"),
+        "needs 3 MiB",
     );
     assert_eq!(tool(&broker, "topics --list --exclude-internal"), "t\n");
 }
@@ -241,6 +269,17 @@ async fn a_range_of_time_with_a_compaction_is_refused() {
     }
     let range = format!("{RESTORE} --time {good} --until now --new-name range");
     fails(&broker, &range, "The topic was compacted after");
+
+    create_topic(&broker, "u", 1, &[]).await;
+    let good = restore_point(&broker);
+    for policy in ["compact", "delete"] {
+        let default = "configs --alter --entity-type brokers --entity-default --add-config";
+        tool(&broker, &format!("{default} log.cleanup.policy={policy}"));
+        restore_point(&broker);
+    }
+    let range =
+        format!("backup restore-topic --topic u --time {good} --until now --new-name range");
+    fails(&broker, &range, "The topic was compacted after");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -266,4 +305,55 @@ async fn a_log_start_inside_a_batch_of_a_segment_object_is_kept() {
     restore_point(&broker);
     tool(&broker, &format!("{RESTORE} --new-name copy"));
     assert_eq!(read_to_end(&broker, "copy", 0, &[]), ["v-2", "v-3"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_that_a_cluster_restore_has_undone_adds_no_records() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    append(&broker, "t", 0..3);
+    let (good, id) = (restore_point(&broker), super::cluster_id(&broker));
+    bucket.fail();
+    append(&broker, "t", 100..120);
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    wait::until("the ending is written", || {
+        bucket
+            .objects("")
+            .into_iter()
+            .find(|it| it.to_string_lossy().contains("/end/"))
+    });
+    drop(broker);
+    let setup = bucket.restoring(&id).set("tier.restore.time", &good);
+    let broker = setup.set("tier.restore.force", "true").start();
+    wait_for_backup(&broker);
+    append(&broker, "t", 3..6);
+    delete_topic(&broker, "t").await;
+    tool(&broker, RESTORE);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..6));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_that_were_deleted_before_their_topic_return_only_with_a_range_of_time() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    append(&broker, "t", 0..5);
+    let good = restore_point(&broker);
+    bucket.fail();
+    append(&broker, "t", 5..8);
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":3}]}"#;
+    let arguments = "delete-records --offset-json-file /dev/stdin";
+    assert_eq!(crate::cli::said(&broker, arguments, cut).0, 0);
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    tool(&broker, RESTORE);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(3..8));
+    let id = deleted_ids(&broker).remove(0);
+    tool(
+        &broker,
+        &format!("{RESTORE} --topic-id={id} --time {good} --until now --new-name range"),
+    );
+    assert_eq!(read_to_end(&broker, "range", 0, &[]), numbers(0..8));
 }

@@ -35,7 +35,7 @@ pub(super) struct Catalog {
     pub(super) awaited: Option<Uuid>,
 }
 
-/// What the endings say of a deleted topic.
+/// A deleted topic, as its endings describe it.
 #[derive(Debug)]
 struct Ended {
     /// The newest checkpoint at the deletion.
@@ -96,7 +96,10 @@ impl Catalog {
         ids.retain(|it| image.topic_by_id(*it).is_none());
         self.ended.retain(|id, _| ids.contains(id));
         ids.retain(|it| !self.knows(*it));
-        let reads = stream::iter(ids).map(|id| async move { (id, bucket.endings(id).await) });
+        let generation = |id| self.topics.get(&id).map_or(0, |it| it.0.generation);
+        let ids: Vec<_> = ids.into_iter().map(|id| (id, generation(id))).collect();
+        let reads = stream::iter(ids)
+            .map(|(id, generation)| async move { (id, bucket.endings(id, generation).await) });
         let mut reads = reads.buffered(READS_MAX);
         while let Some((id, endings)) = reads.next().await {
             self.ended

@@ -130,14 +130,14 @@ async fn copy(
         last = ending::continued(
             &last,
             origin.topic_id,
-            &bucket.endings(origin.topic_id).await?,
+            &bucket.endings(origin.topic_id, origin.generation).await?,
         )
         .0;
     }
     let source = source_in(&last);
     if from < source.start {
         earlier.extend(bucket.checkpoints().await?.into_iter().map(|it| it.0));
-        let range = origin.first_checkpoint..origin.checkpoint;
+        let range = origin.first_checkpoint..=origin.checkpoint;
         earlier.retain(|it| it.generation == origin.generation && range.contains(&it.sequence));
     }
     loop {

@@ -16,6 +16,7 @@ mod leaders;
 mod points;
 mod requests;
 mod segments;
+mod sizes;
 mod sources;
 mod tails;
 

@@ -76,7 +76,7 @@ pub(super) async fn find(
         let endings = tier
             .bucket()
             .map_err(refusal)?
-            .endings(topic.topic_id)
+            .endings(topic.topic_id, name.generation)
             .await;
         point.image = ending::continued(&point.image, topic.topic_id, &endings.map_err(refusal)?).0;
     }

@@ -20,13 +20,17 @@ use tokio::time::{Instant, sleep};
 use super::{
     catalog::Catalog,
     points::{ENDINGS_INTERVAL, find, point_at, refusal, source_in},
+    sizes::Sizes,
 };
-use crate::tier::{Tier, control::cut, problems::TierError, stored};
+use crate::tier::{Tier, control::cut, problems::TierError};
 
 /// How long a restore waits for the last leaders of a topic that was just deleted.
 const ENDINGS_WAIT: Duration = Duration::from_secs(10);
 /// No leader still works on a topic whose last restore point is older.
 const RECENT_MS: i64 = 6 * 60 * 1000;
+
+const IS_COMPACTED: &str =
+    "A compacted topic comes back from one restore point, or deleted keys could return.";
 
 /// The records that a client asks for.
 #[derive(Debug, Clone, PartialEq)]
@@ -52,6 +56,7 @@ pub(super) async fn of(
     };
     // The console and the operator ask for the very time of the point that they have shown.
     let mut wants_end = [-1, first.time_ms].contains(&wanted.topic.time_ms);
+    let mut sizes = Sizes::default();
     if let Some(until_ms) = wanted.until_ms {
         check_range(tier, image, &first, &wanted.topic, until_ms)?;
         point = point_at(tier, until_ms.min(tier.clock.now_ms())).await?;
@@ -64,7 +69,7 @@ pub(super) async fn of(
                 "The cluster was restored within this range of time.",
             ));
         }
-        check_not_compacted(tier, &first, &point).await?;
+        Box::pin(walk_range(tier, &first, &point, &mut sizes)).await?;
     }
     let mut unfinished = Vec::new();
     if wants_end
@@ -78,7 +83,7 @@ pub(super) async fn of(
         .map(|it| first.image.tier.pointer_or_new(topic_id, it).start);
     Ok(Source {
         cut: cut_of(tier, &point, &source).await.map_err(refusal)?,
-        local_bytes: local_bytes(tier, &source, &first).await,
+        local_bytes: sizes.finish(tier, &source.image, topic_id).await,
         first: wanted
             .until_ms
             .map(|_| (first.checkpoint, starts.collect())),
@@ -109,19 +114,19 @@ fn check_range(
             "A range of time needs a start, which is not later than its end.",
         ))
     } else if defaults.log_config(&configs).cleanup_compact {
-        Err(invalid(
-            "A compacted topic comes back from one restore point, or deleted keys could return.",
-        ))
+        Err(invalid(IS_COMPACTED))
     } else {
         Ok(())
     }
 }
 
-/// Later restore points lack the records that compaction has removed.
-async fn check_not_compacted(
+/// Reads the restore points of a range of time. Later ones lack the records that compaction has
+/// removed, so none may be compacted.
+async fn walk_range(
     tier: &Tier,
     first: &Source,
     last: &RestorePoint,
+    sizes: &mut Sizes,
 ) -> Result<(), Refusal> {
     let bucket = tier.bucket().map_err(refusal)?;
     let names = bucket
@@ -130,7 +135,7 @@ async fn check_not_compacted(
         .map_err(refusal)?
         .into_iter()
         .map(|it| it.0);
-    let range = first.checkpoint + 1..=last.name.sequence;
+    let range = first.checkpoint..=last.name.sequence;
     let names =
         names.filter(|it| it.generation == first.generation && range.contains(&it.sequence));
     let mut before_ms = first.time_ms;
@@ -138,9 +143,10 @@ async fn check_not_compacted(
         let Some(point) = restore_points::read(bucket, name).await.map_err(refusal)? else {
             continue;
         };
-        let configs = point.image.configs.of_topic(&first.topic.name);
-        let live = tier.replicas.live_config().now();
-        if live.topic_defaults.log_config(&configs).cleanup_compact {
+        if was_compacted(&point, &first.topic.name) {
+            if name.sequence == first.checkpoint {
+                return Err(invalid(IS_COMPACTED));
+            }
             let time = format_time(before_ms);
             return Err(invalid(format!(
                 "The topic was compacted after {time}. Restore with --until {time}, and restore \
@@ -148,8 +154,25 @@ async fn check_not_compacted(
             )));
         }
         before_ms = point.checkpoint.created_ms;
+        sizes.add(tier, point.image, first.topic.id).await;
     }
     Ok(())
+}
+
+fn was_compacted(point: &RestorePoint, topic: &str) -> bool {
+    const POLICY: &str = "cleanup.policy";
+    let (own, defaults) = (
+        point.image.configs.of_topic(topic),
+        &point.checkpoint.defaults,
+    );
+    let default = defaults
+        .iter()
+        .find(|it| it.key == POLICY)
+        .map(|it| &*it.value);
+    own.get(POLICY)
+        .map(|it| &**it)
+        .or(default)
+        .is_some_and(|it| it.contains("compact"))
 }
 
 /// Adds the records that the last leaders have uploaded. Returns the partitions without them.
@@ -173,7 +196,10 @@ async fn add_end(
             Duration::ZERO
         };
     loop {
-        let endings = tier.bucket()?.endings(source.topic.id).await?;
+        let endings = tier
+            .bucket()?
+            .endings(source.topic.id, point.name.generation)
+            .await?;
         let (image, unfinished) = ending::continued(&point.image, source.topic.id, &endings);
         if unfinished.is_empty() || until <= Instant::now() {
             point.image = image;
@@ -201,27 +227,4 @@ async fn cut_of(
         &alone.expect("the image has these topics"),
     )
     .await
-}
-
-/// The bytes of each partition that do not stay in the bucket. Within a range of time, the offsets
-/// that neither of its two ends has count as records of the average size.
-async fn local_bytes(tier: &Tier, last: &Source, first: &Source) -> Vec<u64> {
-    let mut all = Vec::new();
-    for partition in 0..last.topic.partitions.len() as i32 {
-        let pointer = last.image.tier.pointer_or_new(last.topic.id, partition);
-        // Tails are small, and the restore itself reports one that cannot be read.
-        let chunks = stored::chunks(tier, &last.image, &pointer)
-            .await
-            .unwrap_or_default();
-        let in_tails: i64 = chunks.iter().map(|it| i64::from(it.1.block.len)).sum();
-        let bytes = in_tails + if pointer.is_tiered { 0 } else { pointer.bytes };
-        let start = first
-            .image
-            .tier
-            .pointer_or_new(last.topic.id, partition)
-            .start;
-        let offsets_from = |start: i64| (pointer.backup_end() - start).max(1) as f64;
-        all.push((bytes as f64 * offsets_from(start) / offsets_from(pointer.start)) as u64);
-    }
-    all
 }

@@ -74,7 +74,11 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     let (mut ending, mut waiting) = (Ending::default(), VecDeque::new());
     ending.topic = describe(topic, newest);
     for (partition, epoch) in topic.led.iter().cloned() {
-        let (index, end) = (partition.index(), partition.high_watermark());
+        // A new leader's high watermark can be below records that the old one has acknowledged.
+        let (index, end) = (
+            partition.index(),
+            partition.high_watermark().max(partition.sound_end()),
+        );
         let saved_end = saved.tier.pointer_or_new(topic.id, index).backup_end();
         let is_purged = saved_end < partition.view().purge_point().offset;
         let is_whole = is_purged || !ending::can_continue(saved, topic.id);

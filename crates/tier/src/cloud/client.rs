@@ -130,15 +130,13 @@ pub(super) fn s3(
     } else {
         "://".to_owned()
     };
+    let endpoint = settings.endpoint.as_ref();
     let optional = [
         (Key::StsEndpoint, own.sts_endpoint.clone()),
         (Key::Token, token),
         (
             Key::Endpoint,
-            settings
-                .endpoint
-                .as_ref()
-                .map(|it| it.replacen("://", &host, 1)),
+            endpoint.map(|it| it.replacen("://", &host, 1)),
         ),
         (Key::Region, settings.region.clone()),
     ];

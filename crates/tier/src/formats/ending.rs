@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use odradek_metadata::{
     ConfigResource, EntryId, MetadataImage,
+    decide::tier::pointers::raise_start,
     records::{ConfigRecord, PartitionRecord, Record, RemoveTopicRecord, TopicRecord},
     tier_records::{Pointer, TailMark, TailRecord},
 };
@@ -50,7 +51,7 @@ message! {
     pub struct PartitionEnd {
         /// The partition's number.
         pub partition: i32;
-        /// Its high watermark.
+        /// Its log end.
         pub end: i64;
         /// Its log start.
         pub start: i64, tag 0 in 0..;
@@ -83,7 +84,7 @@ fn last_end(endings: &[Ending], partition: i32) -> Option<(&Ending, &PartitionEn
         .iter()
         .flat_map(|ending| ending.partitions.iter().map(move |it| (ending, it)));
     ends.filter(|it| it.1.partition == partition)
-        .max_by_key(|it| (it.1.end, it.1.leader_epoch))
+        .max_by_key(|it| (it.1.leader_epoch, it.1.end))
 }
 
 /// The number of offsets that the topic had, and whether that counts all its partitions.
@@ -193,19 +194,19 @@ fn add_tails(image: &mut MetadataImage, topic_id: Uuid, endings: &[Ending]) {
         for it in ending
             .partitions
             .iter()
-            .filter(|it| it.is_whole && own.contains(&it.partition))
+            .filter(|it| own.contains(&it.partition))
         {
-            let (partition, start) = (it.partition, it.start);
-            apply(
-                image,
-                Pointer {
+            let partition = it.partition;
+            let mut pointer = image.tier.pointer_or_new(topic_id, partition);
+            if it.is_whole {
+                pointer = Pointer {
                     topic_id,
                     partition,
-                    start,
-                    end: start,
                     ..Pointer::default()
-                },
-            );
+                };
+            }
+            raise_start(&mut pointer, it.start);
+            apply(image, pointer);
         }
         for tail in &ending.tails {
             let mut chunks = tail.chunks.clone();

@@ -204,7 +204,8 @@ pub fn changed(
     Ok(pointer)
 }
 
-fn raise_start(pointer: &mut Pointer, offset: i64) {
+/// Deletes the records below `offset`.
+pub fn raise_start(pointer: &mut Pointer, offset: i64) {
     pointer.start = pointer.start.max(offset);
     if pointer.end < pointer.start {
         (pointer.end, pointer.last_epoch) = (pointer.start, -1);
