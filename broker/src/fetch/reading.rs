@@ -342,6 +342,15 @@ fn first_offset(partition: &Partition, reader: Reader) -> i64 {
     }
 }
 
+/// The error for an offset that this replica does not serve.
+fn refusal(partition: &Partition, reader: Reader, offset: i64) -> ErrorCode {
+    let is_client = matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted);
+    if is_client && partition.is_beyond_source(offset) {
+        return ErrorCode::OffsetOutOfRange;
+    }
+    ErrorCode::NotLeaderOrFollower
+}
+
 async fn look(
     candidate: &Candidate,
     reader: Reader,
@@ -358,7 +367,7 @@ async fn look(
         return Reading::error(code);
     }
     if !serves(partition, reader, nearest, candidate.wanted.fetch_offset) {
-        return Reading::error(ErrorCode::NotLeaderOrFollower);
+        return Reading::error(refusal(partition, reader, candidate.wanted.fetch_offset));
     }
     let is_consumer = !matches!(reader, Reader::Follower(_));
     match divergence(partition, &candidate.wanted, reader) {

@@ -97,6 +97,10 @@ pub const DURABILITY: i16 = 31;
 const FIRST_AS_WRITTEN_ONCE: i16 = 1;
 
 impl MetadataImage {
+    pub(crate) fn has_level_31(&self) -> bool {
+        DURABILITY <= self.metadata_version()
+    }
+
     /// The level of [`METADATA_VERSION`] in use: no record above it is written.
     pub fn metadata_version(&self) -> i16 {
         match self.features.get(METADATA_VERSION) {

@@ -1,4 +1,4 @@
-//! What the ACLs of a source cover, and whether a fence stops its producers.
+//! The reach of a source's ACLs, and whether a fence stops its producers.
 //!
 //! With `allow.everyone.if.no.acl.found=true`, the first ACL on a resource denies everybody else.
 //! Kafka hides the value of that config, so no rule here depends on it.
@@ -24,13 +24,37 @@ pub const ENFORCEMENT_KEYS: [&str; 4] = [
     "sasl.enabled.mechanisms",
 ];
 
+/// No topic or group has this name, and no ACL its start.
+pub const UNUSED_NAME: &str = "-.odradek-mirror-check";
+
+/// The ACLs of `excluded` principals whose resources have no other ACL.
+pub fn loses_all_acls<'a>(
+    acls: &'a [AclCreation],
+    excluded: &'a [String],
+) -> impl Iterator<Item = &'a AclCreation> {
+    let (lost, kept): (Vec<_>, Vec<_>) =
+        acls.iter().partition(|it| excluded.contains(&it.principal));
+    lost.into_iter().filter(move |lost| {
+        !kept.iter().any(|it| {
+            it.resource_type == lost.resource_type
+                && (it.resource_pattern_type == PREFIXED
+                    || lost.resource_pattern_type != PREFIXED
+                    || it.resource_name == EVERY_NAME)
+                && matches(it, &lost.resource_name)
+        })
+    })
+}
+
 /// Whether an ACL applies to this resource.
 pub fn covers(acl: &AclCreation, kind: ResourceType, name: &str) -> bool {
-    acl.resource_type == kind.number()
-        && match acl.resource_pattern_type {
-            PREFIXED => name.starts_with(&acl.resource_name),
-            _ => [name, EVERY_NAME].contains(&acl.resource_name.as_str()),
-        }
+    acl.resource_type == kind.number() && matches(acl, name)
+}
+
+fn matches(acl: &AclCreation, name: &str) -> bool {
+    match acl.resource_pattern_type {
+        PREFIXED => name.starts_with(&acl.resource_name),
+        _ => [name, EVERY_NAME].contains(&acl.resource_name.as_str()),
+    }
 }
 
 /// Whether the authorized operations of a response (KIP-430) have this one, if it reports them.

@@ -1,4 +1,4 @@
-//! What a source's client config says about its login, and what it has probably left out.
+//! The login in a source's client config, and the keys that it has probably left out.
 
 /// Whether the file logs in to Amazon MSK with IAM, in either form that AWS documents for Java.
 pub fn uses_iam<'a>(value: impl Fn(&str) -> Option<&'a str>) -> bool {

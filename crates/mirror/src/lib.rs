@@ -11,11 +11,14 @@
 //! With the feature `broker`:
 //!
 //! - `coordinator`: decides about topics and promotions, and computes the status.
+//! - `commits`: tells a new commit in the source from an old one.
 //! - `fetch`: decides about the responses to a leader's fetches.
 //! - `views`: merges the metadata of two brokers of a source.
 
 pub mod acls;
 pub mod client_file;
+#[cfg(feature = "broker")]
+pub mod commits;
 mod configs;
 #[cfg(feature = "broker")]
 #[allow(missing_docs, reason = "only the broker uses these items")]

@@ -306,12 +306,10 @@ impl World {
 
     fn sync(&mut self) -> Option<()> {
         let Observation { stored, source, .. } = self.observe();
-        let source = source
-            .ok()?
-            .remove("t")
-            .filter(|_| !stored.mirror.is_paused)?;
+        let found = source.ok().filter(|_| !stored.mirror.is_paused)?;
+        let source = found.get("t")?;
         let is_blank = self.here.copied + self.here.own == 0;
-        if let Some(topic_id) = replaceable(&stored, "t", &source)
+        if let Some(topic_id) = replaceable(&stored, &found, "t")
             .filter(|_| is_blank)
             .map(|it| it.id)
         {
@@ -325,7 +323,7 @@ impl World {
                 leader_epochs: vec![self.epoch()],
             })
             .unwrap();
-        } else if fate(&stored, "t", &source) != Fate::Create {
+        } else if fate(&stored, "t", source) != Fate::Create {
             self.with_offsets = stored.copies();
             return Some(());
         }

@@ -10,7 +10,7 @@ use rdkafka::producer::{FutureRecord, Producer as _};
 
 use super::{Bucket, configure, files_in, problem, wait_for_backup};
 use crate::{
-    librdkafka::client::{create_topic, producer, read_to_end},
+    librdkafka::client::{create_topic, producer, read_to_end, send_all, values, watermarks},
     raw::produce::now_ms,
 };
 
@@ -205,22 +205,27 @@ async fn lose_a_marker(fold_ms: &str, loses_snapshots: bool) {
     };
     client.begin_transaction().unwrap();
     send("aborted", 0).await;
+    // An object ends at the first transaction that is still open.
+    let other = producer(&broker, &[("transactional.id", "b")]);
+    other.init_transactions(PATIENCE).unwrap();
+    other.begin_transaction().unwrap();
+    send_all(&other, "t", Some(0), &values("other", 1)).await;
     send("aborted", 2).await;
+    client.abort_transaction(PATIENCE).unwrap();
     if fold_ms == "100" {
         wait::until("an object has the first record", || {
             bucket.objects(".segment").pop()
         });
     }
-    client.abort_transaction(PATIENCE).unwrap();
     client.begin_transaction().unwrap();
     send("committed", 4).await;
     client.commit_transaction(PATIENCE).unwrap();
     wait::until("all is written", || {
-        (read(&broker) == ["committed"]).then_some(())
+        (watermarks(&broker, "t", 0).1 == 6).then_some(())
     });
     wait_for_backup(&broker);
     broker.stop();
-    for file in files(&broker, 1) {
+    for file in files(&broker, 2) {
         fs::remove_file(file).unwrap();
     }
     for file in files_in(&broker.log_dir().join("t-0")) {
@@ -230,7 +235,11 @@ async fn lose_a_marker(fold_ms: &str, loses_snapshots: bool) {
     }
     broker.start_again();
     wait_for_repairs(&broker, 1);
-    assert_eq!(read(&broker), ["committed"]);
+    other.commit_transaction(PATIENCE).unwrap();
+    wait::until("the last marker", || {
+        (watermarks(&broker, "t", 0).1 == 7).then_some(())
+    });
+    assert_eq!(read(&broker), ["other-0", "committed"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -49,6 +49,7 @@ async fn a_person_sees_only_the_mirror_topics_that_they_may_describe() {
     for broker in [&pair.source, &pair.target] {
         tool(broker, "topics --create --topic secret-plans");
     }
+    crate::bucket::append(&pair.target, "secret-plans", 0..1);
     let allow = "acls --add --allow-principal User:alice --operation Describe";
     tool(&pair.target, &format!("{allow} --cluster --topic orders"));
     pair.mirror(&[".*"]).await;

@@ -187,9 +187,9 @@ async fn a_group_starts_at_its_last_offset_when_the_copy_has_reached_it() {
         [started(&pair.target, "g"), started(&pair.target, "new")],
         [7, -1]
     );
+    append(&pair.source, "t", 10..15);
     commit(&pair.source, "g", 15);
     assert_eq!(start(&pair.target, "g"), HELD);
-    append(&pair.source, "t", 10..15);
     Box::pin(admin(&pair.target).resume_mirror(NAME))
         .await
         .unwrap();

@@ -2,12 +2,13 @@
 
 use std::{fs, time::Duration};
 
-use odradek_client::admin::mirrors::{MirrorSpec, MirrorState, Promotion};
+use odradek_client::admin::mirrors::{MirrorSpec, MirrorState};
 use odradek_harness::{
     broker::{Broker, Setup},
     certificates::Authority,
     port, wait,
 };
+use odradek_protocol::ErrorCode;
 use rdkafka::producer::{FutureRecord, Producer as _};
 use tempfile::TempDir;
 
@@ -25,8 +26,8 @@ use super::{
 use crate::{
     bucket::append,
     cli::said,
-    librdkafka::client::{create_topic, delete_topic, producer, watermarks},
-    raw::produce::now_ms,
+    librdkafka::client::{create_topic, delete_topic, producer, topic_id, watermarks},
+    raw::{fetch::fetch, produce::now_ms, wire::Wire},
 };
 
 const WAIT: &str = "describe --wait --timeout 30";
@@ -105,6 +106,16 @@ async fn a_topic_that_its_owners_have_frozen_stays_so_in_both_clusters() {
         "Promoted",
     );
     assert!(is_frozen(&pair.target, "frozen") && !is_frozen(&pair.target, "t"));
+
+    delete_topic(&pair.target, "t").await;
+    wait_for_reason(&pair, "t", "PromotedAndDeleted").await;
+    says(
+        &pair.target,
+        "recopy --topics t --execute",
+        "copies t again",
+    );
+    pair.wait_in_sync("t").await;
+    assert!(is_frozen(&pair.source, "t") && !is_frozen(&pair.target, "t"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -287,7 +298,12 @@ async fn an_offset_beyond_the_end_of_the_source_reaches_its_client_unchanged() {
     let pair = copied(Pair::start()).await;
     commit(&pair.source, "g", 5000);
     assert_eq!(started(&pair.target, "g"), 5000);
-    pair.promote_as(&["t"], Promotion::Confirmed).await;
+    let mut wire = Wire::connect(&pair.target);
+    let id = topic_id(&mut wire, "t");
+    wait::until("the reset", || {
+        (fetch(&mut wire, id, 0, 5000).error_code == ErrorCode::OffsetOutOfRange).then_some(())
+    });
+    pair.promote(&["t"]).await;
     assert_eq!(started(&pair.target, "g"), 5000);
 }
 
@@ -372,4 +388,165 @@ fn a_check_names_the_mistake_in_the_security_protocol() {
         );
         assert!(code == 1 && error.contains(expected), "{error}");
     }
+}
+
+fn wait_for_acls(broker: &Broker, what: &str, is_wanted: impl Fn(&str) -> bool) {
+    wait::until(what, || {
+        is_wanted(&tool(broker, "acls --list")).then_some(())
+    });
+}
+
+/// Adds or removes an ACL for reading, such as `--allow-principal User:bob --topic t`.
+fn change_acl(broker: &Broker, verb: &str, acl: &str) {
+    tool(broker, &format!("acls --{verb} --operation Read {acl}"));
+}
+
+const PREFIX: &str = "--resource-pattern-type prefixed --topic";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_active_cluster_keeps_its_rules_while_one_topic_has_diverged() {
+    let pair = standby(with_acls, "--acls").await;
+    create_topic(&pair.source, "u", 1, &[]).await;
+    create_topic(&pair.target, "back", 1, &[]).await;
+    pair.wait_in_sync("u").await;
+    super::status_when(&pair.source, NAME, "a copy", |it| {
+        it.topic("back")
+            .is_some_and(|it| it.state == MirrorState::InSync)
+    })
+    .await;
+    pair.force(&["u"]).await;
+    says(&pair.target, "pause", "");
+    change_acl(
+        &pair.source,
+        "add",
+        &format!("--deny-principal User:bob {PREFIX} hr."),
+    );
+    for user in ["first", "second"] {
+        change_acl(
+            &pair.target,
+            "add",
+            &format!("--allow-principal User:{user} --topic back"),
+        );
+        wait_for_acls(&pair.source, "a round", |it| it.contains(user));
+    }
+    assert!(tool(&pair.source, "acls --list").contains("bob"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rules_follow_after_the_switch_of_one_topic_and_for_topics_that_do_not_exist() {
+    let pair = standby(with_acls, "--acls").await;
+    let (group, report) = (
+        "--allow-principal User:bob --group g",
+        "--allow-principal User:eve --topic report",
+    );
+    for acl in [group, report, "--deny-principal User:mal --topic salaries"] {
+        change_acl(&pair.source, "add", acl);
+    }
+    create_topic(&pair.source, "pilot", 1, &[]).await;
+    pair.wait_in_sync("pilot").await;
+    wait_for_acls(&pair.target, "the copies", |it| {
+        ["bob", "eve", "mal"].iter().all(|user| it.contains(user))
+    });
+    says(
+        &pair.target,
+        "promote --topic pilot --fence-source",
+        "Promoted",
+    );
+    for acl in [group, report] {
+        change_acl(&pair.source, "remove --force", acl);
+    }
+    let is_right = |it: &str| it.contains("mal") && !it.contains("bob") && !it.contains("eve");
+    wait_for_acls(&pair.target, "the revocations", is_right);
+    let pair = switched(pair);
+    change_acl(&pair.source, "add", "--allow-principal User:last --topic t");
+    wait_for_acls(&pair.target, "a round", |it| it.contains("last"));
+    assert!(is_right(&tool(&pair.target, "acls --list")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn during_a_move_a_revocation_is_copied_unless_a_promoted_topic_may_need_the_rule() {
+    let pair = Pair::start_with(with_acls(), with_acls());
+    let acls = [("bob", "hr."), ("eve", "pi")]
+        .map(|(user, prefix)| format!("--allow-principal User:{user} {PREFIX} {prefix}"));
+    for (topic, acl) in ["hr.pay", "pilot"].iter().zip(&acls) {
+        create_topic(&pair.source, topic, 1, &[]).await;
+        change_acl(&pair.source, "add", acl);
+    }
+    create(&pair.target, &pair.source, ".* --acls");
+    pair.wait_in_sync("pilot").await;
+    pair.promote(&["pilot"]).await;
+    for acl in &acls {
+        change_acl(&pair.source, "remove --force", acl);
+    }
+    pair.status_when("a note", |it| {
+        it.notes
+            .concat()
+            .contains("1 ACL(s) or quota(s) are deleted")
+    })
+    .await;
+    wait_for_acls(&pair.target, "the revocation", |it| {
+        it.contains("eve") && !it.contains("bob")
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_excluded_principal_does_not_leave_a_topic_open_unnoticed() {
+    let open = || with_acls().set("allow.everyone.if.no.acl.found", "true");
+    let pair = Pair::start_with(open(), open());
+    create_topic(&pair.source, "t", 1, &[]).await;
+    change_acl(&pair.source, "add", "--allow-principal User:ann --topic t");
+    create(
+        &pair.target,
+        &pair.source,
+        "t --acls --exclude-principal User:ann",
+    );
+    problem(&pair, "belong to excluded principals").await;
+    change_acl(&pair.target, "add", "--allow-principal User:bea --topic t");
+    pair.wait_in_sync("t").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_active_cluster_keeps_an_empty_topic() {
+    let pair = standby(setup, "").await;
+    says(&pair.target, "pause", "");
+    create_topic(&pair.source, "new", 6, &[]).await;
+    create_topic(&pair.target, "new", 1, &[]).await;
+    append(&pair.target, "new", 0..1);
+    for topic in ["first", "second"] {
+        create_topic(&pair.target, topic, 1, &[]).await;
+        super::status_when(&pair.source, NAME, "a round", |it| {
+            it.topic(topic)
+                .is_some_and(|it| it.state == MirrorState::InSync)
+        })
+        .await;
+    }
+    assert!(tool(&pair.source, "topics --describe --topic new").contains("PartitionCount: 6"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_commit_and_a_rewind_after_the_promotion_are_followed_but_no_deletion_is_undone() {
+    let pair = copied(Pair::start()).await;
+    commit(&pair.source, "deleted", 3);
+    pair.promote(&["t"]).await;
+    tool(&pair.target, "consumer-groups --delete --group deleted");
+    for (group, offset) in [("young", 6), ("g", 2), ("g", 1)] {
+        commit(&pair.source, group, offset);
+        wait_for_offset(&pair.target, group, Some(offset));
+    }
+    wait_for_offset(&pair.target, "deleted", None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_is_deleted_after_a_switch_ends_in_its_first_cluster() {
+    let pair = standby(setup, "").await;
+    commit(&pair.source, "g", 2);
+    says(&pair.source, "pause", "");
+    says(
+        &pair.target,
+        "promote --all-topics --fence-source",
+        "Promoted",
+    );
+    tool(&pair.target, "consumer-groups --delete --group g");
+    says(&pair.source, "resume", "");
+    wait_for_offset(&pair.source, "g", None);
 }

@@ -50,7 +50,8 @@ impl Source {
     }
 
     fn commit(&self, group: &str, topic: &str) {
-        self.tool(&format!("consumer-groups --reset-offsets --execute --to-offset 1 --topic {topic} --group {group}"), "");
+        let reset = "consumer-groups --reset-offsets --execute --to-offset 1";
+        self.tool(&format!("{reset} --topic {topic} --group {group}"), "");
     }
 }
 

@@ -124,6 +124,7 @@ async fn a_check_reports_the_data_the_missing_permissions_and_taken_names() {
     assert_eq!(tool(&target, "topics --list").trim(), "");
 
     create_topic(&target, "u", 1, &[]).await;
+    append(&target, "u", 0..1);
     deny(
         &source,
         &[

@@ -16,11 +16,17 @@ const PROGRAMS: [&str; 4] = [
     "--package=odradek-load",
 ];
 
+/// The features of this crate keep the log and the metadata out of the CLI and the operator.
+const SPLIT: &str = "odradek-mirror ";
+
 pub(super) fn check(findings: &mut Findings) -> anyhow::Result<()> {
     let all_programs = dependencies("no-dev", &PROGRAMS)?;
     for program in PROGRAMS {
         let own = dependencies("no-dev", &[program])?;
-        for dependency in own.difference(&all_programs) {
+        for dependency in own
+            .difference(&all_programs)
+            .filter(|it| !it.starts_with(SPLIT))
+        {
             findings.add_whole(advice(dependency, program, "crates/features"));
         }
     }

@@ -2,9 +2,9 @@
 //!
 //! **Invariants:**
 //! - A copy never replaces an offset that the group has committed here since the topic became a
-//!   copy. After the promotion a copy only rises, and not above the promoted end. Both are checked
-//!   under the shard's lock.
-//! - Only copies are deleted.
+//!   copy. After the promotion a copy is not above the promoted end. Both are checked under the
+//!   shard's lock.
+//! - Only copies are deleted, and the originals of offsets that the source has copied.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -41,6 +41,18 @@ pub(crate) struct Late {
     pub(crate) has_followed: bool,
     /// It has started here at an earlier offset than it has reached there.
     pub(crate) is_overtaken: bool,
+    /// The topics in which it has committed here.
+    pub(crate) own_topics: BTreeSet<Uuid>,
+}
+
+/// See [`Coordinator::unmoved_groups`].
+#[derive(Debug, Default)]
+pub(crate) struct Unmoved {
+    pub(crate) shards: BTreeSet<i32>,
+    /// The groups with copied offsets.
+    pub(crate) copied: BTreeSet<Arc<str>>,
+    /// The groups with offsets from before a switch.
+    pub(crate) former: BTreeSet<Arc<str>>,
 }
 
 /// The differences between the source's offsets and ours.
@@ -55,12 +67,14 @@ struct Merge {
 
 impl Coordinator {
     /// Stores a group's offsets, and deletes its other copies in the topics that are `complete`.
+    /// If the source `has_our_offsets` from before a switch, these count as copies.
     /// Returns the partitions that it has committed here, but has read further in the source.
     pub(crate) async fn copy_offsets(
         &self,
         group: &str,
         source: &[SourceOffset],
         complete: &BTreeSet<Uuid>,
+        has_our_offsets: bool,
     ) -> Result<Vec<TopicPartition>, GroupError> {
         let shard = self.shard_of(group)?;
         let (merge, appends) = {
@@ -76,7 +90,7 @@ impl Coordinator {
                 .get(group)
                 .is_some_and(|it| it.group.is_empty());
             let gone = if is_unused {
-                gone(&image, ours, source, complete)
+                gone(&image, ours, source, complete, has_our_offsets)
             } else {
                 Vec::new()
             };
@@ -101,38 +115,45 @@ impl Coordinator {
         Ok(merge.overtaken)
     }
 
-    /// Follows a group that has gone on reading promoted topics in the source.
-    pub(crate) async fn raise_copies(
+    /// Follows a group that has gone on reading promoted topics in the source. A missing offset may
+    /// have been deleted here, so it is added only in the topics with `news` from the source.
+    pub(crate) async fn follow_promoted(
         &self,
         group: &str,
         source: &[SourceOffset],
+        news: &BTreeSet<Uuid>,
     ) -> Result<Late, GroupError> {
         let (shard, mut late, mut appends) = (self.shard_of(group)?, Late::default(), Vec::new());
         {
-            let (mut state, image) = (shard.active()?, self.metadata.image());
-            let Some(entry) = state.groups.get(group) else {
+            let (mut state, none) = (shard.active()?, GroupOffsets::default());
+            if state.groups.contains_key(group) && state.of_kind(group, Kind::Share).is_ok() {
                 return Ok(late);
-            };
+            }
+            let (entry, image) = (state.groups.get(group), self.metadata.image());
+            let ours = entry.map_or(&none, |it| &it.offsets);
+            let has_members = entry.is_some_and(|it| !it.group.is_empty());
+            late.own_topics = own_topics(ours);
             let mut raised = Vec::new();
             for it in source {
-                let (topic, partition) = (Arc::clone(&it.topic.name), it.partition);
-                let promoted = image.mirrors.promoted(it.topic.id, partition);
-                let offset = promoted.map_or(0, |at| at.end.min(it.offset));
-                let ours = entry.offsets.get(&topic, partition);
-                let Some(ours) =
-                    ours.filter(|ours| ours.topic_id == it.topic.id && ours.offset < offset)
-                else {
+                let (id, partition) = (it.topic.id, it.partition);
+                let Some(promoted) = image.mirrors.promoted(id, partition) else {
                     continue;
                 };
-                if ours.origin != Origin::Copied || !entry.group.is_empty() {
-                    late.is_overtaken = true;
-                } else if !entry.offsets.is_in_flight(&topic, partition) {
-                    let metadata = it.metadata.as_str().into();
+                let (topic, offset) = (Arc::clone(&it.topic.name), promoted.end.min(it.offset));
+                let has_started = late.own_topics.contains(&id);
+                let is_wanted = match ours.get(&topic, partition).filter(|it| it.topic_id == id) {
+                    Some(ours) if has_members || ours.origin != Origin::Copied => {
+                        late.is_overtaken |= ours.offset < offset;
+                        false
+                    }
+                    Some(ours) => ours.offset < offset || it.offset < ours.offset && !has_started,
+                    None => news.contains(&id) && !has_members && !has_started,
+                };
+                if is_wanted && !ours.is_in_flight(&topic, partition) {
                     let committed = CommittedOffset {
                         offset,
                         leader_epoch: None,
-                        metadata,
-                        ..ours.clone()
+                        ..copy_of(it, self.clock.now_ms())
                     };
                     raised.push(Pending {
                         topic,
@@ -154,21 +175,14 @@ impl Coordinator {
         Ok(late)
     }
 
-    /// The topics in which all offsets of a group are copies.
-    pub(crate) fn copied_topics(&self, group: &str) -> Result<BTreeSet<Uuid>, GroupError> {
+    /// Whether a group has committed here in this topic.
+    pub(crate) fn has_committed(&self, group: &str, topic_id: Uuid) -> Result<bool, GroupError> {
         let shard = self.shard_of(group)?;
         let state = shard.active()?;
-        let topics = |are_copied: bool| -> BTreeSet<_> {
-            let all = state
-                .groups
-                .get(group)
-                .into_iter()
-                .flat_map(|it| it.offsets.iter());
-            all.filter(|it| (it.2.origin == Origin::Copied) == are_copied)
-                .map(|it| it.2.topic_id)
-                .collect()
-        };
-        Ok(&topics(true) - &topics(false))
+        Ok(state
+            .groups
+            .get(group)
+            .is_some_and(|it| own_topics(&it.offsets).contains(&topic_id)))
     }
 
     /// The offsets that groups have committed here in these topics: group, topic id, partition and
@@ -218,23 +232,49 @@ impl Coordinator {
             .is_some_and(|it| !it.group.is_empty()))
     }
 
-    /// The loaded partitions of `__consumer_offsets`, and their groups that have not moved here, and
-    /// have copied offsets in one of these topics.
-    pub(crate) fn copied_groups(&self, topics: &BTreeSet<Uuid>) -> (BTreeSet<i32>, Vec<Arc<str>>) {
-        let (mut loaded, mut groups) = (BTreeSet::new(), Vec::new());
+    /// The loaded partitions of `__consumer_offsets`, and their groups that have offsets in one of
+    /// these mirror topics without having moved here.
+    pub(crate) fn unmoved_groups(&self, topics: &BTreeSet<Uuid>) -> Unmoved {
+        let mut found = Unmoved::default();
         for shard in self.shards() {
             let Ok(state) = shard.active() else { continue };
-            loaded.insert(shard.partition());
+            found.shards.insert(shard.partition());
             for (name, entry) in &state.groups {
-                let mut all = entry.offsets.iter().map(|(.., it)| it);
-                if all.any(|it| it.origin == Origin::Copied && topics.contains(&it.topic_id))
-                    && moved(&self.metadata.image(), &entry.offsets).is_empty()
-                {
-                    groups.push(Arc::clone(name));
+                let has = |is_copy: bool| {
+                    entry.offsets.iter().any(|(.., it)| {
+                        (it.origin == Origin::Copied) == is_copy && topics.contains(&it.topic_id)
+                    })
+                };
+                if moved(&self.metadata.image(), &entry.offsets).is_empty() {
+                    found.copied.extend(has(true).then(|| Arc::clone(name)));
+                    found.former.extend(has(false).then(|| Arc::clone(name)));
                 }
             }
         }
-        (loaded, groups)
+        found
+    }
+}
+
+fn own_topics(offsets: &GroupOffsets) -> BTreeSet<Uuid> {
+    let own = offsets.iter().filter(|it| it.2.origin != Origin::Copied);
+    own.map(|it| it.2.topic_id).collect()
+}
+
+fn copy_of(source: &SourceOffset, now_ms: i64) -> CommittedOffset {
+    let partition = source.topic.partition(source.partition);
+    let epoch = partition.map(|it| it.leader_epoch);
+    CommittedOffset {
+        offset: source.offset,
+        // Java's consumer reads nothing while its committed epoch is above the leader's.
+        leader_epoch: source.leader_epoch.filter(|it| Some(*it) < epoch),
+        metadata: source.metadata.as_str().into(),
+        commit_timestamp_ms: now_ms,
+        expire_timestamp_ms: None,
+        topic_id: source.topic.id,
+        origin: Origin::Copied,
+        loss_epoch: partition
+            .and_then(|it| it.last_lost_end())
+            .map_or(0, |it| it.leader_epoch),
     }
 }
 
@@ -250,22 +290,7 @@ fn merge(
         .filter(|it| image.mirrors.state(it.topic.id).is_mirrored())
     {
         let (topic, partition) = (Arc::clone(&it.topic.name), it.partition);
-        let epoch = it.topic.partition(partition).map(|it| it.leader_epoch);
-        let committed = CommittedOffset {
-            offset: it.offset,
-            // Java's consumer reads nothing while its committed epoch is above the leader's.
-            leader_epoch: it.leader_epoch.filter(|it| Some(*it) < epoch),
-            metadata: it.metadata.as_str().into(),
-            commit_timestamp_ms: now_ms,
-            expire_timestamp_ms: None,
-            topic_id: it.topic.id,
-            origin: Origin::Copied,
-            loss_epoch: it
-                .topic
-                .partition(partition)
-                .and_then(|it| it.last_lost_end())
-                .map_or(0, |it| it.leader_epoch),
-        };
+        let committed = copy_of(it, now_ms);
         let is_equal = |present: &CommittedOffset| {
             committed
                 == CommittedOffset {
@@ -298,6 +323,7 @@ fn gone(
     ours: &GroupOffsets,
     source: &[SourceOffset],
     complete: &BTreeSet<Uuid>,
+    has_our_offsets: bool,
 ) -> Vec<TopicPartition> {
     if !moved(image, ours).is_empty() {
         return Vec::new();
@@ -307,7 +333,7 @@ fn gone(
         .map(|it| (it.topic.id, it.partition))
         .collect();
     let gone = ours.iter().filter(|(topic, partition, it)| {
-        it.origin == Origin::Copied
+        (it.origin == Origin::Copied || has_our_offsets)
             && complete.contains(&it.topic_id)
             && image.mirrors.state(it.topic_id).is_mirrored()
             && !present.contains(&(it.topic_id, *partition))

@@ -2,10 +2,13 @@
 
 use odradek_connection::Connection;
 use odradek_metadata::{
-    ResourceKind,
-    decide::mirror::access::{copy_access, is_own_fence},
+    MetadataImage, ResourceKind,
+    decide::mirror::access::{
+        Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic,
+    },
     mirror::Change,
 };
+use odradek_mirror::acls::{UNUSED_NAME, covers, loses_all_acls};
 use odradek_protocol::{
     ErrorCode,
     acl::{ANY, ResourceType},
@@ -24,6 +27,8 @@ use super::{
     observation::Stored,
 };
 use crate::mirror::source::Source;
+
+const OPEN: &str = "allow.everyone.if.no.acl.found";
 
 /// A large merge takes several entries of the metadata log. The next round does the rest.
 const ENTRIES_MAX: usize = 50;
@@ -44,9 +49,9 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
             Ok(None) => findings
                 .notes
                 .push("the source has no authorizer, so no ACLs".to_owned()),
-            Ok(found) => {
-                acls = found;
-                findings.problems.extend(laxer_here(ctx, &source).await);
+            Ok(Some(found)) => {
+                compare_defaults(ctx, &source, &stored, &found, &mut findings).await;
+                acls = Some(found);
             }
             Err(problem) => findings.problems.push(problem),
         }
@@ -85,6 +90,15 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
         }
         merged = merge();
     }
+    report(&merged, &mut findings);
+    findings
+        .notes
+        .extend(frozen(&ctx.parts.metadata.image(), &stored));
+    findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
+    findings
+}
+
+fn report(merged: &Merged, findings: &mut Findings) {
     findings
         .problems
         .extend(condense(merged.refused.iter().map(|refusal| {
@@ -92,14 +106,30 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
                 format!("correct or exclude an ACL or a quota that is invalid here: {refusal}");
             problem("AccessNotCopied", message)
         })));
-    if 0 < merged.kept {
-        findings.notes.push(format!(
-            "{} ACL(s) or quota(s) were set or deleted here, and do not follow the source",
-            merged.kept
-        ));
+    for (count, what) in [
+        (
+            merged.kept,
+            "were set or deleted here, and do not follow the source",
+        ),
+        (
+            merged.outliving,
+            "are deleted in the source, and stay here because promoted topics may need them",
+        ),
+    ] {
+        findings
+            .notes
+            .extend((0 < count).then(|| format!("{count} ACL(s) or quota(s) {what}")));
     }
-    findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
-    findings
+}
+
+/// A note about the copies that nobody could write to after a promotion.
+fn frozen(image: &MetadataImage, stored: &Stored) -> Option<String> {
+    let mut topics = stored.topics();
+    topics.retain(|it| it.is_copy() && has_acl(image, &fence(it.name())));
+    let (count, first) = (topics.len(), topics.first()?.name());
+    Some(format!(
+        "an ACL here denies all writes to {count} copied topic(s), such as {first}"
+    ))
 }
 
 /// The change that gives new copies their ACLs, if the mirror copies ACLs.
@@ -121,37 +151,76 @@ pub(super) async fn with_new_topics(
     }))
 }
 
-/// Why the same ACLs allow more here than in the source.
-async fn laxer_here(ctx: &Context, source: &Source) -> Option<MirrorProblem> {
-    const OPEN: &str = "allow.everyone.if.no.acl.found";
+/// Finds the reasons why the same ACLs allow more here than in the source.
+async fn compare_defaults(
+    ctx: &Context,
+    source: &Source,
+    stored: &Stored,
+    acls: &[AclCreation],
+    findings: &mut Findings,
+) {
     let authorization = ctx.parts.replicas.live_config().now().authorization.clone();
+    let excluded = &stored.mirror.settings.excluded_principals;
     let message = match authorization {
         None => "this cluster has no authorizer, so the copied ACLs limit nobody; set \
                  authorizer.class.name here, or do not copy ACLs"
             .to_owned(),
-        Some(ours) if ours.allow_without_rules => {
-            let broker = source
-                .metadata(Some(&[]))
-                .await
-                .ok()?
-                .brokers
-                .first()?
-                .node_id;
-            let configs = broker_configs(&source.broker(broker).await.ok()?, broker, None)
-                .await
-                .ok()??;
-            // Kafka lists this key only if it is set, and hides its value.
-            let is_open = configs.iter().any(|it| it.0 == OPEN && it.1 != "false");
-            if is_open || configs.iter().all(|it| it.0 != "authorizer.class.name") {
-                return None;
+        Some(ours) if !ours.allow_without_rules => return,
+        Some(_) => {
+            let bare = loses_all_acls(acls, excluded).find(|it| {
+                !stored.image.acls.iter().any(|(ours, _)| {
+                    ours.resource_type == it.resource_type && *ours.name == it.resource_name
+                })
+            });
+            match (bare, Box::pin(is_closed(source, acls)).await) {
+                (Some(acl), _) => format!(
+                    "all ACLs of {:.255} belong to excluded principals, so it is open to everybody \
+                     here; add an ACL for it here, or set {OPEN}=false", acl.resource_name),
+                (None, Some(true)) => format!(
+                    "a topic without ACLs is closed in the source, and open here; set \
+                     {OPEN}=false here"
+                ),
+                (None, Some(false)) => return,
+                (None, None) => return findings.notes.push(format!(
+                    "{OPEN} is true here, and the source hides its value; make sure that it is true there too")),
             }
-            format!(
-                "a topic without ACLs is closed in the source, and open here; set {OPEN}=false here"
-            )
         }
-        Some(_) => return None,
     };
-    Some(problem("LaxerThanSource", message))
+    findings.problems.push(problem("LaxerThanSource", message));
+}
+
+/// Whether the source denies access to a topic without ACLs. `None` if that cannot be seen: Kafka
+/// hides the value of the config, and a super user is never denied.
+async fn is_closed(source: &Source, acls: &[AclCreation]) -> Option<bool> {
+    if acls
+        .iter()
+        .any(|it| covers(it, ResourceType::Topic, UNUSED_NAME))
+    {
+        return Some(false);
+    }
+    let probed = source
+        .metadata(Some(&[UNUSED_NAME.to_owned()]))
+        .await
+        .ok()?;
+    if probed
+        .topics
+        .iter()
+        .any(|it| it.error_code == ErrorCode::TopicAuthorizationFailed)
+    {
+        return Some(true);
+    }
+    let broker = probed.brokers.first()?.node_id;
+    let configs = broker_configs(&source.broker(broker).await.ok()?, broker, None)
+        .await
+        .ok()??;
+    match configs.iter().find(|it| it.0 == OPEN) {
+        Some((_, value)) => value.parse::<bool>().ok().map(|is_open| !is_open),
+        // Kafka lists this key only if it is set.
+        None => configs
+            .iter()
+            .any(|it| it.0 == "authorizer.class.name")
+            .then_some(true),
+    }
 }
 
 /// These configs of one broker of the source, or all; `None` if it does not show them.
@@ -241,14 +310,20 @@ pub(super) async fn acls(
     Ok(Some(all.collect()))
 }
 
-/// `stored` is from before the request, so a fence that is being removed is left out too.
+/// Leaves out the ACLs of topics that the mirror does not select. `stored` is from before the
+/// request, so a fence that is being removed is left out too.
 async fn all_acls(
     source: &Source,
     stored: &Stored,
 ) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
     let mut found = acls(&source.any().await?, &any_acl()).await?;
     if let Some(all) = &mut found {
-        all.retain(|it| !is_own_fence(&stored.image, it));
+        let selection = stored.selection()?;
+        all.retain(|it| {
+            !is_cancelled_fence(&stored.image, it)
+                && named_topic(it)
+                    .is_none_or(|name| selection.copies_topic(name) || stored.topic(name).is_some())
+        });
     }
     Ok(found)
 }

@@ -1,8 +1,8 @@
 //! Makes room for a copy whose name belongs to a topic that has never had a record, as one that an
 //! operator or Terraform has created ahead of the mirror.
 //!
-//! **Invariant:** a topic is deleted only if it is fenced, and each leader has shown an empty log in
-//! the epoch of that fence.
+//! **Invariant:** a topic is deleted only if it is fenced, and each leader has shown an empty log
+//! in the epoch of that fence.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -28,8 +28,8 @@ pub(super) async fn find(
     found: &SourceTopics,
 ) -> Result<Vec<String>, MirrorProblem> {
     let candidates: Vec<_> = found
-        .iter()
-        .filter_map(|(name, it)| replaceable(stored, name, it))
+        .keys()
+        .filter_map(|name| replaceable(stored, found, name))
         .collect();
     let fenced = candidates.iter().filter(|it| {
         stored

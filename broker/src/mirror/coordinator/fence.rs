@@ -36,9 +36,9 @@ use super::{
     context::Context,
     findings::{check, problem, unanswered},
     observation::{Observation, SourceTopic, Stored, Topic},
-    observe::{list_topics, mirrors_of, names, selected},
+    observe::{list_topics, names, selected},
 };
-use crate::mirror::source::metadata_request;
+use crate::mirror::source::{metadata_request, mirrors_of};
 
 const SEAL_TIME_MAX_MS: i32 = 5000;
 

@@ -10,16 +10,14 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use odradek_connection::{CallError, Connection};
+use odradek_connection::Connection;
 use odradek_metadata::TopicImage;
-use odradek_mirror::Selection;
 use odradek_protocol::ErrorCode;
 use odradek_protocol::messages::{
     broker_document::MIRROR_PROGRESS,
-    describe_cluster::DescribeClusterRequest,
     list_offsets::{LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic},
     metadata::{MetadataResponse, MetadataResponseTopic},
-    mirror::{MirrorAnswer, MirrorProblem, MirrorQuery, state},
+    mirror::{MirrorProblem, state},
     offset_for_leader_epoch::{
         OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
     },
@@ -29,12 +27,12 @@ use tokio::time::{sleep, timeout};
 use super::{
     context::Context,
     discovery::{Fate, fate},
-    findings::{problem, unanswered},
+    findings::problem,
     observation::{
         Observation, Reports, SourcePartition, SourceTopic, SourceTopics, Stored, Topic,
     },
 };
-use crate::mirror::source::Source;
+use crate::mirror::source::{Source, mirrors_of};
 
 const METADATA_TIME_MAX: Duration = Duration::from_secs(3);
 const LEADER_TIME_MAX: Duration = Duration::from_secs(2);
@@ -96,28 +94,12 @@ pub(super) async fn for_sync(
     let mut topics = list_topics(source, stored, None).await?;
     add_copies(source, stored, &mut topics).await?;
     let is_taken = |name: &String, topic: &mut SourceTopic| {
-        topic.peer.is_some() && matches!(fate(stored, name, topic), Fate::Skip(_))
+        topic.is_odradek && matches!(fate(stored, name, topic), Fate::Skip(_))
     };
     let mut taken = topics.extract_if(.., is_taken).collect();
     add_ends(source, &mut taken, End::HighWatermark).await;
     topics.append(&mut taken);
     Ok(topics)
-}
-
-/// The mirrors of the source; `None` if it is not an Odradek that has mirrors.
-pub(super) async fn mirrors_of(source: &Connection) -> Result<Option<MirrorAnswer>, MirrorProblem> {
-    let request = DescribeClusterRequest {
-        mirrors: Some(MirrorQuery {
-            name: None,
-            metadata_only: true,
-        }),
-        ..DescribeClusterRequest::default()
-    };
-    match source.call(&request).await {
-        Ok(response) => Ok(response.mirrors),
-        Err(CallError::Unserved { .. }) => Ok(None),
-        Err(error) => Err(unanswered(error)),
-    }
 }
 
 /// These topics, or else all that the mirror selects or already has.
@@ -137,13 +119,11 @@ pub(super) fn selected(
     stored: &Stored,
     response: MetadataResponse,
 ) -> Result<SourceTopics, MirrorProblem> {
-    let mirror = &stored.mirror;
     // Until the controller has accepted the source, it may be this very cluster.
-    if mirror.source_cluster_id.is_empty() {
+    if stored.mirror.source_cluster_id.is_empty() {
         return Ok(SourceTopics::new());
     }
-    let selection = Selection::new(&mirror.settings.topics, &mirror.settings.excluded_topics)
-        .map_err(|error| problem("InvalidPattern", error.to_string()))?;
+    let selection = stored.selection()?;
     let topics = response.topics.into_iter().filter_map(|mut topic| {
         let name = topic.name.take().filter(|_| !topic.is_internal)?;
         if stored.topic(&name).is_some() {
@@ -293,6 +273,9 @@ async fn mark_copies(
     topics: &mut SourceTopics,
 ) -> Result<(), MirrorProblem> {
     let answer = mirrors_of(&source.any().await?).await?;
+    for topic in topics.values_mut() {
+        topic.is_odradek = answer.is_some();
+    }
     for mirror in answer.unwrap_or_default().mirrors {
         let is_ours = stored.image.cluster_id.as_deref() == Some(&mirror.source_cluster_id);
         let spec = is_ours.then(|| Arc::new(mirror.spec));

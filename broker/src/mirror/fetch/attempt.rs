@@ -139,6 +139,7 @@ impl Attempt {
             state.floor = start;
             return Ok(Step::Idle);
         }
+        self.copy.partition.source_ends(end, self.began);
         let was_behind = state.caught_up_at().is_none();
         state.observe(end, self.began, position.high_watermark);
         if was_behind && state.caught_up_at().is_some() {

@@ -99,10 +99,10 @@ impl Groups {
         Ok(())
     }
 
-    /// Whether a group is about to start in a promoted topic, at offsets that were copied.
+    /// Whether a group is about to start in a promoted topic, without offsets of its own.
     fn may_be_stale(&self, group: &str, topic_id: Uuid) -> Result<bool, GroupError> {
         Ok(!self.coordinator.has_members(group)?
-            && self.coordinator.copied_topics(group)?.contains(&topic_id))
+            && !self.coordinator.has_committed(group, topic_id)?)
     }
 
     async fn admit_to(
@@ -207,10 +207,14 @@ impl Groups {
             return None;
         }
         let mut images = self.metadata.watch();
+        let promoted = async { drop(images.wait_for(|it| !has_copies(it)).await) };
         tokio::select! {
             biased; // The simulation must be repeatable.
-            checked = &mut check => checked.map_or_else(|it| Some(cannot_ask(&it)), |it| it.map(str::to_owned)),
-            () = async { drop(images.wait_for(|it| !has_copies(it)).await) } => Some("waits for a promotion".to_owned()),
+            checked = &mut check => match checked {
+                Ok(why) => why.map(str::to_owned),
+                Err(error) => Some(cannot_ask(&error)),
+            },
+            () = promoted => Some("waits for a promotion".to_owned()),
         }
     }
 
@@ -231,9 +235,8 @@ impl Groups {
         let lock = mirror.lock.lock().await;
         let mut offsets = group.offsets(topics, true).await?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
-        let late = offsets.take_promoted(&self.metadata.image());
-        self.follow(&group, &late, &unchanged).await;
-        let unsettled = self.store(&source, &group, &offsets, &unchanged).await?;
+        self.follow(mirror, &group, &mut offsets, &unchanged).await;
+        let unsettled = self.store(mirror, &group, &offsets, &unchanged).await?;
         drop(lock);
         if topics
             .values()

@@ -29,7 +29,7 @@ use odradek_metadata::{
     MetadataImage, TopicImage,
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
-use odradek_mirror::Selection;
+use odradek_mirror::{Selection, commits::Commits};
 use odradek_protocol::{BrokerId, Uuid, messages::peer_hello};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -82,6 +82,9 @@ struct Mirror {
     checks: Arc<Mutex<BTreeMap<String, gate::Check>>>,
     /// When a group has passed the gate for a topic.
     passed: Arc<Mutex<BTreeMap<(String, Uuid), Instant>>>,
+    commits: Arc<Mutex<Commits>>,
+    /// The groups that the source's own mirror copies from here, as far as a round had to know.
+    sent: Arc<Mutex<Selection>>,
 }
 
 impl Groups {
@@ -130,6 +133,11 @@ impl Groups {
             held: Arc::default(),
             checks: Arc::default(),
             passed: Arc::default(),
+            // A group that the mirror selects only now is not new in the source.
+            commits: known
+                .filter(|it| it.record.settings == record.settings)
+                .map_or_else(Arc::default, |it| Arc::clone(&it.commits)),
+            sent: Arc::default(),
         };
         mirrors.insert(name.to_owned(), mirror.clone());
         Ok(mirror)

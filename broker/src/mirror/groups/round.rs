@@ -10,6 +10,8 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use odradek_metadata::MetadataImage;
+use odradek_mirror::Selection;
 use odradek_protocol::{
     BrokerId, Uuid,
     messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse, MIRROR_GROUPS},
@@ -21,7 +23,10 @@ use super::{
     report::GroupsReport,
     store::IS_OVERTAKEN,
 };
-use crate::coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC};
+use crate::{
+    coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC, offsets::copied::Unmoved},
+    mirror::source::{Source, mirrors_of},
+};
 
 /// The most groups that are read and stored together. The gate waits for at most one such step.
 const GROUPS_AT_ONCE: usize = 256;
@@ -165,6 +170,12 @@ impl Groups {
                 self.copy(&mirror, groups, &topics, &mut own, &mut report)
                     .await?;
             }
+            if report.problems.is_empty() {
+                mirror
+                    .commits
+                    .lock()
+                    .complete(&report.shards, &groups.iter().map(Listed::name).collect());
+            }
             Ok::<_, ReadError>(())
         };
         Box::pin(copied).await.map_err(|it| it.to_string())?;
@@ -185,7 +196,17 @@ impl Groups {
             .values()
             .map(|it| it.id)
             .collect();
-        let (shards, mut known) = self.coordinator.copied_groups(&ids);
+        let Unmoved {
+            shards,
+            copied: mut known,
+            mut former,
+        } = self.coordinator.unmoved_groups(&ids);
+        if !former.is_empty() {
+            let sent = sent_groups(&source, &image).await;
+            former.retain(|it| sent.matches(it));
+            known.append(&mut former);
+            *mirror.sent.lock() = sent;
+        }
         let is_own = |group: &str| {
             let place = Coordinator::partition_of(&image, group);
             place.is_some_and(|it| shards.contains(&it.partition)) && mirror.groups.matches(group)
@@ -234,14 +255,13 @@ impl Groups {
                     own.remove(&key);
                 }
             }
-            let late = offsets.take_promoted(&self.metadata.image());
             report
                 .notes
-                .extend(self.follow(group, &late, &unchanged).await);
+                .extend(self.follow(mirror, group, offsets, &unchanged).await);
         }
         let stores: Vec<_> = found
             .iter()
-            .map(|it| self.store(&source, it.0, &it.1, &unchanged))
+            .map(|it| self.store(mirror, it.0, &it.1, &unchanged))
             .collect();
         let stored = join_all(stores).await;
         drop(lock);
@@ -269,6 +289,18 @@ impl Groups {
             .extend(self.copy_configs(mirror, &readers).await);
         Ok(())
     }
+}
+
+/// The groups that a mirror of the source has copied from this cluster; none if that is unknown.
+async fn sent_groups(source: &Source, image: &MetadataImage) -> Selection {
+    let found = async {
+        let mirrors = mirrors_of(&source.any().await.ok()?).await.ok()??.mirrors;
+        let ours = mirrors
+            .iter()
+            .find(|it| image.cluster_id.as_deref() == Some(&it.source_cluster_id))?;
+        Selection::new(&ours.spec.groups, &[]).ok()
+    };
+    Box::pin(found).await.unwrap_or_default()
 }
 
 fn not_copied(group: &str, error: &dyn std::error::Error) -> String {

@@ -12,12 +12,16 @@ use odradek_coordinator::group::GroupError;
 use odradek_protocol::Uuid;
 
 use super::{
-    Groups,
+    Groups, Mirror,
     ends::is_any_ahead,
     read::{Listed, Offsets},
 };
 use crate::{
-    coordinator::{offsets::copied::SourceOffset, share_offsets::ShareOffsets},
+    coordinator::{
+        Coordinator,
+        offsets::copied::{Late, SourceOffset},
+        share_offsets::ShareOffsets,
+    },
     mirror::source::Source,
 };
 
@@ -37,7 +41,7 @@ impl Groups {
     /// `unchanged` has the topics whose originals the source still has.
     pub(super) async fn store(
         &self,
-        source: &Source,
+        mirror: &Mirror,
         group: &Listed,
         offsets: &Offsets,
         unchanged: &BTreeSet<Uuid>,
@@ -54,7 +58,7 @@ impl Groups {
             IS_LOST,
         ));
         let stored = if group.is_share_group() {
-            self.raise_start_offsets(source, group.name(), &usable)
+            self.raise_start_offsets(&self.source(mirror), group.name(), &usable)
                 .await
         } else {
             let none = BTreeSet::new();
@@ -63,9 +67,10 @@ impl Groups {
             } else {
                 &none
             };
+            let is_sent = mirror.sent.lock().matches(group.name());
             let overtaken = self
                 .coordinator
-                .copy_offsets(group.name(), &usable, complete)
+                .copy_offsets(group.name(), &usable, complete, is_sent)
                 .await;
             overtaken.map(|it| all(it.into_iter().map(|it| it.topic), IS_OVERTAKEN))
         };
@@ -81,26 +86,36 @@ impl Groups {
         Ok(unsettled)
     }
 
-    /// Follows a consumer group in promoted topics. Returns what its owners should know.
+    /// Takes a consumer group's offsets in promoted topics out of `offsets`, and follows them.
+    /// Returns what its owners should know.
     pub(super) async fn follow(
         &self,
+        mirror: &Mirror,
         group: &Listed,
-        offsets: &[SourceOffset],
+        offsets: &mut Offsets,
         unchanged: &BTreeSet<Uuid>,
     ) -> Option<String> {
-        let offsets: Vec<_> = offsets
+        let (image, name) = (self.metadata.image(), group.name());
+        let now: Vec<_> = offsets
+            .stable
             .iter()
-            .filter(|it| unchanged.contains(&it.topic.id))
-            .cloned()
+            .map(|it| (it.topic.id, it.partition, it.offset))
             .collect();
-        if offsets.is_empty() || group.is_share_group() {
-            return None;
+        let mut promoted = offsets.take_promoted(&image);
+        promoted.retain(|it| unchanged.contains(&it.topic.id) && !group.is_share_group());
+        let mut late = Late::default();
+        if !promoted.is_empty() {
+            let shard = Coordinator::partition_of(&image, name)?.partition;
+            let news = mirror.commits.lock().news(shard, name, &now);
+            late = self
+                .coordinator
+                .follow_promoted(name, &promoted, &news)
+                .await
+                .ok()?;
         }
-        let late = self
-            .coordinator
-            .raise_copies(group.name(), &offsets)
-            .await
-            .ok()?;
+        if !now.is_empty() {
+            mirror.commits.lock().note(name, &now, &late.own_topics);
+        }
         let why = if late.is_overtaken {
             "has read a promoted topic further in the source than here, so it gets records again"
         } else if late.has_followed {

@@ -23,7 +23,7 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use odradek_config::Config;
 use odradek_connection::{
-    Address, Connection, ConnectionOptions, Network, Security,
+    Address, CallError, Connection, ConnectionOptions, Network, Security,
     budget::ResponseBudget,
     watchdog::{Activity, Watchdog},
 };
@@ -32,8 +32,10 @@ use odradek_mirror::views;
 use odradek_protocol::{
     ErrorCode,
     messages::{
+        describe_cluster::DescribeClusterRequest,
         find_coordinator::FindCoordinatorRequest,
         metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
+        mirror::{MirrorAnswer, MirrorQuery},
     },
 };
 use parking_lot::Mutex;
@@ -455,6 +457,22 @@ fn brokers_of(response: &MetadataResponse) -> impl Iterator<Item = (i32, Address
 
 fn address(host: &str, port: i32) -> Option<Address> {
     Some(Address::new(host, u16::try_from(port).ok()?))
+}
+
+/// The mirrors of the source; `None` if it is not an Odradek that has mirrors.
+pub(super) async fn mirrors_of(source: &Connection) -> Result<Option<MirrorAnswer>, SourceError> {
+    let request = DescribeClusterRequest {
+        mirrors: Some(MirrorQuery {
+            name: None,
+            metadata_only: true,
+        }),
+        ..DescribeClusterRequest::default()
+    };
+    match source.call(&request).await {
+        Ok(response) => Ok(response.mirrors),
+        Err(CallError::Unserved { .. }) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// A request for these topics, or for all.

@@ -209,7 +209,11 @@ fn reopen(
             let partition = TopicPartition::new(&*log.identity.topic, log.identity.index);
             let folder = rename_to_stray(logs, &partition)?;
             sync_renames(logs)?;
-            tracing::warn!(%partition, folder, "the log is corrupt: it is kept, and downloaded again");
+            tracing::warn!(
+                %partition,
+                folder,
+                "the log is corrupt: it is kept, and downloaded again"
+            );
             let (path, topic_id) = (options.dir.clone(), log.identity.topic_id);
             let opened = Log::open(&logs.context, options)?;
             PartitionMetadata { topic_id }.write(&**logs.dir.disk(), &path)?;

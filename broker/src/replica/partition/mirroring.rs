@@ -44,6 +44,25 @@ impl Partition {
         self.state(|it| it.mirror_position(&self.view))
     }
 
+    /// The source has answered a request of `asked_at` with this high watermark.
+    pub(crate) fn source_ends(&self, end: i64, asked_at: Instant) {
+        self.overshoot
+            .lock()
+            .get_or_insert_default()
+            .source_ends(end, asked_at);
+    }
+
+    /// Whether a consumer asks the leader of a copy for an offset that its source lacks too.
+    pub(crate) fn is_beyond_source(&self, offset: i64) -> bool {
+        let Some(at) = self.mirror_position().filter(|it| it.end < offset) else {
+            return false;
+        };
+        let mut overshoot = self.overshoot.lock();
+        overshoot
+            .as_mut()
+            .is_some_and(|it| it.is_beyond_source(offset, at.end, Instant::now()))
+    }
+
     /// Whether the next fetch from the source should wait for the followers, or for a flush.
     pub(crate) fn is_congested(&self) -> bool {
         let uncommitted = self.view.estimate_bytes(self.high_watermark(), i64::MAX);

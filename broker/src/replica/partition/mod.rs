@@ -67,6 +67,7 @@ use std::{
 
 use odradek_config::dynamic::LiveConfig;
 use odradek_metadata::topic_name::is_internal;
+use odradek_mirror::fetch::overshoot::Overshoot;
 use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_replication::{
     Failure, Purpose, ReplicaState, Unserved, assignment::Assignment, leader::RequiredAcks,
@@ -194,6 +195,8 @@ pub(crate) struct Partition {
     recent: Recent,
     rereads: Mutex<Rereads>,
     purge_hold: Mutex<PurgeHold>,
+    /// Only the leader of a mirror topic has one.
+    overshoot: Mutex<Option<Box<Overshoot>>>,
     pub(super) unrepaired: Mutex<examination::Unrepaired>,
     /// The drain holds this lock during its I/O. Other work on the log, such as retention, takes
     /// the lock between two writes. `None` once the log is closed or deleted.
@@ -241,6 +244,7 @@ impl Partition {
             recent: Recent::default(),
             rereads: Mutex::default(),
             purge_hold: Mutex::default(),
+            overshoot: Mutex::default(),
             unrepaired: Mutex::default(),
             log: Mutex::new(Some(log.into())),
         });

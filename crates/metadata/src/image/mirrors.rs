@@ -9,10 +9,9 @@ use uuid::Uuid;
 
 use super::TopicImage;
 use crate::{
-    features::DURABILITY,
     mirror::{
-        MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord, Promoted,
-        RetiredSource, TopicState,
+        FORMER_FENCE, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord,
+        Promoted, RetiredSource, TopicState,
     },
     records::Record,
 };
@@ -104,6 +103,12 @@ impl MirrorsImage {
         own.map(|((_, key), value)| (key.as_str(), value.as_str()))
     }
 
+    /// Whether the ledger of a mirror has this key.
+    pub fn in_ledger(&self, mirror: &str, key: &str) -> bool {
+        self.ledger
+            .contains_key(&(mirror.to_owned(), key.to_owned()))
+    }
+
     /// The topics whose own record, or that of a partition, differs from `older`.
     pub fn changed_topics(&self, older: &Self) -> BTreeSet<Uuid> {
         fn key<K: Copy, V>(item: &DiffItem<'_, '_, K, V>) -> K {
@@ -145,19 +150,24 @@ impl MirrorsImage {
             .insert((record.topic_id, record.partition), Arc::new(record));
     }
 
-    pub(super) fn remove_topic(&mut self, topic: &TopicImage, metadata_version: i16) {
+    pub(super) fn remove_topic(&mut self, topic: &TopicImage, has_level_31: bool) {
         let Some(removed) = self.topics.remove(&topic.id) else {
             return;
         };
         for index in 0..topic.partitions.len() as i32 {
             self.partitions.remove(&(topic.id, index));
         }
+        if has_level_31 && removed.owns_fence() && self.mirrors.contains_key(&removed.mirror) {
+            let key = format!("{FORMER_FENCE}{}", topic.name);
+            self.ledger
+                .insert((removed.mirror.clone(), key), String::new());
+        }
         if removed.is_promoted()
             && let Some(mirror) = self.mirrors.get_mut(&removed.mirror)
         {
             let (mirror, name) = (Arc::make_mut(mirror), topic.name.to_string());
             let topic_id = removed.source_topic_id;
-            if DURABILITY <= metadata_version && !topic_id.is_nil() {
+            if has_level_31 && !topic_id.is_nil() {
                 mirror.forget_retired(&name);
                 mirror.retired_sources.push(RetiredSource {
                     name: name.clone(),

@@ -91,18 +91,29 @@ wire_enum! {
         /// Lets the mirror copy a topic again that was promoted and then deleted.
         Unretire { mirror: String, topic: String, } = 30,
         /// The source has taken over with our ACLs and quotas, so from now on they follow it.
-        ShareAccess {
-            mirror: String,
-            acls: bool,
-            quotas: bool,
-            excluded_principals: Vec<String>,
-        } = 31,
+        ShareAccess { mirror: String, takeover: Takeover, } = 31,
         /// Deletes a fenced topic that had no record in these leader epochs, for a copy.
         DropBlank { topic_id: Uuid, leader_epochs: Vec<i32>, } = 32,
     }
 }
 
 message! {
+    /// The rules that the source's own mirror has copied from here.
+    pub struct Takeover {
+        /// Whether it copies ACLs.
+        pub acls: bool;
+        /// Whether it copies quotas.
+        pub quotas: bool;
+        /// The principals whose rules it leaves out.
+        pub excluded_principals: Vec<String>;
+        /// The names of the topics whose own ACLs it has taken over.
+        pub topics: Vec<String>;
+        /// Whether it has taken over all topics, and so all other rules.
+        pub is_complete: bool;
+        /// Our topics that it has taken over by force.
+        pub diverged: Vec<Uuid>;
+    }
+
     /// A topic as the source describes it.
     pub struct SourceTopic {
         /// The name in both clusters.

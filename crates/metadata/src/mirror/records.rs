@@ -195,6 +195,9 @@ message! {
     }
 }
 
+/// In a ledger, the prefix of the name of a deleted topic whose fence may still be in the source.
+pub(crate) const FORMER_FENCE: &str = "fence ";
+
 impl Nullable for OffsetRange {}
 impl Nullable for Promotion {}
 impl Nullable for Promoted {}

@@ -4,17 +4,21 @@
 //! promoted its own copy of it, which leaves equal logs. A copy replaces another topic only if
 //! that has never had a record.
 
+use std::collections::BTreeSet;
+
 use odradek_metadata::{
     TopicImage,
-    mirror::{Change, TopicState},
+    decide::mirror::access::{is_shared, is_taken},
+    mirror::{Change, Takeover, TopicState},
 };
-use odradek_protocol::messages::mirror::{MirrorProblem, promotion, state};
+use odradek_protocol::messages::mirror::{MirrorProblem, promotion};
 use uuid::Uuid;
 
 use super::{
     findings::problem,
     observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, Stored},
 };
+use crate::Selection;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Fate {
@@ -38,11 +42,7 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
         return Fate::Follow;
     }
     // This holds even if our topic is deleted: the standby must not bring it back.
-    if source
-        .as_copy
-        .as_ref()
-        .is_some_and(|it| it.state != state::PROMOTED)
-    {
+    if source.is_outgoing() {
         return Fate::Outgoing;
     }
     let Some(local) = stored.image.topic(name) else {
@@ -85,44 +85,83 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
 pub const BLANK_FENCE: &str = "(this one)";
 
 /// The topic here that the copy of `source` may replace, if its leaders show that it has no record.
-/// Two clusters that mirror each other must not both give up an empty topic.
+/// Of two clusters that mirror each other, the active one never gives up a topic.
 pub fn replaceable<'a>(
     stored: &'a Stored,
+    found: &SourceTopics,
     name: &str,
-    source: &SourceTopic,
 ) -> Option<&'a TopicImage> {
+    let source = found.get(name)?;
     let local = stored.image.topic(name)?;
     let is_ordinary = stored.image.mirrors.topic(local.id).is_none_or(|it| {
         it.generation == 0 && (it.state == TopicState::Writable || it.fenced_by == BLANK_FENCE)
     });
-    let is_original = source.peer.is_none()
+    let is_original = !source.is_odradek
+        || source.peer.is_none() && stored.has_copies()
         || source
             .partitions
             .iter()
             .any(|it| Some(0) < it.high_watermark);
-    let is_taken = matches!(fate(stored, name, source), Fate::Skip(it) if it.reason == EXISTS);
-    (stored.has_level_31() && is_taken && is_ordinary && is_original).then_some(local)
+    let is_in_the_way = matches!(fate(stored, name, source), Fate::Skip(it) if it.reason == EXISTS);
+    // After a promotion, the name may have been given to a new topic on purpose.
+    let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
+    (stored.has_level_31()
+        && is_in_the_way
+        && is_ordinary
+        && is_original
+        && !found.values().any(SourceTopic::is_outgoing))
+    .then_some(local)
 }
 
-/// The change after which our ACLs and quotas follow a source that has taken over with them.
+/// The change after which our ACLs and quotas follow a source that mirrors them, too. It is due
+/// once for each takeover by the source, and after the first one by this cluster.
 pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
-    let mut taken = found
-        .iter()
-        .filter(|(name, source)| match fate(stored, name, source) {
-            Fate::Reverse(_) => true,
-            Fate::Skip(problem) => problem.reason == DIVERGED,
-            _ => false,
-        });
-    let peer = taken
-        .next()?
-        .1
-        .peer
-        .as_ref()
-        .filter(|it| it.acls || it.quotas)?;
-    stored.has_level_31().then(|| Change::ShareAccess {
-        mirror: stored.mirror.name.clone(),
+    let (image, mirror) = (&*stored.image, &stored.mirror.name);
+    let peer = found
+        .values()
+        .find_map(|it| it.as_copy.as_ref().and(it.peer.as_ref()));
+    let peer = peer.filter(|it| stored.has_level_31() && (it.acls || it.quotas))?;
+    let mut takeover = Takeover {
         acls: peer.acls,
         quotas: peer.quotas,
         excluded_principals: peer.excluded_principals.clone(),
+        ..Takeover::default()
+    };
+    for (name, source) in found {
+        match (fate(stored, name, source), image.topic(name)) {
+            (Fate::Reverse(_), _) => takeover.topics.push(name.clone()),
+            (Fate::Skip(problem), Some(topic)) if problem.reason == DIVERGED => {
+                takeover
+                    .topics
+                    .extend((!is_taken(image, mirror, topic.id)).then(|| name.clone()));
+                takeover.diverged.push(topic.id);
+            }
+            _ => {}
+        }
+    }
+    let is_first =
+        !is_shared(image, mirror) && stored.topics().iter().any(|it| it.record.is_promoted());
+    if takeover.topics.is_empty() && !is_first {
+        return None;
+    }
+    takeover.is_complete =
+        !takeover.topics.is_empty() && !found.values().any(SourceTopic::is_outgoing);
+    if takeover.is_complete {
+        let ours = stored.selection().ok()?;
+        let theirs = Selection::new(&peer.topics, &peer.excluded_topics).ok()?;
+        let names = image.acls.iter().map(|it| &*it.0.name);
+        let absent = names.filter(|it| {
+            image.topic(it).is_none() && ours.copies_topic(it) && theirs.copies_topic(it)
+        });
+        takeover.topics.extend(
+            absent
+                .collect::<BTreeSet<_>>()
+                .into_iter()
+                .map(str::to_owned),
+        );
+    }
+    Some(Change::ShareAccess {
+        mirror: mirror.clone(),
+        takeover,
     })
 }

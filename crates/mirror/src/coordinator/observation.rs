@@ -13,12 +13,13 @@ use odradek_metadata::{
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
 use odradek_protocol::messages::{
-    mirror::{MirrorProblem, MirrorSpec, MirrorTopicStatus},
+    mirror::{MirrorProblem, MirrorSpec, MirrorTopicStatus, state},
     mirror_progress::PartitionProgress,
 };
 use uuid::Uuid;
 
 use super::findings::problem;
+use crate::Selection;
 
 /// The reason for a topic whose name belongs to another topic in the source.
 pub const RECREATED: &str = "SourceTopicRecreated";
@@ -65,6 +66,17 @@ pub struct SourceTopic {
     pub is_mirrored: bool,
     /// The settings of the source's own mirror of our cluster. Known if a topic is no copy here.
     pub peer: Option<Arc<MirrorSpec>>,
+    /// Whether the source can have mirrors. Known if a topic is no copy here.
+    pub is_odradek: bool,
+}
+
+impl SourceTopic {
+    /// Whether it follows a topic of our cluster.
+    pub fn is_outgoing(&self) -> bool {
+        self.as_copy
+            .as_ref()
+            .is_some_and(|it| it.state != state::PROMOTED)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -121,6 +133,13 @@ impl Stored {
         let image = self.image.topic(name)?;
         let record = self.image.mirrors.topic(image.id)?;
         (record.mirror == self.mirror.name).then_some(Topic { image, record })
+    }
+
+    /// The names of the topics that the mirror is to copy.
+    pub fn selection(&self) -> Result<Selection, MirrorProblem> {
+        let settings = &self.mirror.settings;
+        Selection::new(&settings.topics, &settings.excluded_topics)
+            .map_err(|error| problem("InvalidPattern", error.to_string()))
     }
 
     /// The number of failed partitions.

@@ -45,37 +45,7 @@ pub fn observed(
     lags: &Lags,
     began: Instant,
 ) -> MirrorStatus {
-    let mut topics = BTreeMap::new();
-    for topic in seen.stored.topics() {
-        let mut status = stored_topic(&seen.stored, topic);
-        for (shown, partition) in status.partitions.iter_mut().zip(seen.partitions(topic)) {
-            shown.end_offset = partition.here.map_or(-1, |it| it.high_watermark);
-            shown.source_end_offset = partition.source_end().unwrap_or(-1);
-        }
-        if topic.is_copy() {
-            add_progress(&mut status, seen, topic);
-            status.lag_ms = lags
-                .of(topic.image.id, began)
-                .map_or(-1, |it| it.as_millis() as i64);
-        }
-        topics.insert(topic.name(), status);
-    }
-    for (name, source) in seen.source.iter().flatten() {
-        let status = topics
-            .entry(name.as_str())
-            .or_insert_with(|| MirrorTopicStatus {
-                name: name.clone(),
-                topic_id: seen
-                    .stored
-                    .image
-                    .topic(name)
-                    .map(|it| it.id)
-                    .unwrap_or_default(),
-                source_topic_id: source.id,
-                ..MirrorTopicStatus::default()
-            });
-        add_fate(status, &seen.stored, source);
-    }
+    let mut topics = observed_topics(seen, lags, began);
     let recent: Vec<_> = findings
         .iter()
         .filter(|it| it.valid_until.is_none_or(|it| began <= it))
@@ -116,6 +86,41 @@ pub fn observed(
         status.notes.push(note.to_owned());
     }
     status
+}
+
+fn observed_topics<'a>(
+    seen: &'a Observation,
+    lags: &Lags,
+    began: Instant,
+) -> BTreeMap<&'a str, MirrorTopicStatus> {
+    let mut topics = BTreeMap::new();
+    for topic in seen.stored.topics() {
+        let mut status = stored_topic(&seen.stored, topic);
+        for (shown, partition) in status.partitions.iter_mut().zip(seen.partitions(topic)) {
+            shown.end_offset = partition.here.map_or(-1, |it| it.high_watermark);
+            shown.source_end_offset = partition.source_end().unwrap_or(-1);
+        }
+        if topic.is_copy() {
+            add_progress(&mut status, seen, topic);
+            status.lag_ms = lags
+                .of(topic.image.id, began)
+                .map_or(-1, |it| it.as_millis() as i64);
+        }
+        topics.insert(topic.name(), status);
+    }
+    for (name, source) in seen.source.iter().flatten() {
+        let local = seen.stored.image.topic(name);
+        let status = topics
+            .entry(name.as_str())
+            .or_insert_with(|| MirrorTopicStatus {
+                name: name.clone(),
+                topic_id: local.map(|it| it.id).unwrap_or_default(),
+                source_topic_id: source.id,
+                ..MirrorTopicStatus::default()
+            });
+        add_fate(status, &seen.stored, source);
+    }
+    topics
 }
 
 /// The number of offsets that the source has got since a planned promotion.

@@ -6,7 +6,7 @@
 //! - An ACL or a quota that somebody has made, changed or deleted here stays that way. Only a DENY
 //!   of the source comes back, so that a copy is no less strict than its original.
 //! - Once a topic is promoted, its clients depend on this cluster while the source is dismantled.
-//!   From then on, a deletion is copied only for an ACL that names an unpromoted topic.
+//!   From then on, a deletion is copied only for an ACL on topics, none of which is promoted.
 //! - After a switch, two clusters [`share`] their rules: whichever has made one, it follows the
 //!   source for as long as both have the same.
 
@@ -22,6 +22,7 @@ use odradek_protocol::{
     },
     quota::USER,
 };
+use uuid::Uuid;
 
 use crate::{
     decide::{
@@ -30,7 +31,7 @@ use crate::{
         quotas::{QuotaAlteration, alter_quotas},
     },
     image::{AccessRule, MetadataImage, QuotaEntity, ResourcePattern, access_rule_record},
-    mirror::{MirrorLedgerRecord, MirrorRecord},
+    mirror::{FORMER_FENCE, MirrorLedgerRecord, MirrorRecord, Takeover},
     records::{AccessRuleRecord, Record},
 };
 
@@ -45,6 +46,9 @@ const OWN: &str = "own ";
 
 /// The entry of the ledger that says that the source has taken over with our rules.
 const SHARED: &str = "shared";
+
+/// The prefix of the id of a topic that the source has taken over by force.
+const TAKEN: &str = "taken ";
 
 /// Keeps an entry of the metadata log small. The next merge does the rest.
 const RECORDS_MAX: usize = 2000;
@@ -61,6 +65,8 @@ pub struct Merged {
     pub refused: Vec<Refusal>,
     /// The number of ACLs and quotas that stay different from the source's.
     pub kept: usize,
+    /// The number of those that the source has deleted, and that a promoted topic may need.
+    pub outliving: usize,
 }
 
 /// The ACL that stops the producers of a topic in a Kafka source.
@@ -76,62 +82,104 @@ pub fn fence(topic: &str) -> AclCreation {
     }
 }
 
+/// Whether `acl` is the fence of a cancelled promotion, which the mirror is about to remove.
+pub fn is_cancelled_fence(image: &MetadataImage, acl: &AclCreation) -> bool {
+    is_own_fence(image, acl)
+        && image
+            .topic(&acl.resource_name)
+            .is_some_and(|it| image.mirrors.state(it.id).is_mirrored())
+}
+
 /// Whether a mirror of this cluster may have added `acl` to its source as a fence.
-pub fn is_own_fence(image: &MetadataImage, acl: &AclCreation) -> bool {
+fn is_own_fence(image: &MetadataImage, acl: &AclCreation) -> bool {
     let topic = image
         .topic(&acl.resource_name)
         .and_then(|it| image.mirrors.topic(it.id));
     topic.is_some_and(|it| it.owns_fence()) && *acl == fence(&acl.resource_name)
 }
 
-/// Notes our present rules as copies of the source's, because its mirror has copied these kinds of
-/// rules from here, except those of the `excluded` principals.
+/// Whether the mirror follows a source that mirrors our rules, too.
+pub fn is_shared(image: &MetadataImage, mirror: &str) -> bool {
+    image.mirrors.in_ledger(mirror, SHARED)
+}
+
+/// Whether [`share`] has seen that the source has taken over this topic by force.
+pub fn is_taken(image: &MetadataImage, mirror: &str, topic_id: Uuid) -> bool {
+    image
+        .mirrors
+        .in_ledger(mirror, &format!("{TAKEN}{topic_id}"))
+}
+
+/// Whether this cluster has `acl`.
+pub fn has_acl(image: &MetadataImage, acl: &AclCreation) -> bool {
+    let (pattern, rule) = binding(acl);
+    image.acls.contains(&pattern, &rule)
+}
+
+/// The topic that `acl` names, unless it has a prefix or a wildcard.
+pub fn named_topic(acl: &AclCreation) -> Option<&str> {
+    names_topic(&binding(acl).0).then_some(&acl.resource_name)
+}
+
+/// Notes the rules that the source has taken over as copies of its own, so that they end here if it
+/// has deleted them since.
 pub(super) fn share(
     image: &MetadataImage,
     mirror: &str,
-    (acls, quotas): (bool, bool),
-    excluded: &[String],
+    taken: &Takeover,
 ) -> Result<Vec<Record>, Refusal> {
     let mirror = super::lookup::running_mirror(image, mirror)?;
     let (acls, quotas) = (
-        acls && mirror.settings.copies_acls,
-        quotas && mirror.settings.copies_quotas,
+        taken.acls && mirror.settings.copies_acls,
+        taken.quotas && mirror.settings.copies_quotas,
     );
-    let is_shared = |principal: &str| !excluded.iter().any(|it| it == principal);
-    let mut wanted = BTreeMap::from([(SHARED.to_owned(), String::new())]);
-    // The source has no ACLs of the topics that it does not copy, and these never follow it.
-    for (pattern, rule) in image
-        .acls
-        .iter()
-        .filter(|it| acls && is_shared(&it.1.principal))
-    {
-        wanted.insert(acl_key(pattern, rule), String::new());
+    let is_copied = |principal: &str| !taken.excluded_principals.iter().any(|it| it == principal);
+    let topics: BTreeSet<_> = taken.topics.iter().map(String::as_str).collect();
+    // `None` leaves the entry of a rule as it is.
+    let mut wanted = BTreeMap::from([(SHARED.to_owned(), Some(String::new()))]);
+    wanted.extend(
+        taken
+            .diverged
+            .iter()
+            .map(|id| (format!("{TAKEN}{id}"), Some(String::new()))),
+    );
+    for (pattern, rule) in image.acls.iter() {
+        let is_taken = if names_topic(pattern) {
+            topics.contains(&*pattern.name)
+        } else {
+            taken.is_complete
+        };
+        wanted.insert(
+            acl_key(pattern, rule),
+            (acls && is_taken && is_copied(&rule.principal)).then(String::new),
+        );
     }
-    for (entity, limits) in image.quotas.iter().filter(|_| quotas) {
+    for (entity, limits) in image.quotas.iter() {
         let parts = entity.to_parts();
-        if principal_of(&parts).is_none_or(|it| is_shared(&it)) {
-            wanted.extend(
-                limits
-                    .iter()
-                    .map(|(kind, limit)| (quota_key(&parts, kind.key()), limit.to_string())),
-            );
-        }
+        let is_taken =
+            quotas && taken.is_complete && principal_of(&parts).is_none_or(|it| is_copied(&it));
+        wanted.extend(limits.iter().map(|(kind, limit)| {
+            (
+                quota_key(&parts, kind.key()),
+                is_taken.then(|| limit.to_string()),
+            )
+        }));
     }
     let mut changed = Vec::new();
     for (key, copied) in image.mirrors.ledger(&mirror.name) {
-        if wanted.get(key).is_some_and(|it| it == copied) {
-            wanted.remove(key);
-        } else if !wanted.contains_key(key)
-            && (acls && key.starts_with(ACL) || quotas && key.starts_with(QUOTA))
-        {
-            changed.push((key.to_owned(), None));
+        let is_rule = acls && key.starts_with(ACL) || quotas && key.starts_with(QUOTA);
+        match wanted.get(key) {
+            Some(value) if value.as_deref() == Some(copied) => drop(wanted.remove(key)),
+            None if is_rule && taken.is_complete || key.starts_with(TAKEN) => {
+                changed.push((key.to_owned(), None));
+            }
+            _ => {}
         }
     }
     changed.extend(
         wanted
             .into_iter()
-            .filter(|it| it.0.len() <= KEY_BYTES_MAX)
-            .map(|(key, value)| (key, Some(value))),
+            .filter(|it| it.1.is_some() && it.0.len() <= KEY_BYTES_MAX),
     );
     let record = |(key, value)| {
         MirrorLedgerRecord {
@@ -144,7 +192,8 @@ pub(super) fn share(
     Ok(changed.into_iter().map(record).collect())
 }
 
-/// `acls` and `quotas` are all that the source has, or `None` if they are unknown.
+/// `acls` and `quotas` are all that the source has, or `None` if they are unknown. The caller
+/// leaves out the ACLs that name a topic which the mirror does not select.
 pub fn copy_access(
     image: &MetadataImage,
     mirror: &str,
@@ -160,12 +209,15 @@ pub fn copy_access(
     else {
         return Merged::default();
     };
-    let is_shared = image.mirrors.ledger(&mirror.name).any(|it| it.0 == SHARED);
+    let is_shared = is_shared(image, &mirror.name);
+    let promoted = topics().filter(|it| !is_shared && it.is_promoted());
     let mut merge = Merge {
         image,
         mirror,
         is_shared,
-        has_promoted: !is_shared && topics().any(|it| it.is_promoted()),
+        promoted: promoted
+            .filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name))
+            .collect(),
         merged: Merged::default(),
     };
     if let Some(acls) = acls.filter(|_| mirror.settings.copies_acls) {
@@ -181,15 +233,24 @@ struct Merge<'a> {
     image: &'a MetadataImage,
     mirror: &'a MirrorRecord,
     is_shared: bool,
-    has_promoted: bool,
+    /// The topics whose clients keep their rules.
+    promoted: BTreeSet<&'a str>,
     merged: Merged,
 }
 
 /// An ACL or a quota of this cluster.
 struct Local {
     value: String,
-    /// `None` if it stays when the source deletes it.
-    deletion: Option<Record>,
+    /// Its fate if the source deletes it.
+    fate: Fate,
+}
+
+enum Fate {
+    Deleted(Box<Record>),
+    /// A promoted topic may need it.
+    Outlives,
+    /// It is none of the mirror's business.
+    Stays,
 }
 
 /// An ACL or a quota of the source.
@@ -204,25 +265,35 @@ struct Remote {
 impl Merge<'_> {
     fn acls(&mut self, acls: &[AclCreation]) {
         let here = self.image.acls.iter().map(|(pattern, rule)| {
-            let follows =
-                self.covers(pattern, rule) && (names_topic(pattern) || !self.has_promoted);
-            let deletion = follows.then(|| {
-                Record::from(AccessRuleRecord {
-                    is_removed: true,
-                    ..access_rule_record(pattern, rule)
-                })
-            });
+            let fate = if !self.covers(pattern, rule) {
+                Fate::Stays
+            } else if self.may_serve_promoted(pattern) {
+                Fate::Outlives
+            } else {
+                Fate::Deleted(Box::new(
+                    AccessRuleRecord {
+                        is_removed: true,
+                        ..access_rule_record(pattern, rule)
+                    }
+                    .into(),
+                ))
+            };
             let value = String::new();
-            (acl_key(pattern, rule), Local { value, deletion })
+            (acl_key(pattern, rule), Local { value, fate })
         });
-        let acls = acls.iter().filter(|it| !is_own_fence(self.image, it));
+        let here = here.collect();
+        let fences = self.former_fences(acls);
+        let acls = acls
+            .iter()
+            .filter(|it| !is_own_fence(self.image, it) && !fences.contains(it));
         let acls: Vec<_> = acls.map(binding).collect();
         let there = acls.iter().zip(create_rules(self.image, &acls));
         let there = there.map(|((pattern, rule), creation)| {
             let creation = self.covers(pattern, rule).then_some(creation);
             let value = String::new();
             // In a shared cluster, the other rules may also be deleted at their origin.
-            let is_copy = names_topic(pattern) || !(self.has_promoted || self.is_shared);
+            let is_copy =
+                names_topic(pattern) || !(self.may_serve_promoted(pattern) || self.is_shared);
             let is_binding = rule.permission == DENY && is_copy;
             (
                 acl_key(pattern, rule),
@@ -233,19 +304,50 @@ impl Merge<'_> {
                 },
             )
         });
-        let here = here.collect();
         self.merge(ACL, here, there.collect());
+    }
+
+    /// The fences of deleted topics that the source still has. Forgets the others.
+    fn former_fences(&mut self, acls: &[AclCreation]) -> Vec<AclCreation> {
+        let (image, mirror) = (self.image, self.mirror);
+        let fences = image
+            .mirrors
+            .ledger(&mirror.name)
+            .filter_map(|it| it.0.strip_prefix(FORMER_FENCE));
+        let (present, gone): (Vec<_>, Vec<_>) = fences.map(fence).partition(|it| acls.contains(it));
+        for it in gone {
+            self.write(
+                format!("{FORMER_FENCE}{}", it.resource_name),
+                None,
+                Vec::new(),
+            );
+        }
+        present
+    }
+
+    fn may_serve_promoted(&self, pattern: &ResourcePattern) -> bool {
+        if pattern.resource_type == ResourceType::Topic.number() && pattern.pattern_type != LITERAL
+        {
+            let next = self.promoted.range(&*pattern.name..).next();
+            return next.is_some_and(|it| it.starts_with(&*pattern.name));
+        }
+        !names_topic(pattern) && !self.promoted.is_empty()
     }
 
     fn quotas(&mut self, quotas: &[EntryData]) {
         let (mut here, mut there) = (BTreeMap::new(), BTreeMap::new());
         for (entity, limits) in self.image.quotas.iter() {
             let parts = entity.to_parts();
-            let follows = !self.has_promoted && !self.excludes_user(&parts);
             for (kind, limit) in limits {
-                let deletion = follows.then(|| entity.record(*kind, None).into());
+                let fate = if self.excludes_user(&parts) {
+                    Fate::Stays
+                } else if self.promoted.is_empty() {
+                    Fate::Deleted(Box::new(entity.record(*kind, None).into()))
+                } else {
+                    Fate::Outlives
+                };
                 let value = limit.to_string();
-                here.insert(quota_key(&parts, kind.key()), Local { value, deletion });
+                here.insert(quota_key(&parts, kind.key()), Local { value, fate });
             }
         }
         for entry in quotas {
@@ -328,9 +430,10 @@ impl Merge<'_> {
         }
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);
-            match unchanged.map(|it| it.deletion) {
-                Some(None) => {}
-                Some(Some(deletion)) => self.write(key.to_owned(), None, vec![deletion]),
+            match unchanged.map(|it| it.fate) {
+                Some(Fate::Stays) => {}
+                Some(Fate::Outlives) => self.merged.outliving += 1,
+                Some(Fate::Deleted(deletion)) => self.write(key.to_owned(), None, vec![*deletion]),
                 None => self.write(key.to_owned(), None, Vec::new()),
             }
         }
@@ -346,12 +449,20 @@ impl Merge<'_> {
         }
     }
 
-    /// An ACL that names a topic follows the source as long as that topic does.
+    /// An ACL that names a topic follows the source as long as that topic does, or may yet do so.
     fn covers(&self, pattern: &ResourcePattern, rule: &AccessRule) -> bool {
-        let topic = self.image.topic(&pattern.name);
-        let writer = topic.and_then(|it| self.image.mirrors.writer_of(it.id));
-        !self.excludes(&rule.principal)
-            && (!names_topic(pattern) || writer.is_some_and(|it| it.name == self.mirror.name))
+        let is_followed = || match self.image.topic(&pattern.name) {
+            Some(topic) => self
+                .image
+                .mirrors
+                .writer_of(topic.id)
+                .is_some_and(|it| it.name == self.mirror.name),
+            None => {
+                self.image.has_level_31()
+                    && (self.is_shared || !self.mirror.has_retired(&pattern.name, Uuid::nil()))
+            }
+        };
+        !self.excludes(&rule.principal) && (!names_topic(pattern) || is_followed())
     }
 
     fn excludes_user(&self, entity: &[EntityData]) -> bool {

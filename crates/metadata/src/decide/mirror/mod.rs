@@ -142,8 +142,7 @@ fn decide(
         Change::DropBlank { topic_id, leader_epochs } =>
             topics::drop_blank(image, *topic_id, leader_epochs),
         Change::Unretire { mirror, topic } => topics::unretire(image, mirror, topic),
-        Change::ShareAccess { mirror, acls, quotas, excluded_principals } =>
-            access::share(image, mirror, (*acls, *quotas), excluded_principals),
+        Change::ShareAccess { mirror, takeover } => access::share(image, mirror, takeover),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>
             promotion::start(image, mirror, topic_ids, *mode, *now_ms, random()),
         Change::CancelPromotion { mirror, topic_ids } =>
@@ -157,7 +156,9 @@ fn decide(
         Change::Unfence { topic_ids, cluster_id } => standby::unfence(image, topic_ids, cluster_id),
         Change::Reverse { mirror, topic_id, source_topic_id } =>
             standby::reverse(image, mirror, *topic_id, *source_topic_id),
-        Change::CopyAccess { mirror, acls, quotas } => lookup::running_mirror(image, mirror)
-            .map(|_| access::copy_access(image, mirror, acls.as_deref(), quotas.as_deref()).records),
+        Change::CopyAccess { mirror, acls, quotas } => {
+            lookup::running_mirror(image, mirror)?;
+            Ok(access::copy_access(image, mirror, acls.as_deref(), quotas.as_deref()).records)
+        }
     }
 }

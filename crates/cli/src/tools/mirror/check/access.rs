@@ -8,7 +8,7 @@ use odradek_client::{
 };
 use odradek_mirror::{
     Selection,
-    acls::{Enforcement, covers},
+    acls::{Enforcement, UNUSED_NAME, covers},
 };
 use odradek_protocol::{
     acl::{DENY, EVERY_NAME, Operation, PREFIXED, ResourceType},
@@ -23,9 +23,6 @@ use super::{
     grants::Rights,
     survey::{METADATA_VERSION, Survey},
 };
-
-/// No topic or group has this name, and no ACL its start.
-const UNUSED_NAME: &str = "-.odradek-mirror-check";
 
 const FIRST_ACL: &str = "The fence would be a topic's first ACL, which can lock out its readers. \
     Promote with --producers-stopped. Or, if the source has allow.everyone.if.no.acl.found=true, \
@@ -137,8 +134,8 @@ impl Survey<'_> {
                 .is_some_and(|it| it != "false")
         {
             self.findings.notes.push(
-                "The source seems to have allow.everyone.if.no.acl.found=true; \
-                set it here too, or add ACLs for the clients that rely on it"
+                "The source sets allow.everyone.if.no.acl.found, and may hide its value. Look it \
+                 up there. If it is true, add ACLs for the clients that rely on it"
                     .to_owned(),
             );
         }

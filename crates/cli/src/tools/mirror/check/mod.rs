@@ -38,7 +38,7 @@ pub(super) struct Options {
     /// Print everything as JSON.
     #[arg(long)]
     json: bool,
-    /// Only print a script that gives this user, such as User:mirror, the permissions that it lacks.
+    /// Only print a script that gives this user, such as User:mirror, the permissions it lacks.
     /// It changes nothing for other clients.
     #[arg(long, value_name = "PRINCIPAL", conflicts_with = "json")]
     grants: Option<String>,

@@ -3,14 +3,14 @@
 
 use futures_util::{StreamExt, stream};
 use jiff::Timestamp;
-use odradek_client::{Admin, Error, ErrorCode, TopicPartition};
+use odradek_client::{Admin, Error, ErrorCode};
 use odradek_protocol::{
     Records,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData},
     records::{BatchError, BatchHeader},
 };
 
-use super::survey::Survey;
+use super::survey::{Log, Survey};
 
 /// The last version of Fetch with the names of topics.
 const BY_NAME_VERSION: i16 = 12;
@@ -24,14 +24,6 @@ const OLD_FORMAT: &str = "Records in the message formats 0 and 1 cannot be mirro
     the source again and delete the old ones, or copy the topic with MirrorMaker 2";
 const HANGING: &str = "A hanging transaction will block the promotion; abort it in the source with \
     kafka-transactions.sh";
-
-/// A partition with records.
-pub(super) struct Log {
-    pub(super) at: TopicPartition,
-    pub(super) leader: i32,
-    pub(super) start: i64,
-    pub(super) end: i64,
-}
 
 #[derive(Default)]
 struct Look {

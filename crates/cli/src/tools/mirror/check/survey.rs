@@ -26,7 +26,6 @@ use odradek_protocol::{
 use super::{
     Plan, features,
     findings::{Findings, Topic},
-    records::Log,
 };
 use crate::tools::{
     mirror::{Failure, grouped::Grouped, patterns},
@@ -41,6 +40,14 @@ const FETCH_VERSION_MIN: i16 = 11;
 
 /// The groups whose offsets are read at the same time.
 const GROUPS_IN_FLIGHT: usize = 16;
+
+/// A partition with records.
+pub(super) struct Log {
+    pub(super) at: TopicPartition,
+    pub(super) leader: i32,
+    pub(super) start: i64,
+    pub(super) end: i64,
+}
 
 pub(super) struct Survey<'a> {
     pub(super) source: &'a Admin,

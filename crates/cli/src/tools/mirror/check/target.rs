@@ -55,21 +55,8 @@ pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(
         .filter(|it| !copies.contains(&it.name))
         .collect();
     let (mut refused, mut notes, mut needed) = (Grouped::default(), Grouped::default(), 0_u64);
-    let first = cluster
-        .brokers
-        .keys()
-        .copied()
-        .take(1)
-        .map(ConfigResource::Broker)
-        .collect::<Vec<_>>();
-    let defaults = target
-        .describe_configs(&first, ConfigDetail::default())
-        .await;
-    let defaults = defaults
-        .into_values()
-        .next()
-        .and_then(Result::ok)
-        .unwrap_or_default();
+    let brokers: Vec<_> = cluster.brokers.keys().copied().collect();
+    let defaults = broker_defaults(target, &brokers).await;
     for chunk in new.chunks(TOPICS_PER_REQUEST) {
         let topics = chunk.iter().copied().map(new_topic).collect();
         for (name, result) in target.validate_topics(topics).await? {
@@ -112,8 +99,28 @@ pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(
     }
     findings.notes.extend(notes.lines());
     findings.problems.extend(refused.lines());
-    let (brokers, mut free): (Vec<_>, u64) = (cluster.brokers.into_keys().collect(), 0);
-    for dirs in target.describe_log_dirs(&brokers).await.into_values() {
+    check_space(target, &brokers, needed, findings).await
+}
+
+async fn broker_defaults(target: &Admin, brokers: &[i32]) -> Vec<ConfigValue> {
+    let first = Vec::from_iter(brokers.first().copied().map(ConfigResource::Broker));
+    let described = target
+        .describe_configs(&first, ConfigDetail::default())
+        .await;
+    described
+        .into_values()
+        .find_map(Result::ok)
+        .unwrap_or_default()
+}
+
+async fn check_space(
+    target: &Admin,
+    brokers: &[i32],
+    needed: u64,
+    findings: &mut Findings,
+) -> Result<(), Error> {
+    let mut free = 0;
+    for dirs in target.describe_log_dirs(brokers).await.into_values() {
         free += dirs?
             .iter()
             .filter_map(|it| it.usable_bytes)
