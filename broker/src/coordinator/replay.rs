@@ -50,8 +50,10 @@ pub(crate) enum ReplayError {
     /// The file could not be read.
     #[error("read batches from the state log")]
     Read(#[from] ReadError),
-    /// Records are damaged, and another replica may have them.
-    #[error("the records at offset {0} are damaged, and another replica may have them")]
+    /// Records are damaged, and another replica or the bucket may have them.
+    #[error(
+        "the records at offset {0} are damaged, and another replica or the bucket may have them"
+    )]
     Damaged(i64),
     /// The broker is stopping, or a job panicked.
     #[error(transparent)]
@@ -97,6 +99,9 @@ fn read_chunk(
     replay: &mut impl Replay,
     replayed: &mut Replayed,
 ) -> Result<i64, ReplayError> {
+    if partition.awaits_start() {
+        return Err(ReplayError::Damaged(offsets.start));
+    }
     // The log start offset may have advanced meanwhile.
     let offsets = offsets.start.max(partition.log_start())..offsets.end;
     let chunk = (partition.view())

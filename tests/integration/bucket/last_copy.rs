@@ -8,7 +8,11 @@ use odradek_harness::{
 };
 use rdkafka::producer::{FutureRecord, Producer as _};
 
-use super::{Bucket, configure, files_in, problem, wait_for_backup};
+use super::{
+    Bucket, configure, files_in, problem,
+    restore::{check_offset, commit_offset},
+    tool, wait_for_backup,
+};
 use crate::{
     librdkafka::client::{create_topic, producer, read_to_end, send_all, values, watermarks},
     raw::produce::now_ms,
@@ -263,4 +267,31 @@ async fn an_active_segment_that_is_lost_cut_or_corrupt_comes_back() {
             (read(&broker) == committed).then_some(())
         });
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_coordinator_waits_for_the_offsets_that_the_bucket_has() {
+    let bucket = Bucket::new();
+    let mut broker = bucket
+        .setup()
+        .set("offsets.topic.num.partitions", "1")
+        .start();
+    broker.allow_error("records are damaged");
+    create_topic(&broker, "t", 1, &[]).await;
+    commit_offset(&broker, "t", 1);
+    let log = broker
+        .log_dir()
+        .join(format!("__consumer_offsets-0/{:020}.log", 0));
+    let second = log.metadata().unwrap().len();
+    commit_offset(&broker, "t", 9);
+    tool(
+        &broker,
+        "consumer-groups --reset-offsets --execute --to-offset 0 --topic t --group later",
+    );
+    wait_for_backup(&broker);
+    broker.stop();
+    let file = fs::File::options().write(true).open(log).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&file, b"!", second + 70).unwrap();
+    broker.start_again();
+    check_offset(&broker, "t", 9);
 }

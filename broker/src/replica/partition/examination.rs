@@ -153,6 +153,11 @@ impl Partition {
         self.sound_end() < offsets.end && !self.is_alone_in_sync()
     }
 
+    /// Whether the first segments are missing, and the bucket may bring them back.
+    pub(crate) fn awaits_start(&self) -> bool {
+        self.state(|it| it.is_start_in_bucket(&self.view))
+    }
+
     /// Decides about damaged records that the coordinator of this partition has met.
     pub(crate) fn settle_damage(&self, offsets: &Range<i64>) -> Fate {
         if self.restore_headers(offsets) {
@@ -161,6 +166,9 @@ impl Partition {
         let permit = || self.state(|it| it.permit_write_off(offsets.clone()));
         if permit().is_none() {
             self.look_for_damage(offsets);
+            if self.is_alone_in_sync() {
+                self.update(|it| it.ask_bucket(offsets.start));
+            }
             return Fate::Elsewhere;
         }
         self.report_write_off(offsets);

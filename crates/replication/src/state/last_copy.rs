@@ -8,15 +8,13 @@ use std::ops::Range;
 use super::{Effect, ReplicaState, permits::LogStartPermit};
 use crate::log::LogFacts;
 
-/// The last question to the bucket.
+/// The questions to the bucket.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(super) enum LastCopy {
-    #[default]
-    Unneeded,
+pub(super) struct LastCopy {
     /// The log is damaged at this offset, and no other replica has repaired it.
-    Wanted(i64),
-    /// The bucket has lost these offsets.
-    Lost(Range<i64>),
+    wanted: Option<i64>,
+    /// The offsets that the bucket has lost, as found since its last repair.
+    lost: Vec<Range<i64>>,
 }
 
 impl ReplicaState {
@@ -25,10 +23,8 @@ impl ReplicaState {
         let Some(pointer) = &self.in_bucket.pointer else {
             return i64::MAX;
         };
-        let next = match &self.last_copy {
-            LastCopy::Lost(lost) if lost.contains(&offset) => lost.end,
-            _ => offset,
-        };
+        let lost = self.last_copy.lost.iter().filter(|it| it.contains(&offset));
+        let next = lost.map(|it| it.end).max().unwrap_or(offset);
         Some(next.max(pointer.start))
             .filter(|it| *it < pointer.backup_end())
             .unwrap_or(i64::MAX)
@@ -39,27 +35,33 @@ impl ReplicaState {
     pub fn ask_bucket(&mut self, offset: i64) -> bool {
         let may_have = self.next_in_bucket(offset) == offset;
         if may_have {
-            self.last_copy = LastCopy::Wanted(offset);
+            self.last_copy.wanted = Some(offset);
         }
         may_have
     }
 
     /// The offset that the broker should fetch from the bucket.
     pub const fn wanted_from_bucket(&self) -> Option<i64> {
-        match self.last_copy {
-            LastCopy::Wanted(offset) => Some(offset),
-            _ => None,
-        }
+        self.last_copy.wanted
+    }
+
+    /// Whether the bucket may bring the [missing start](Self::missing_start) back.
+    pub fn is_start_in_bucket(&self, log: &impl LogFacts) -> bool {
+        self.missing_start(log)
+            .is_some_and(|it| self.next_in_bucket(it.start) < it.end)
     }
 
     /// The broker has found that the bucket cannot give these offsets back.
     pub fn bucket_has_lost(&mut self, offsets: Range<i64>) {
-        self.last_copy = LastCopy::Lost(offsets);
+        self.last_copy.wanted = None;
+        if !self.last_copy.lost.contains(&offsets) {
+            self.last_copy.lost.push(offsets);
+        }
     }
 
     /// The broker has answered the question, and perhaps changed the log.
     pub fn bucket_has_answered(&mut self, log: &impl LogFacts) {
-        self.last_copy = LastCopy::Unneeded;
+        self.last_copy = LastCopy::default();
         // The rest of a missing start is a hole now.
         if log.local_start() < self.missing_start.end {
             let rest = log.local_start()..self.missing_start.end;
@@ -79,6 +81,16 @@ impl ReplicaState {
         } else {
             self.give_up_start();
         }
+    }
+
+    /// Whether the restore of the topic still fills its logs.
+    pub fn is_being_restored(&self) -> bool {
+        let origin = self
+            .in_bucket
+            .pointer
+            .as_ref()
+            .and_then(|it| it.origin.as_ref());
+        origin.is_some_and(|it| !it.is_done)
     }
 
     /// The log start that the bucket may take over. A missing file does not raise it.

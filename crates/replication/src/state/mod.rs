@@ -200,7 +200,7 @@ impl ReplicaState {
             },
             last_stop: loss::LastStop::Unknown,
             has_asked_others: false,
-            last_copy: last_copy::LastCopy::Unneeded,
+            last_copy: last_copy::LastCopy::default(),
             log_end: log.end(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),

@@ -187,11 +187,11 @@ impl ReplicaState {
         }
     }
 
-    /// `None` unless this replica leads, and every follower has shown that it lacks `offsets`.
+    /// `None` unless this replica leads, and every follower and the bucket lack `offsets`.
     pub fn permit_write_off(&self, offsets: Range<i64>) -> Option<WriteOffPermit> {
-        self.leading()?
-            .no_follower_has(offsets.start)
-            .then_some(WriteOffPermit(offsets))
+        let is_lost = self.leading()?.no_follower_has(offsets.start)
+            && offsets.start < self.next_in_bucket(offsets.start);
+        is_lost.then_some(WriteOffPermit(offsets))
     }
 
     /// The first part of `hole` that neither a replica nor the bucket has. `next_held` has an entry
