@@ -36,6 +36,8 @@ message! {
         pub losses: Vec<String>;
         /// From level 31 on: the first restore point of a range of time, in the same generation.
         pub first_checkpoint: i64 = -1, tag 0 in 0..;
+        /// From level 31 on: the estimated bytes that each replica needs on its disk.
+        pub local_bytes: i64, tag 1 in 0..;
     }
 }
 

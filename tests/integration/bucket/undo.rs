@@ -1,7 +1,7 @@
 //! The restore of a topic returns every record that the cluster can have, or says what it lacks.
 
 use odradek_harness::{broker::Broker, wait};
-use rdkafka::producer::FutureRecord;
+use rdkafka::producer::{FutureRecord, Producer as _};
 
 use super::{
     Bucket, append, configure, numbers,
@@ -356,4 +356,38 @@ async fn records_that_were_deleted_before_their_topic_return_only_with_a_range_o
         &format!("{RESTORE} --topic-id={id} --time {good} --until now --new-name range"),
     );
     assert_eq!(read_to_end(&broker, "range", 0, &[]), numbers(0..8));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_whose_other_part_was_deleted_stays_committed() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 2, &[]).await;
+    let client = producer(&broker, &[("transactional.id", "a")]);
+    client.init_transactions(wait::PATIENCE).unwrap();
+    wait_for_backup(&broker);
+    bucket.fail();
+    client.begin_transaction().unwrap();
+    for partition in [0, 1] {
+        send_all(&client, "t", Some(partition), &values("v", 1)).await;
+    }
+    client.commit_transaction(wait::PATIENCE).unwrap();
+    wait::until("the markers", || {
+        [0, 1]
+            .iter()
+            .all(|it| watermarks(&broker, "t", *it).1 == 2)
+            .then_some(())
+    });
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":2}]}"#;
+    assert_eq!(
+        crate::cli::said(&broker, "delete-records --offset-json-file /dev/stdin", cut).0,
+        0
+    );
+    delete_topic(&broker, "t").await;
+    bucket.repair();
+    tool(&broker, RESTORE);
+    assert_eq!(
+        read_to_end(&broker, "t", 1, &[("isolation.level", "read_committed")]),
+        ["v-0"]
+    );
 }

@@ -44,6 +44,9 @@ async fn start(ctx: &RequestContext, request: NewRestore) -> Result<BackupAnswer
         };
         let wanted = Wanted {
             topic: request.source.clone(),
+            is_untiered: request.configs.iter().any(|it| {
+                it.name == "remote.storage.enable" && it.value.trim().eq_ignore_ascii_case("false")
+            }),
             until_ms: until
                 .map(|it| it.value.parse())
                 .transpose()

@@ -165,7 +165,12 @@ impl Partition {
         records: Bytes,
     ) -> Result<(), FollowError> {
         let space = &self.services.space;
-        let admitted = space.admit(self.append_for, records.len() as u64);
+        let what = if self.state(ReplicaState::is_being_restored) {
+            super::space::AppendFor::Restore
+        } else {
+            self.append_for
+        };
+        let admitted = space.admit(what, records.len() as u64);
         // This replica leaves the in-sync set, so that no commit waits for it.
         admitted.inspect_err(|_| self.update(ReplicaState::cannot_append))?;
         self.append_unchanged(epoch, log, records)

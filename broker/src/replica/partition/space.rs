@@ -7,7 +7,8 @@
 //! all else           accepted: checkpoints, metadata, deletes, retention, compaction, restarts
 //! ```
 //!
-//! An accepted produce request may itself use up to half of the reserve.
+//! An accepted produce request may itself use up to half of the reserve. The restore of a topic
+//! leaves one and a half times the reserve.
 //!
 //! When a disk is completely full, even deleting records fails, because it needs some space. So the
 //! broker refuses produce requests when only `storage.min.free.bytes` are left, and uses the rest
@@ -83,6 +84,8 @@ pub(crate) enum AppendFor {
     Clients,
     /// A topic of the broker itself, such as `__consumer_offsets`.
     TheBroker,
+    /// A topic that is being restored. It waits early, so that it stops no producer.
+    Restore,
 }
 
 /// The disk has too little space for an append. Nothing was appended; a retry may succeed.
@@ -153,9 +156,11 @@ impl DiskSpace {
         }
         let leaves =
             |part: u64| bytes.saturating_add(self.reserve_bytes / part) <= state.free_bytes;
+        let restore_floor = self.reserve_bytes.saturating_add(self.reserve_bytes / 2);
         let has_room = match what {
             AppendFor::Clients => state.low.is_none() && leaves(PRODUCE_FLOOR_PART),
             AppendFor::TheBroker => leaves(INTERNAL_FLOOR_PART),
+            AppendFor::Restore => bytes.saturating_add(restore_floor) <= state.free_bytes,
         };
         if has_room {
             state.free_bytes -= bytes;
@@ -163,7 +168,12 @@ impl DiskSpace {
             return Ok(());
         }
         let free_bytes = state.free_bytes;
-        if state.low.is_none() {
+        if what == AppendFor::Restore {
+            return Err(DiskNearlyFull {
+                free_bytes,
+                reserve_bytes: restore_floor,
+            });
+        } else if state.low.is_none() {
             self.begin_refusing(&mut state, now, LOW_MIN);
         }
         Err(DiskNearlyFull {

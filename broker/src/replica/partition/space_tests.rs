@@ -62,6 +62,15 @@ async fn produces_end_at_the_reserve_and_internal_topics_at_a_quarter_of_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restore_waits_before_it_stops_a_producer() {
+    let disk = ProbedDisk::default();
+    let space = with_free(&disk, 25 * MIB);
+    assert!(!admits(&space, AppendFor::Restore, 2 * MIB));
+    assert!(admits(&space, AppendFor::Restore, MIB));
+    assert!(admits(&space, AppendFor::Clients, MIB));
+}
+
+#[tokio::test(start_paused = true)]
 async fn appends_between_two_measurements_cannot_use_up_the_reserve() {
     let disk = ProbedDisk::default();
     let space = with_free(&disk, 40 * MIB);

@@ -8,8 +8,8 @@ use uuid::Uuid;
 use crate::tier::{Tier, stored};
 
 /// The restore points of one topic so far.
-#[derive(Default)]
 pub(super) struct Sizes {
+    is_untiered: bool,
     last: Option<MetadataImage>,
     partitions: Vec<Counted>,
 }
@@ -19,16 +19,30 @@ struct Counted {
     bytes: u64,
     /// The offsets below this one are counted.
     end: Option<i64>,
+    is_untiered: bool,
 }
 
 impl Sizes {
+    pub(super) const fn new(is_untiered: bool) -> Self {
+        Self {
+            is_untiered,
+            last: None,
+            partitions: Vec::new(),
+        }
+    }
+
     /// Adds the next restore point, and counts what only the one before it has.
     pub(super) async fn add(&mut self, tier: &Tier, image: MetadataImage, topic_id: Uuid) {
         let count = image
             .topic_by_id(topic_id)
             .map_or(0, |it| it.partitions.len());
-        self.partitions
-            .resize(count.max(self.partitions.len()), Counted::default());
+        self.partitions.resize(
+            count.max(self.partitions.len()),
+            Counted {
+                is_untiered: self.is_untiered,
+                ..Counted::default()
+            },
+        );
         if let Some(last) = &self.last {
             for (index, counted) in (0..).zip(&mut self.partitions) {
                 let pointer = last.tier.pointer_or_new(topic_id, index);
@@ -71,7 +85,7 @@ impl Counted {
             .unwrap_or_default();
         let in_tails: i64 = chunks.iter().map(|it| i64::from(it.1.block.len)).sum();
         // After the first tail, a restore copies segment objects through the log too.
-        let stays = pointer.is_tiered && self.bytes == 0;
+        let stays = pointer.is_tiered && !self.is_untiered && self.bytes == 0;
         let bytes = in_tails + if stays { 0 } else { pointer.bytes };
         self.bytes += (bytes as f64 * (end - from) as f64 / (end - start) as f64) as u64;
         self.end = Some(end);

@@ -38,6 +38,8 @@ pub(crate) struct Wanted {
     pub(crate) topic: TopicSelector,
     /// The end of a range of time.
     pub(crate) until_ms: Option<i64>,
+    /// Whether the request turns tiering off, so that all records go to the disks.
+    pub(crate) is_untiered: bool,
 }
 
 pub(super) async fn of(
@@ -56,7 +58,7 @@ pub(super) async fn of(
     };
     // The console and the operator ask for the very time of the point that they have shown.
     let mut wants_end = [-1, first.time_ms].contains(&wanted.topic.time_ms);
-    let mut sizes = Sizes::default();
+    let mut sizes = Sizes::new(wanted.is_untiered);
     if let Some(until_ms) = wanted.until_ms {
         check_range(tier, image, &first, &wanted.topic, until_ms)?;
         point = point_at(tier, until_ms.min(tier.clock.now_ms())).await?;

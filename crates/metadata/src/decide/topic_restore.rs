@@ -116,7 +116,7 @@ pub fn start(
     };
     let mut created =
         create_topics(image, &[new_topic(request, source)], rules, new_id).remove(0)?;
-    check_space(&created.records, source)?;
+    check_space(image, &created.records, source)?;
     let mut pointers = Vec::new();
     for record in &mut created.records {
         if let Record::Partition(new) = record {
@@ -155,8 +155,9 @@ pub fn start(
     Ok([vec![holds], created.records, pointers].concat())
 }
 
-/// Refuses a topic whose replicas would take the last tenth of a broker's free space.
-fn check_space(created: &[Record], source: &Source) -> Result<(), Refusal> {
+/// Refuses a topic whose replicas would take the last tenth of a broker's free space, together
+/// with those of the running restores.
+fn check_space(image: &MetadataImage, created: &[Record], source: &Source) -> Result<(), Refusal> {
     let mut needed = BTreeMap::<i32, u64>::new();
     for record in created {
         let Record::Partition(new) = record else {
@@ -167,16 +168,30 @@ fn check_space(created: &[Record], source: &Source) -> Result<(), Refusal> {
                 source.local_bytes.get(new.partition as usize).unwrap_or(&0);
         }
     }
+    let mut promised = BTreeMap::<i32, u64>::new();
+    for topic in image.topics.iter() {
+        for ((_, origin), state) in origins(image, topic).zip(&topic.partitions) {
+            for broker in state.replicas.iter().filter(|_| !origin.is_done) {
+                *promised.entry(broker.0).or_default() += origin.local_bytes.cast_unsigned();
+            }
+        }
+    }
     for (broker, bytes) in needed {
-        if let Some(free) = source
+        let promised = promised.get(&broker).copied().unwrap_or(0);
+        let free = source
             .free_bytes
             .get(&broker)
-            .filter(|it| **it / 10 * 9 < bytes)
-        {
+            .map(|it| it.saturating_sub(promised));
+        if let Some(free) = free.filter(|it| it / 10 * 9 < bytes) {
+            let beside = if 0 < promised {
+                " after the running restores"
+            } else {
+                ""
+            };
             let (bytes, free) = (bytes.div_ceil(1 << 20), free >> 20);
             let message = format!(
                 "The restored topic needs {bytes} MiB on broker {broker}, which has only {free} \
-                 MiB free. Add disk space or delete records, and try again."
+                 MiB free{beside}. Add disk space or delete records, and try again."
             );
             return Err(Refusal::new(ErrorCode::PolicyViolation, message));
         }
@@ -249,6 +264,11 @@ fn origin(image: &MetadataImage, request: &NewRestore, source: &Source, old: &Po
     let first = source.first.as_ref();
     let start = first.map(|it| it.1.get(old.partition as usize).copied().unwrap_or(0));
     Origin {
+        local_bytes: source
+            .local_bytes
+            .get(old.partition as usize)
+            .filter(|_| image.has_level_31())
+            .map_or(0, |it| it.cast_signed()),
         first_checkpoint: first.map_or(-1, |it| it.0),
         name: source.topic.name.to_string(),
         topic_id: source.topic.id,

@@ -58,10 +58,15 @@ fn restore(cluster: &Cluster, name: &str, time_ms: i64) -> Result<Vec<Record>, E
         topic: TopicImage::clone(image.topic("t").unwrap()),
         first: None,
         unfinished: Vec::new(),
-        local_bytes: Vec::new(),
-        free_bytes: std::collections::BTreeMap::new(),
+        local_bytes: vec![60],
+        free_bytes: [(1, 100), (2, 100)].into(),
     };
-    start(image, &request, &source, &SampleSchema, || NEW).map_err(|it| it.code)
+    let id = if name == "second" {
+        Uuid::from_u128(0x5ec)
+    } else {
+        NEW
+    };
+    start(image, &request, &source, &SampleSchema, || id).map_err(|it| it.code)
 }
 
 fn started() -> (Cluster, Pointer) {
@@ -83,6 +88,16 @@ fn only_the_same_request_may_find_its_name_taken() {
     ] {
         assert_eq!(restore(&cluster, name, time_ms), Err(code), "{name}");
     }
+}
+
+#[test]
+fn running_restores_count_against_the_free_space() {
+    let mut cluster = cluster(crate::features::DURABILITY, Phase::Owner);
+    cluster.commit(restore(&cluster, "new", 1000).unwrap());
+    assert_eq!(
+        restore(&cluster, "second", 1000),
+        Err(ErrorCode::PolicyViolation)
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ use odradek_metadata::{
     ConfigResource, EntryId, MetadataImage,
     decide::tier::pointers::raise_start,
     records::{ConfigRecord, PartitionRecord, Record, RemoveTopicRecord, TopicRecord},
-    tier_records::{Pointer, TailMark, TailRecord},
+    tier_records::{Pointer, Progress, TailMark, TailRecord},
 };
 use odradek_protocol::{
     message,
@@ -19,6 +19,9 @@ use odradek_protocol::{
     },
 };
 use uuid::Uuid;
+
+/// A time that leaves room for the differences between clocks.
+const FOR_EVER_MS: i64 = i64::MAX / 2;
 
 message! {
     /// See the module's documentation.
@@ -206,6 +209,9 @@ fn add_tails(image: &mut MetadataImage, topic_id: Uuid, endings: &[Ending]) {
                 };
             }
             raise_start(&mut pointer, it.start);
+            // No later record exists, so a marker that the backup lacks was deleted.
+            (pointer.progress.state, pointer.progress.complete_ms) =
+                (Progress::BEHIND, FOR_EVER_MS);
             apply(image, pointer);
         }
         for tail in &ending.tails {
