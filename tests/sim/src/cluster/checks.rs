@@ -86,6 +86,7 @@ impl Checks {
             let image = broker.metadata();
             for replica in &partitions {
                 self.read(start, broker, replica, &image, world)?;
+                self.states.follow_first_copy(replica, &image);
             }
             for (before, now) in self.images.follow(broker) {
                 safe_leaders::check(&now)?;

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use odradek_broker::simulation::{PartitionOffsets, SimulatedBroker};
+use odradek_metadata::MetadataImage;
 use odradek_protocol::records::{
     BatchRecords, Batches, RecordBatch,
     control::{EndTransactionMarker, Outcome},
@@ -88,6 +89,21 @@ impl SameState {
     /// The end of the committed batches of each partition.
     pub(crate) fn ends(&self) -> impl Iterator<Item = (PartitionId, i64)> {
         self.histories.iter().map(|(id, it)| (*id, it.end))
+    }
+
+    /// Forgets the batches that a mirror's first copy has dropped, because it may begin again above
+    /// its end. A complete copy must have no gap.
+    pub(crate) fn follow_first_copy(&mut self, replica: &PartitionOffsets, image: &MetadataImage) {
+        let (id, mirrors) = (PartitionId::of(replica), &image.mirrors);
+        let facts = mirrors.partition(id.topic_id(), id.partition);
+        if mirrors.state(id.topic_id()).is_mirrored()
+            && facts.is_none_or(|it| !it.is_complete)
+            && let Some(history) = self.histories.get_mut(&id)
+        {
+            history
+                .batches
+                .retain(|it| replica.log_start < it.header().next_offset());
+        }
     }
 
     /// The committed batches of a partition, and their end.
