@@ -3,10 +3,15 @@
 //! With `allow.everyone.if.no.acl.found=true`, the first ACL on a resource denies everybody else.
 //! Kafka hides the value of that config, so no rule here depends on it.
 
+use std::collections::BTreeSet;
+
 use odradek_protocol::{
+    ErrorCode,
     acl::{EVERY_NAME, Operation, PREFIXED, ResourceType},
-    messages::create_acls::AclCreation,
+    messages::{create_acls::AclCreation, metadata::MetadataResponse},
 };
+
+use crate::Selection;
 
 /// The authorizers that are known to obey a DENY.
 const OBEDIENT: [&str; 4] = [
@@ -26,6 +31,28 @@ pub const ENFORCEMENT_KEYS: [&str; 4] = [
 
 /// No topic or group has this name, and no ACL its start.
 pub const UNUSED_NAME: &str = "-.odradek-mirror-check";
+
+/// A name for each topic or prefix that has an ACL. A source lists no topic that its user may not
+/// describe, but refuses a question about such a name.
+pub fn probes(acls: &[AclCreation], topics: &Selection) -> BTreeSet<String> {
+    let named = acls.iter().filter(|it| {
+        it.resource_type == ResourceType::Topic.number() && it.resource_name != EVERY_NAME
+    });
+    let names = named.map(|it| match it.resource_pattern_type {
+        PREFIXED => format!("{}{UNUSED_NAME}", it.resource_name),
+        _ => it.resource_name.clone(),
+    });
+    names.filter(|it| topics.copies_topic(it)).collect()
+}
+
+/// The names of the [`probes`] that the source has refused. A prefix ends with `*`.
+pub fn hidden(answer: &MetadataResponse) -> impl Iterator<Item = String> {
+    let refused = answer
+        .topics
+        .iter()
+        .filter(|it| it.error_code == ErrorCode::TopicAuthorizationFailed);
+    refused.filter_map(|it| Some(it.name.as_ref()?.replace(UNUSED_NAME, "*")))
+}
 
 /// The ACLs of `excluded` principals whose resources have no other ACL.
 pub fn loses_all_acls<'a>(

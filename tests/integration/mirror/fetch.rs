@@ -14,7 +14,13 @@ use odradek_client::admin::{
 use odradek_harness::{broker::Broker, certificates::Authority, port, wait};
 use odradek_protocol::{TopicPartition, records::BatchBuilder};
 
-use super::{NAME, Pair, admin, disguise::Disguise, log, setup};
+use super::{
+    NAME, Pair, admin,
+    disguise::Disguise,
+    imitation::{Imitation, Kind},
+    log, setup,
+    tool::says,
+};
 use crate::{
     bucket::append,
     cli::said,
@@ -168,6 +174,33 @@ async fn a_recreated_topic_does_not_continue_its_copy_when_fetches_have_only_nam
     pair.target.start_again();
     problem(&pair, "recopy").await;
     assert_eq!(copied(&pair, "t"), [0, 1]);
+}
+
+#[tokio::test]
+async fn an_empty_copy_without_a_topic_id_does_not_continue_with_another_topic() {
+    let pair = Pair::start();
+    create_topic(&pair.source, "t", 1, &[]).await;
+    append(&pair.source, "t", 0..5);
+    mirror_from(
+        &pair,
+        Imitation::start(&pair.source.bootstrap(), Kind::Redpanda).bootstrap(),
+    )
+    .await;
+    pair.wait_in_sync("t").await;
+    delete_records(&pair.source, "t", 5).await;
+    pair.status_when("an empty copy", |_| {
+        watermarks(&pair.target, "t", 0) == (5, 5)
+    })
+    .await;
+    says(&pair.target, "pause", "");
+    delete_topic(&pair.source, "t").await;
+    create_topic(&pair.source, "t", 1, &[]).await;
+    append(&pair.source, "t", 0..9);
+    for _ in 0..2 {
+        says(&pair.target, "resume", "");
+        problem(&pair, "re-created").await;
+    }
+    assert_eq!(watermarks(&pair.target, "t", 0), (5, 5));
 }
 
 fn copy(from: &Path, to: &Path) {

@@ -550,3 +550,33 @@ async fn a_group_that_is_deleted_after_a_switch_ends_in_its_first_cluster() {
     says(&pair.source, "resume", "");
     wait_for_offset(&pair.source, "g", None);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_topic_that_the_mirror_may_not_see_blocks_the_end_of_the_move() {
+    let class = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let open = setup()
+        .set("authorizer.class.name", class)
+        .set("allow.everyone.if.no.acl.found", "true");
+    let pair = Pair::start_with(open, setup());
+    create_topic(&pair.source, "t", 1, &[]).await;
+    pair.mirror(&[".*"]).await;
+    pair.wait_in_sync("t").await;
+    change_acl(
+        &pair.source,
+        "add",
+        "--allow-principal User:bob --topic refunds",
+    );
+    change_acl(
+        &pair.source,
+        "add",
+        &format!("--allow-principal User:bob {PREFIX} hr."),
+    );
+    for name in ["refunds", "hr.*"] {
+        wait_for_reason(&pair, name, "TopicHidden").await;
+    }
+    fails(
+        &pair.target,
+        "promote --all-topics --producers-stopped",
+        "is not copied",
+    );
+}

@@ -8,7 +8,7 @@ use odradek_metadata::{
     },
     mirror::Change,
 };
-use odradek_mirror::acls::{UNUSED_NAME, covers, loses_all_acls};
+use odradek_mirror::acls::{UNUSED_NAME, covers, hidden, loses_all_acls, probes};
 use odradek_protocol::{
     ErrorCode,
     acl::{ANY, ResourceType},
@@ -24,7 +24,7 @@ use odradek_protocol::{
 use super::{
     context::Context,
     findings::{Findings, check, condense, problem, unanswered},
-    observation::Stored,
+    observation::{HIDDEN, SourceTopics, Stored},
 };
 use crate::mirror::source::Source;
 
@@ -130,6 +130,30 @@ fn frozen(image: &MetadataImage, stored: &Stored) -> Option<String> {
     Some(format!(
         "an ACL here denies all writes to {count} copied topic(s), such as {first}"
     ))
+}
+
+/// Reports the selected topics that the source hides, as far as its ACLs name them.
+pub(super) async fn find_hidden(
+    source: &Source,
+    stored: &Stored,
+    found: &SourceTopics,
+    findings: &mut Findings,
+) -> Result<(), MirrorProblem> {
+    let known = acls(&source.any().await?, &any_acl()).await.ok().flatten();
+    let mut names = probes(&known.unwrap_or_default(), &stored.selection()?);
+    names.retain(|it| {
+        !found.contains_key(it)
+            && stored.topic(it).is_none()
+            && !stored.mirror.retired_topics.contains(it)
+    });
+    if !names.is_empty() {
+        for name in hidden(&source.metadata(Some(&Vec::from_iter(names))).await?) {
+            let message = "an ACL of the source names it, and the mirror's user may not see if \
+                           it exists; run `odradek mirror check --grants` again, or exclude it";
+            findings.add(&name, problem(HIDDEN, message));
+        }
+    }
+    Ok(())
 }
 
 /// The change that gives new copies their ACLs, if the mirror copies ACLs.

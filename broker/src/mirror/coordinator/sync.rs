@@ -135,7 +135,15 @@ async fn discover(ctx: &Context, mut stored: Stored) -> Result<Findings, MirrorP
         stored = ctx.identify(cluster.cluster_id.unwrap_or_default()).await?;
     }
     let found = observe::for_sync(&ctx.source(&stored), &stored).await?;
-    topics(ctx, &stored, &found).await
+    let mut findings = topics(ctx, &stored, &found).await?;
+    Box::pin(access::find_hidden(
+        &ctx.source(&stored),
+        &stored,
+        &found,
+        &mut findings,
+    ))
+    .await?;
+    Ok(findings)
 }
 
 /// Creates or updates the copies of these topics.

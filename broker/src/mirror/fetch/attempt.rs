@@ -125,13 +125,12 @@ impl Attempt {
             return Ok(Step::Ask(Question::Range));
         }
         let mut state = self.copy.state.lock();
-        let was_missing = std::mem::take(&mut state.was_missing);
-        if was_missing
-            && self.copy.name.topic_id.is_nil()
+        state.was_missing = false;
+        if self.copy.name.topic_id.is_nil()
             && start < position.start
             && position.end <= position.start
         {
-            // No batch is left to compare, and the topic has returned with the earlier offsets.
+            // No batch is left to compare, and the source has offsets again that it had deleted.
             return Err(Failure::Recreated.into());
         }
         if position.end < offset && start < offset {

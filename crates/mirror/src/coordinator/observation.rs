@@ -29,6 +29,8 @@ pub const DIVERGED: &str = "Diverged";
 pub const EXISTS: &str = "TopicExists";
 /// The reason for a topic whose copy was promoted and then deleted.
 pub const RETIRED: &str = "PromotedAndDeleted";
+/// The reason for a topic that the source may have, but does not show.
+pub const HIDDEN: &str = "TopicHidden";
 /// The reason for a promoted topic whose original has got more records.
 pub const LATE_WRITES: &str = "LateWrites";
 /// The reason for a partition that is not copied any further.

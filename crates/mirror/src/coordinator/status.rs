@@ -21,7 +21,7 @@ use super::{
     findings::{Findings, condense, problem},
     lag::Lags,
     observation::{
-        FAILED, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, Stored, Topic,
+        FAILED, HIDDEN, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, Stored, Topic,
     },
 };
 
@@ -46,6 +46,15 @@ pub fn observed(
     began: Instant,
 ) -> MirrorStatus {
     let mut topics = observed_topics(seen, lags, began);
+    for (name, problems) in findings.iter().flat_map(|it| &it.topic_problems) {
+        if problems.iter().any(|it| it.reason == HIDDEN) {
+            topics.entry(name).or_insert_with(|| MirrorTopicStatus {
+                name: name.clone(),
+                state: state::SKIPPED,
+                ..Default::default()
+            });
+        }
+    }
     let recent: Vec<_> = findings
         .iter()
         .filter(|it| it.valid_until.is_none_or(|it| began <= it))

@@ -1,17 +1,15 @@
 //! Reads the ACLs of a source, and finds out whom they bind.
 
-use std::collections::BTreeSet;
-
 use odradek_client::{
     Admin, Error, ErrorCode,
     admin::acls::{AclBinding, AclFilter},
 };
 use odradek_mirror::{
     Selection,
-    acls::{Enforcement, UNUSED_NAME, covers},
+    acls::{Enforcement, UNUSED_NAME, covers, hidden, probes},
 };
 use odradek_protocol::{
-    acl::{DENY, EVERY_NAME, Operation, PREFIXED, ResourceType},
+    acl::{DENY, Operation, ResourceType},
     messages::{
         create_acls::AclCreation,
         describe_groups::DescribeGroupsRequest,
@@ -182,26 +180,9 @@ impl Survey<'_> {
 
     /// The source leaves out the topics that the user may not describe. Its ACLs still name them.
     async fn hidden_topics(&mut self, acls: &[AclCreation], topics: &Selection) {
-        let named = acls.iter().filter(|it| {
-            it.resource_type == ResourceType::Topic.number() && it.resource_name != EVERY_NAME
-        });
-        let names = named.map(|it| match it.resource_pattern_type {
-            PREFIXED => format!("{}{UNUSED_NAME}", it.resource_name),
-            _ => it.resource_name.clone(),
-        });
-        let names: BTreeSet<_> = names.filter(|it| topics.copies_topic(it)).collect();
-        match describe(self.source, names).await {
+        match describe(self.source, probes(acls, topics)).await {
             Ok(described) => {
-                for topic in described
-                    .topics
-                    .iter()
-                    .filter(|it| it.error_code == ErrorCode::TopicAuthorizationFailed)
-                {
-                    let name = topic
-                        .name
-                        .as_deref()
-                        .unwrap_or_default()
-                        .replace(UNUSED_NAME, "*");
+                for name in hidden(&described) {
                     self.missing
                         .add("READ on topics that the mirror would not even see", name);
                 }
