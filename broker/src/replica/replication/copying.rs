@@ -79,6 +79,14 @@ pub(super) async fn take_over(
             let Some(followed) = session.get(key) else {
                 continue;
             };
+            if !data.records.is_empty() && followed.has_moved() {
+                // A compacted log would take the missing offsets for a gap.
+                copied.push((
+                    key,
+                    failed(followed, &"the log has changed since the request"),
+                ));
+                continue;
+            }
             match job(followed, &data) {
                 Ok(Job::Append(fetched)) => {
                     let has_records = !fetched.records.is_empty();

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{
     copying::{self, Copied},
     endpoints::{FetcherKind, LeaderEndpoint, Route, Unreachable},
-    session::{FetchSession, Key, pause},
+    session::{FetchSession, Followed, Key, pause},
 };
 use crate::{
     disk::FetcherThread,
@@ -213,6 +213,9 @@ impl ReplicaFetcher<'_> {
                 Copied::Failed => {
                     let pause_max = self.config().fetch_pause_max;
                     self.session.failed(key, now, pause_max);
+                    if self.session.get(key).is_some_and(Followed::has_moved) {
+                        self.check_route(key, fetchers);
+                    }
                 }
             }
         }

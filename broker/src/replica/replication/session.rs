@@ -72,6 +72,12 @@ impl Followed {
         self.partition.following() == Some(self.following)
     }
 
+    /// Whether the log no longer ends where it was asked for. Another fetcher may have changed it,
+    /// while the partition was changing its route.
+    pub(super) fn has_moved(&self) -> bool {
+        self.partition.sound_end() != self.told.1
+    }
+
     /// Whether the next error is the first one that an election does not explain.
     pub(super) const fn is_failing_long(&self) -> bool {
         self.failures == FAILURES_OF_ELECTION
