@@ -123,6 +123,7 @@ async fn offsets_follow_the_source_until_the_group_commits_here() {
     pair.status_when("a problem before any promotion", |status| {
         let mut problems = status.problems.iter();
         problems.any(|it| it.message.contains("has read further"))
+            && status.state == odradek_client::admin::mirrors::MirrorState::Copying
     })
     .await;
     promotion_waits_for(&pair, "has read further in the source").await;

@@ -580,3 +580,20 @@ async fn a_new_topic_that_the_mirror_may_not_see_blocks_the_end_of_the_move() {
         "is not copied",
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rules_of_a_discarded_rehearsal_follow_the_next_mirror() {
+    let pair = Pair::start_with(with_acls(), with_acls());
+    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    create_topic(&pair.source, "t", 1, &[]).await;
+    grant(&there, "bob", "t", 1.0).await;
+    create(&pair.target, &pair.source, "t --acls --quotas");
+    pair.wait_in_sync("t").await;
+    says(&pair.target, "pause", "");
+    delete_topic(&pair.target, "t").await;
+    says(&pair.target, "delete", "");
+    revoke(&there, "bob").await;
+    create(&pair.target, &pair.source, "t --acls --quotas");
+    pair.wait_in_sync("t").await;
+    assert_eq!(access_of(&here, "bob").await, (false, None));
+}

@@ -114,7 +114,9 @@ pub(super) async fn groups(ctx: &Context, stored: &Stored) -> Result<Findings, M
         notes: report.notes(),
         groups: report.count(),
         with_offsets: if report.is_complete() {
-            stored.copies()
+            let topics = stored.topics().into_iter();
+            let settled = topics.filter(|it| it.is_copy() && !report.is_overtaken(it.name()));
+            settled.map(|it| it.image.id).collect()
         } else {
             BTreeSet::new()
         },

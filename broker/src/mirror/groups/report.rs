@@ -40,6 +40,12 @@ impl GroupsReport {
         !self.is_partial && self.problems.is_empty()
     }
 
+    /// Whether a group would repeat records of this topic if it started here.
+    pub(crate) fn is_overtaken(&self, topic: &str) -> bool {
+        let mut unsettled = self.unsettled.get(topic).into_iter().flatten();
+        unsettled.any(|it| self.overtaken.contains(it))
+    }
+
     /// The reasons against a planned promotion of this topic.
     pub(crate) fn blockers(&self, topic: &str) -> Vec<String> {
         first(

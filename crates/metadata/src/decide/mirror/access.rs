@@ -192,6 +192,63 @@ pub(super) fn share(
     Ok(changed.into_iter().map(record).collect())
 }
 
+/// The owner of the ledger between two mirrors of one source. No mirror can have this name.
+fn estate(cluster_id: &str) -> String {
+    format!("/{cluster_id}")
+}
+
+/// Empties the ledger of a deleted mirror. The next mirror of its source gets the entries, so the
+/// copies follow again. Rules that a promoted topic may need belong to this cluster from now on.
+pub(super) fn bequeath(image: &MetadataImage, mirror: &MirrorRecord) -> Vec<Record> {
+    let has_promoted = image.mirrors.topics_of(&mirror.name).next().is_some();
+    let of_topics = image.acls.iter().filter(|it| names_topic(it.0));
+    let of_topics: BTreeSet<_> = of_topics
+        .map(|(pattern, rule)| acl_key(pattern, rule))
+        .collect();
+    let is_kept = |key: &str| {
+        let is_rule = key.starts_with(ACL) || key.starts_with(QUOTA);
+        image.has_level_31()
+            && (key.starts_with(FORMER_FENCE)
+                || of_topics.contains(key)
+                || is_rule && !has_promoted)
+    };
+    move_ledger(
+        image,
+        &mirror.name,
+        &estate(&mirror.source_cluster_id),
+        is_kept,
+    )
+}
+
+/// Gives a new mirror the entries that [`bequeath`] has kept for its source.
+pub(super) fn inherit(image: &MetadataImage, mirror: &str, cluster_id: &str) -> Vec<Record> {
+    move_ledger(image, &estate(cluster_id), mirror, |_| true)
+}
+
+fn move_ledger(
+    image: &MetadataImage,
+    from: &str,
+    to: &str,
+    is_kept: impl Fn(&str) -> bool,
+) -> Vec<Record> {
+    let mut records = Vec::new();
+    for (key, value) in image.mirrors.ledger(from) {
+        let entry = |mirror: &str, value| {
+            MirrorLedgerRecord {
+                mirror: mirror.to_owned(),
+                key: key.to_owned(),
+                value,
+            }
+            .into()
+        };
+        records.push(entry(from, None));
+        if is_kept(key) {
+            records.push(entry(to, Some(value.to_owned())));
+        }
+    }
+    records
+}
+
 /// `acls` and `quotas` are all that the source has, or `None` if they are unknown. The caller
 /// leaves out the ACLs that name a topic which the mirror does not select.
 pub fn copy_access(

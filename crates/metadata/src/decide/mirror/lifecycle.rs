@@ -10,7 +10,7 @@ use super::{
 use crate::{
     decide::{Refusal, producer_ids},
     image::MetadataImage,
-    mirror::{MirrorLedgerRecord, MirrorRecord, Settings},
+    mirror::{MirrorRecord, Settings},
 };
 
 /// With `.properties`, the name must fit a file name and a key of a Secret.
@@ -99,10 +99,7 @@ pub(super) fn delete(image: &MetadataImage, name: &str) -> Decision {
     for topic in image.mirrors.topics_of(name) {
         records.extend(edited(&**topic, |it| it.mirror.clear()));
     }
-    for (key, _) in image.mirrors.ledger(name) {
-        let (mirror, key, value) = (name.to_owned(), key.to_owned(), None);
-        records.push(MirrorLedgerRecord { mirror, key, value }.into());
-    }
+    records.extend(super::access::bequeath(image, lookup::mirror(image, name)?));
     Ok(records)
 }
 
@@ -122,9 +119,13 @@ pub(super) fn identify(image: &MetadataImage, name: &str, cluster_id: &str) -> D
              Correct the address, or create another mirror."
         )
     } else {
-        return Ok(edited(mirror, |it| {
+        let mut records = edited(mirror, |it| {
             cluster_id.clone_into(&mut it.source_cluster_id);
-        }));
+        });
+        if known.is_empty() {
+            records.extend(super::access::inherit(image, name, cluster_id));
+        }
+        return Ok(records);
     };
     Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
 }
