@@ -225,7 +225,8 @@ async fn lose_a_marker(fold_ms: &str, loses_snapshots: bool) {
     send("committed", 4).await;
     client.commit_transaction(PATIENCE).unwrap();
     wait::until("all is written", || {
-        (watermarks(&broker, "t", 0).1 == 6).then_some(())
+        (read_to_end(&broker, "t", 0, &[("isolation.level", "read_uncommitted")]).len() == 4)
+            .then_some(())
     });
     wait_for_backup(&broker);
     broker.stop();
