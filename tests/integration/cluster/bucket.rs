@@ -142,6 +142,35 @@ async fn the_followers_of_a_restored_partition_get_its_records_from_the_leader()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lost_object_keeps_no_replicated_partition_offline_after_a_restore() {
+    let bucket = Bucket::new();
+    let cluster = start(&bucket, &[]);
+    cluster.create_topic("plain").await;
+    let mut tails = Vec::new();
+    for prefix in ["first", "lost", "last"] {
+        send_all(&cluster.producer(), "plain", Some(0), &values(prefix, 1)).await;
+        cluster.brokers.iter().for_each(wait_for_backup);
+        tails.push(bucket.objects(".tail"));
+    }
+    let id = cluster_id(cluster.broker(1));
+    drop(cluster);
+    for second in tails[1].iter().filter(|it| !tails[0].contains(it)) {
+        fs::remove_file(second).unwrap();
+    }
+
+    let mut cluster = start(&bucket, &[("tier.restore.cluster.id", id.leak())]);
+    for node in NODES {
+        cluster.broker_mut(node).allow_error("lost");
+    }
+    send_all(&cluster.producer(), "plain", Some(0), &values("new", 1)).await;
+    cluster.wait_for("plain", |it| it.isr.len() == 3).await;
+    assert_eq!(
+        read_to_end(cluster.broker(1), "plain", 0, &[]),
+        ["first", "last", "new"].map(|it| texts(it, 1)).concat()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket_lack() {
     repair_from_a_follower(false).await;
 }

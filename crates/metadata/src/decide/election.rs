@@ -124,7 +124,8 @@ pub(super) enum Event<'a> {
     /// This replica has lost records: either its unflushed records, or all of them.
     Lost { broker: BrokerId, everything: bool },
     /// A replica reports its log. If there is a leader, the replica refuses to follow it, and the
-    /// leader loses the partition until the logs are compared.
+    /// leader loses the partition until the logs are compared. A leader that reports its own log
+    /// lacks records, and asks whether another replica has them.
     Reported(&'a ReplicaLog),
     /// A person accepts the loss of records, if the partition has no leader.
     UncleanElection,
@@ -178,13 +179,15 @@ fn follow_up(
     next.elr.retain(|id| !has_enough && !next.isr.contains(id));
     let has_arrived = arrive(&mut next, brokers, rules);
     leaderless::prune(&mut next, has_enough || has_arrived);
-    if next == *present {
+    // A replica that disputes its leader waits for a new epoch, also if that leader wins at once.
+    let is_disputed = matches!(event, Event::Reported(_)) && present.leader.is_some();
+    if next == *present && !is_disputed {
         return None;
     }
     // A removed replica deletes its log. If it is added again, its older fetches must not count, or
     // it would join the in-sync set with an empty log.
     let is_removed = |id| !next.replicas.contains(id);
-    if next.leader != present.leader || present.replicas.iter().any(is_removed) {
+    if is_disputed || next.leader != present.leader || present.replicas.iter().any(is_removed) {
         next.leader_epoch = present.leader_epoch.next();
     }
     next.partition_epoch = present.partition_epoch.next();
@@ -225,6 +228,12 @@ fn after_event(
         recovery.logs.retain(|it| it.broker_id != report.broker_id);
         recovery.logs.push(report.clone());
         recovery.logs.sort_by_key(|it| it.broker_id);
+        if partition.leader == Some(BrokerId(report.broker_id)) {
+            let others = intact.clone().filter(|id| Some(*id) != partition.leader);
+            recovery.unverified = others
+                .filter(|id| !recovery.overruled.contains(id))
+                .collect();
+        }
     }
     let last_leader = partition.leader.or(partition.last_known_leader);
     PartitionImage {

@@ -124,8 +124,11 @@ fn choose(
             return Some((last, Certainty::MostComplete));
         }
     } else if let Ok(best) = comparison.safe_choice() {
-        let complete = comparison.complete();
-        let certainty = complete.map_or(Certainty::MostComplete, |_| Certainty::Complete);
+        let certainty = if comparison.complete().is_some() || comparison.covers_eligible(best) {
+            Certainty::Complete
+        } else {
+            Certainty::MostComplete
+        };
         return Some((best, certainty));
     } else if let Some(best) = comparison.synced_choice(enough) {
         return Some((best, Certainty::Complete));

@@ -84,6 +84,11 @@ impl<'a> LogComparison<'a> {
             if let Some(last) = last.filter(|id| self.is_expected(*id)) {
                 return Err(Obstacle::WaitsFor(vec![last]));
             }
+            let unverified = self.partition.recovery().unverified.iter().copied();
+            let expected: Vec<_> = unverified.filter(|id| self.is_expected(*id)).collect();
+            if !expected.is_empty() {
+                return Err(Obstacle::WaitsFor(expected));
+            }
             return self.best_active().ok_or(Obstacle::Diverged);
         }
         let replicas = self.partition.replicas.iter().copied();
@@ -117,6 +122,18 @@ impl<'a> LogComparison<'a> {
         self.readable_log(leader).is_some_and(|leaders| {
             self.synced()
                 .any(|log| log.log_end <= agreed_end(log, leaders))
+        })
+    }
+
+    /// Whether `leader` has all records of an eligible replica that no report contradicts. After a
+    /// restart, that replica reports its log before its broker is active.
+    pub(super) fn covers_eligible(&self, leader: BrokerId) -> bool {
+        self.readable_log(leader).is_some_and(|leaders| {
+            self.readable().any(|(id, log)| {
+                self.is_eligible(id)
+                    && self.has_committed(log)
+                    && log.log_end <= agreed_end(log, leaders)
+            })
         })
     }
 

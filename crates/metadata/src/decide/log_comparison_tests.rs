@@ -181,6 +181,18 @@ fn an_eligible_replica_ends_the_wait_for_the_others() {
 }
 
 #[test]
+fn no_loss_is_reported_if_the_leader_has_all_records_of_a_fenced_eligible_replica() {
+    let mut cluster = all_down();
+    reboot(&mut cluster, 2, log(&[(0, 0)], 100, 90));
+    reboot(&mut cluster, 3, log(&[(0, 0)], 90, 90));
+    cluster.restart(1);
+    cluster.report_log(0, 1, log(&[(0, 0)], 100, 100));
+    assert_eq!(cluster.state(0), (Some(2), vec![2], vec![1]));
+    assert_eq!(cluster.partition(0).losses, []);
+    assert!(!cluster.partition(0).is_recovering);
+}
+
+#[test]
 fn the_high_watermark_of_an_unreadable_log_counts() {
     let mut cluster = all_down();
     reboot(&mut cluster, 1, log(&[(0, 0)], 100, 100));
@@ -220,6 +232,33 @@ fn a_leader_with_all_committed_records_wins_a_dispute_for_good() {
     cluster.report_log(0, 1, log(&[(0, 0), (2, 100)], 105, 100));
     assert_eq!(cluster.state(0), (Some(1), vec![1], vec![2, 3]));
     assert_eq!(doubts(&cluster), (vec![3], vec![]));
+}
+
+#[test]
+fn a_leader_that_reports_its_own_log_is_compared_with_all_active_replicas() {
+    for (longest, leader) in [(100, 1), (120, 3)] {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        cluster.report_log(0, 1, log(&[(0, 0)], 100, 100));
+        assert_eq!(obstacle(&cluster), waits_for(&[2, 3]));
+        cluster.report_log(0, 2, log(&[(0, 0)], 100, 100));
+        assert_eq!(obstacle(&cluster), waits_for(&[3]));
+        cluster.report_log(0, 3, log(&[(0, 0)], longest, longest));
+        assert_eq!(cluster.state(0).0, Some(leader));
+        assert_eq!(cluster.partition(0).losses, []);
+    }
+}
+
+#[test]
+fn a_leader_that_wins_its_own_dispute_at_once_gets_a_new_epoch() {
+    let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+    cluster.fence_all(&[2, 3]);
+    for _ in 0..2 {
+        let epoch = cluster.partition(0).leader_epoch;
+        cluster.report_log(0, 1, log(&[(0, 0)], 100, 100));
+        assert_eq!(cluster.state(0).0, Some(1));
+        assert_eq!(cluster.partition(0).leader_epoch, epoch.next());
+        assert_eq!(doubts(&cluster), (vec![2, 3], vec![]));
+    }
 }
 
 #[test]

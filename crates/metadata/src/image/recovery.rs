@@ -11,8 +11,9 @@ pub struct Recovery {
     /// Replicas that were in sync or eligible, and may have lost the end of their logs since
     /// (KIP-966). A replica with a new disk is not listed.
     pub last_known_elr: Vec<BrokerId>,
-    /// Replicas that were away when a leader was elected from outside the in-sync set. Nobody has
-    /// compared the logs, so they may have committed records that the leader lacks.
+    /// Replicas that were away when a leader was elected from outside the in-sync set, or whose
+    /// leader has found its own log too short. Nobody has compared the logs, so they may have
+    /// committed records that the leader lacks.
     pub unverified: Vec<BrokerId>,
     /// Replicas that an unclean election allows to drop committed records.
     pub overruled: Vec<BrokerId>,
