@@ -534,13 +534,20 @@ fn lost_leader_epochs_are_rebuilt_from_the_batches() {
     let path = place.file("leader-epoch-checkpoint");
     let sound = std::fs::read_to_string(&path).unwrap();
     assert_eq!(sound, "0\n3\n3 0\n5 2\n8 3\n");
-    for previous_stop in [PreviousStop::Clean, PreviousStop::PageCacheLost] {
+    // The snapshot of the producers is at the end, so nothing is replayed.
+    let stops = [
+        (PreviousStop::Clean, 5),
+        (PreviousStop::PageCacheLost, 5),
+        (PreviousStop::ProcessDied, 2),
+        (PreviousStop::ProcessDied, 0),
+    ];
+    for (previous_stop, recovery_point) in stops {
         for damaged in [None, Some(""), Some(&sound[..9]), Some("0\n1\n3 0\n")] {
             match damaged {
                 Some(text) => std::fs::write(&path, text).unwrap(),
                 None => std::fs::remove_file(&path).unwrap(),
             }
-            let (_, recovery) = place.try_open(previous_stop, 5).unwrap();
+            let (_, recovery) = place.try_open(previous_stop, recovery_point).unwrap();
             assert_eq!(recovery.suspect_from, None);
             assert_eq!(
                 std::fs::read_to_string(&path).unwrap(),
