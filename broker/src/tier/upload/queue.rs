@@ -63,6 +63,8 @@ struct Known {
     is_running: bool,
     /// The sequence of the pointer when an upload last failed, and the error.
     failed: Option<(i64, TierError)>,
+    /// The same sequence, also after a later upload that has found nothing to do.
+    orphans_at: Option<i64>,
 }
 
 pub(super) async fn run(tier: &Arc<Tier>) {
@@ -88,7 +90,12 @@ impl Queue {
             return;
         };
         let led = tier.all_led();
-        let (known, may_write) = (self.remember(&led), tier.may_write(claim));
+        let is_elected = |folder: &Folder| {
+            let topic = image.topic_by_id(folder.topic_id);
+            let partition = topic.and_then(|it| it.partition(folder.partition));
+            partition.is_some_and(|it| it.leader == Some(tier.config.node_id))
+        };
+        let (known, may_write) = (self.remember(&led, is_elected), tier.may_write(claim));
         let due = if may_write {
             find_due(tier, &led, &known).await
         } else {
@@ -99,7 +106,8 @@ impl Queue {
         for (led, known) in led.iter().zip(&known) {
             let (due, failed) = (due.get(&led.folder()), known.failed.as_ref());
             let failed = failed.filter(|(sequence, _)| *sequence == led.pointer.sequence);
-            let has_orphans = failed.is_some() && due.is_none() && !known.is_running && may_write;
+            let is_idle = due.is_none() && !known.is_running && may_write;
+            let has_orphans = is_idle && known.orphans_at == Some(led.pointer.sequence);
             let rests = failed.is_some_and(|(_, error)| {
                 !error.stops_all() && !matches!(error, TierError::Outdated)
             }) && known.tried_at.elapsed() < TICKS_AFTER_FAILURE * tier.tick();
@@ -137,8 +145,9 @@ impl Queue {
         }
     }
 
-    /// Forgets the partitions that this broker no longer leads. Returns the state of each of `led`.
-    fn remember(&self, led: &[Led]) -> Vec<Known> {
+    /// Returns the state of each of `led`, and forgets the other partitions. A leader that cannot
+    /// serve for a while `is_elected` still, and nobody else knows its orphans.
+    fn remember(&self, led: &[Led], is_elected: impl Fn(&Folder) -> bool) -> Vec<Known> {
         let (state, now) = (&mut *self.state.lock(), Instant::now());
         let mut before = std::mem::take(&mut state.known);
         let new = || Known {
@@ -147,12 +156,13 @@ impl Queue {
             forced_at: None,
             is_running: false,
             failed: None,
+            orphans_at: None,
         };
         let known: Vec<_> = led
             .iter()
             .map(|it| before.remove(&it.folder()).unwrap_or_else(new))
             .collect();
-        before.retain(|_, known| known.is_running);
+        before.retain(|folder, it| it.is_running || it.orphans_at.is_some() && is_elected(folder));
         state.known = before;
         state
             .known
@@ -210,6 +220,7 @@ impl Queue {
             (known.is_running, known.tried_at) = (false, now);
             known.failed = uploaded.clone().err().map(|it| (led.pointer.sequence, it));
             match (due.cause, &uploaded) {
+                (_, Err(_)) => known.orphans_at = Some(led.pointer.sequence),
                 (Cause::Rewrite, Ok(())) => known.rewritten_at = now,
                 // A repair may have taken its turn.
                 (Cause::LocalRetention, Ok(())) if has_grown => known.forced_at = Some(now),
