@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use odradek_broker::simulation::SimulatedBroker;
 use odradek_tier::{memory::MemoryStore, names};
 
 use super::{
@@ -46,6 +47,9 @@ pub(super) struct Bucket {
     rival: Host,
     /// When the final read began, and the objects of that time that may be orphans.
     suspects: Option<(u64, BTreeSet<String>)>,
+    /// When a transaction was last seen open. A restore may abort one whose marker is younger than
+    /// the stated loss.
+    open_ms: u64,
 }
 
 impl Bucket {
@@ -63,8 +67,8 @@ impl Bucket {
             age: BackupAge::default(),
             damage: None,
             last_troubled: None,
-
             suspects: None,
+            open_ms: 0,
         }
     }
 
@@ -117,6 +121,11 @@ impl Bucket {
     fn check(&mut self, hosts: &[Host], checks: &Checks, world: &mut World) -> Result<(), String> {
         let (now_ms, objects, image) = (world.now_ms, self.cloud.objects(), checks.newest_image());
         self.age.note(now_ms, checks.committed_ends());
+        let brokers = hosts.iter().filter_map(Host::broker);
+        let mut replicas = brokers.flat_map(SimulatedBroker::partitions);
+        if replicas.any(|it| it.is_leader && it.last_stable < it.high_watermark) {
+            self.open_ms = now_ms;
+        }
         let named = named_objects::check(&objects, image);
         if let Some(loss) = self.loss.as_mut().filter(|it| it.has_happened(now_ms)) {
             loss.check_evictions(&self.cloud, hosts)?;
@@ -148,6 +157,9 @@ impl Bucket {
     /// This must succeed some time after the final read has begun.
     pub(super) fn check_end(&self, now_ms: u64) -> Result<(), String> {
         self.damage.clone().map_or(Ok(()), Err)?;
+        if now_ms < self.open_ms + CHECK_INTERVAL_MS + LOSS_MS_MAX {
+            return Err(format!("a transaction was open at {} ms", self.open_ms));
+        }
         match &self.suspects {
             // The last faults must be older than the stated loss, with time for slow requests.
             Some((began_ms, orphans))

@@ -42,6 +42,7 @@ impl TieredRecords {
             &*replica.topic,
             format!("{}-{}", replica.topic, replica.partition),
         );
+        let end = self.note_end(replica);
         let is_tiered = newest
             .configs
             .of_topic(topic)
@@ -63,7 +64,6 @@ impl TieredRecords {
                 replica.local_start
             ));
         }
-        let end = self.note_end(replica);
         let start_max = match topic {
             SIZED => (end - RECORDS_KEPT).max(0),
             _ if topic == SCRATCH || updater::TOPICS.contains(&topic) => end,

@@ -67,7 +67,8 @@ impl Group {
         let found = fetch_offset(&mut Caller::new(site)).await?;
         let last = self.committed.replace(found);
         let is_right = match forced_end {
-            None => found == last,
+            // A copy drops an epoch that the partition here has not passed yet.
+            None => found == last || found == last.map(|(offset, _)| (offset, -1)),
             Some(end) => found.is_none_or(|(offset, _)| {
                 offset == end || offset < end && self.sent.borrow().contains(&offset)
             }),
