@@ -14,7 +14,7 @@ for user in admin alice mirror; do
         --add-config "SCRAM-SHA-512=[password=$user-secret]"
     sed "s/\"mirror/\"$user/g" "$MIRRORS/kafka.properties" >$user.properties
 done
-bin/kafka-acls.sh "${on_kafka[@]}" --add --allow-principal User:admin --operation All --cluster
+bin/kafka-acls.sh "${on_kafka[@]}" --add --allow-principal User:admin --operation All --cluster --topic orders
 bin/kafka-acls.sh "${on_kafka[@]}" --add --allow-principal User:alice --producer --topic orders
 bin/kafka-configs.sh "${on_kafka[@]}" --alter --entity-type users --entity-name alice --add-config producer_byte_rate=7000000
 bin/kafka-topics.sh "${on_kafka[@]}" --create --topic orders --partitions 1 --config retention.ms=777777777
