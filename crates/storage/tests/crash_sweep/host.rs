@@ -10,6 +10,7 @@ use odradek_storage::config::LogConfig;
 use odradek_storage::disk::Disk;
 use odradek_storage::disk::memory::MemoryDisk;
 use odradek_storage::file_cache::FileCache;
+use odradek_storage::leader_epoch::LeaderEpochCache;
 use odradek_storage::log::{Log, LogContext, OpenOptions};
 use odradek_storage::log_dir::{DirExpectation, LogDir, PartitionDir};
 use odradek_storage::positions::PositionBudget;
@@ -181,6 +182,9 @@ impl Host {
             previous_stop: self.dir.previous_stop(),
             now_ms: self.now_ms,
         };
+        // This log could rebuild its epochs, but a tiered one could not.
+        LeaderEpochCache::load(&**self.dir.disk(), &path)
+            .map_err(|error| format!("load the epochs of {topic}: {error:?}"))?;
         let (log, _recovery) = Log::open(&self.context, options)
             .map_err(|error| format!("open the log of {topic}: {error:?}"))?;
         if known.is_none() {
