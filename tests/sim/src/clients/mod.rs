@@ -164,8 +164,13 @@ impl World {
 
     /// See [`Ledger::check_end`].
     pub(crate) fn check_ledger(&self) -> Result<usize, String> {
+        self.ledger.check_end(self.reports())
+    }
+
+    /// The losses that the newest metadata reports.
+    pub(crate) fn reports(&self) -> Reports<'_> {
         let (image, losable) = (&*self.metadata, self.losable);
-        self.ledger.check_end(Reports { image, losable })
+        Reports { image, losable }
     }
 
     /// The keys of a topic that is tiered if there is a bucket.

@@ -198,7 +198,9 @@ impl Bucket {
                     .map_err(blame)?;
                 checks.check_restored(&logs, &ends_min).map_err(blame)?;
                 let cut = logs.iter().find(|it| checks.undoes_commit(*it.0, it.1));
-                if let Some((_, log)) = cut.filter(|_| now_ms == world.now_ms) {
+                // A restore also aborts the rest of a transaction that a reported loss has torn.
+                let is_whole = now_ms == world.now_ms && !world.reports().any();
+                if let Some((_, log)) = cut.filter(|_| is_whole) {
                     return Err(blame(format!(
                         "a whole transaction in {} is aborted",
                         log.name
