@@ -73,15 +73,14 @@ impl Opening<'_> {
     /// Reads the epochs from all batches, if the file lacks that of the last synced batch: it was
     /// missing, malformed or an older version.
     pub(super) fn rebuild_lost_epochs(&mut self, segments: &Segments, end_offset: i64) {
-        let synced_end = match self.options.previous_stop {
-            PreviousStop::Clean => end_offset,
+        let synced_end = if self.options.previous_stop == PreviousStop::Clean {
+            end_offset
+        } else {
             // The replay, which adds the later epochs, begins at the newest snapshot. That one can
             // be above the recovery point, whose file is written later and may be lost too.
-            _ => {
-                let snapshots = list_snapshots(self.disk(), &self.options.dir).unwrap_or_default();
-                let usable = snapshots.into_iter().filter(|it| *it <= end_offset);
-                usable.fold(end_offset.min(self.options.recovery_point), i64::max)
-            }
+            let snapshots = list_snapshots(self.disk(), &self.options.dir).unwrap_or_default();
+            let usable = snapshots.into_iter().filter(|it| *it <= end_offset);
+            usable.fold(end_offset.min(self.options.recovery_point), i64::max)
         };
         let (first, last) = (segments.first().base_offset(), synced_end - 1);
         let saved = self.epochs.epoch_for_offset(last);
