@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use odradek_metadata::loss::Cause;
+use odradek_metadata::loss::{Cause, Loss};
 use odradek_protocol::{
     LeaderEpoch,
     records::{BatchHeader, Batches},
@@ -259,15 +259,34 @@ impl Refill {
             .map_err(|_| TierError::Outdated)??)
     }
 
+    /// The end of the records that may stay, although the bucket cannot confirm the last one.
+    fn trusted_end(&self, tier: &Tier) -> i64 {
+        let (partition, image) = (&self.led.partition, tier.metadata.image());
+        let (view, end) = (partition.view(), self.log_end());
+        let topic = image.topic_by_id(partition.identity().topic_id);
+        let state = topic.and_then(|it| it.partition(partition.index()));
+        let last_epoch = LeaderEpoch::to_wire(view.epoch_of_last_record());
+        let is_older = last_epoch < self.led.pointer.backup_epoch();
+        state
+            .filter(|_| self.needs_proof && is_older)
+            .and_then(|it| replaced_from(&it.losses, last_epoch, partition.high_watermark()))
+            .map_or(end, |it| it.max(view.local_start().0).min(end))
+    }
+
     /// Fills the offsets up to `end`, whose records are lost. The markers of open transactions may
     /// be among them, so these transactions are aborted.
     async fn fill(&self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
-        let (from, view) = (self.log_end(), self.led.partition.view());
+        let (from, view) = (self.trusted_end(tier), self.led.partition.view());
         if end <= from {
             return Ok(());
         }
         let (replica, is_copy) = (&self.led.partition, self.led.pointer.is_copying());
         if !is_copy && !replica.update(|it| it.may_give_up(self.led.epoch, from)) {
+            return Err(TierError::Outdated);
+        }
+        if from < self.log_end() {
+            self.cut(tier, Cut::From(from), None).await?;
+            tier.has_held.notify_one();
             return Err(TierError::Outdated);
         }
         let epoch = epoch
@@ -365,4 +384,49 @@ fn batches_from(batches: &Bytes, offset: i64) -> Option<(BatchHeader, Bytes)> {
         position += batch.header().total_len();
     }
     None
+}
+
+/// The offset from which later leaders may have replaced the records of a log that ends in
+/// `last_epoch`. Followers that have the newer records would never notice the difference, because
+/// the batch that fills a gap has their epoch.
+fn replaced_from(losses: &[Loss], last_epoch: i32, high_watermark: i64) -> Option<i64> {
+    let later = losses
+        .iter()
+        .filter(|it| it.reuses_offsets() && last_epoch < it.leader_epoch);
+    let starts = later.clone().filter(|it| it.is_settled());
+    let is_unclean = later.clone().any(|it| it.cause == Cause::UncleanElection);
+    let uncommitted = is_unclean.then_some(high_watermark);
+    starts.map(|it| it.epoch_start).chain(uncommitted).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn loss(cause: Cause, leader_epoch: i32, start: i64) -> Loss {
+        Loss {
+            cause,
+            leader_epoch,
+            epoch_start: start,
+            first_offset: start,
+            ..Loss::default()
+        }
+    }
+
+    #[test]
+    fn only_a_later_election_with_a_loss_discredits_the_end_of_a_log() {
+        let unsettled = loss(Cause::UncleanElection, 9, -1);
+        let cases = [
+            (vec![], None),
+            (vec![loss(Cause::PowerLoss, 9, -1)], None),
+            (vec![loss(Cause::Corruption, 3, 7)], None),
+            (vec![loss(Cause::UncleanElection, 2, 7)], None),
+            (vec![loss(Cause::PowerLoss, 3, 25)], Some(25)),
+            (vec![unsettled.clone()], Some(20)),
+            (vec![loss(Cause::UncleanElection, 3, 7), unsettled], Some(7)),
+        ];
+        for (losses, expected) in cases {
+            assert_eq!(replaced_from(&losses, 2, 20), expected, "{losses:?}");
+        }
+    }
 }
