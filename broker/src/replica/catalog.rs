@@ -61,6 +61,8 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
+    /// Whether the log ends below the leader's local start, so that it has no record to add.
+    pub(super) is_behind_leader: bool,
     /// The last leader epoch in which the log was open; `None` if it was not open since the start.
     /// The leader of that epoch still counts the fetches of this replica.
     pub(super) open_in: Option<LeaderEpoch>,

@@ -263,7 +263,9 @@ impl Applier {
         let me = self.replicas.config.node_id;
         let is_dispensable = partition.is_some_and(|partition| {
             let complete = partition.isr.iter().chain(&partition.elr);
-            let is_needed = partition.is_recovering || complete.into_iter().any(|id| *id == me);
+            // A leader recovers until a follower joins it, which may have to be this one.
+            let may_have_more = partition.is_recovering && !offline.is_behind_leader;
+            let is_needed = may_have_more || complete.into_iter().any(|id| *id == me);
             let is_counted = Some(partition.leader_epoch) <= offline.open_in;
             partition.leader.is_some_and(|leader| leader != me) && !is_needed && !is_counted
         });

@@ -190,6 +190,7 @@ impl Applier {
             reason,
             needs_space: false,
             is_damaged: true,
+            is_behind_leader: is_in_the_way,
             open_in: Some(partition.leader_epoch()),
             stored: partition.offsets_to_store(),
         }));
