@@ -205,10 +205,11 @@ async fn a_leader_epoch_ends_where_the_log_does() {
     broker.kill();
     broker.start_again();
     let mut wire = Wire::connect(&broker);
-    assert_eq!(
-        epoch_end(&mut wire, "epochs", -1, 0),
-        (ErrorCode::None, 0, 3)
-    );
+    let end = odradek_harness::wait::until("the broker leads again", || {
+        let end = epoch_end(&mut wire, "epochs", -1, 0);
+        (end.0 != ErrorCode::NotLeaderOrFollower).then_some(end)
+    });
+    assert_eq!(end, (ErrorCode::None, 0, 3));
 }
 
 fn epoch_end(
