@@ -1,5 +1,6 @@
 //! Mirrors between two clusters of one broker each. `tests/sim` has larger clusters and faults.
 
+mod acls;
 mod disguise;
 mod fetch;
 mod groups;
