@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use odradek_metadata::{
     TopicImage,
-    decide::mirror::access::{is_shared, is_taken},
+    decide::mirror::ledger::{is_shared, is_taken},
     mirror::{Change, Takeover, TopicState},
 };
 use odradek_protocol::messages::mirror::{MirrorProblem, promotion};

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use odradek_metadata::{
-    decide::mirror::access::{ACL, QUOTA},
+    decide::mirror::ledger::{ACL, QUOTA},
     mirror::{PromotionMode, TopicState},
 };
 use odradek_protocol::messages::mirror::{

@@ -99,7 +99,7 @@ pub(super) fn delete(image: &MetadataImage, name: &str) -> Decision {
     for topic in image.mirrors.topics_of(name) {
         records.extend(edited(&**topic, |it| it.mirror.clear()));
     }
-    records.extend(super::access::bequeath(image, lookup::mirror(image, name)?));
+    records.extend(super::ledger::bequeath(image, lookup::mirror(image, name)?));
     Ok(records)
 }
 
@@ -123,7 +123,7 @@ pub(super) fn identify(image: &MetadataImage, name: &str, cluster_id: &str) -> D
             cluster_id.clone_into(&mut it.source_cluster_id);
         });
         if known.is_empty() {
-            records.extend(super::access::inherit(image, name, cluster_id));
+            records.extend(super::ledger::inherit(image, name, cluster_id));
         }
         return Ok(records);
     };

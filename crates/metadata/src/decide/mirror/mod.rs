@@ -6,6 +6,7 @@
 //! - `promotion`: makes mirror topics writable
 //! - `standby`: fences a source, and turns it into a copy
 //! - [`access`]: merges the source's ACLs and quotas into ours
+//! - [`ledger`]: remembers where each ACL and quota came from
 //! - `lookup`: finds the objects of a change, or refuses it
 //!
 //! **Invariants:**
@@ -13,6 +14,7 @@
 //! - A change that has been made already has no records.
 
 pub mod access;
+pub mod ledger;
 mod lifecycle;
 mod lookup;
 mod partitions;
@@ -142,7 +144,7 @@ fn decide(
         Change::DropBlank { topic_id, leader_epochs } =>
             topics::drop_blank(image, *topic_id, leader_epochs),
         Change::Unretire { mirror, topic } => topics::unretire(image, mirror, topic),
-        Change::ShareAccess { mirror, takeover } => access::share(image, mirror, takeover),
+        Change::ShareAccess { mirror, takeover } => ledger::share(image, mirror, takeover),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>
             promotion::start(image, mirror, topic_ids, *mode, *now_ms, random()),
         Change::CancelPromotion { mirror, topic_ids } =>
