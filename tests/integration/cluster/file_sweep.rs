@@ -208,6 +208,9 @@ impl Sweep {
             self.send(&plain, "compact", timestamp, &step.to_string(), value)
                 .await;
             self.remember();
+            if step == 5 {
+                self.wait_for_delete_horizons();
+            }
         }
         for case in &self.cases {
             let served = wait::until(&format!("{case:?} is complete"), || {
@@ -219,6 +222,17 @@ impl Sweep {
                 (is_whole && each.all(|it| it.as_ref() == Some(&first))).then_some(first)
             });
             self.served.push(served);
+        }
+    }
+
+    /// As in Kafka, one compaction marks a tombstone and the next one removes it. Each needs a new
+    /// sealed segment, so the first must be over before the second segment is sealed.
+    fn wait_for_delete_horizons(&self) {
+        for case in self.cases.iter().filter(|it| it.topic == "compact") {
+            for &node in &case.replicas {
+                let line = format!("log compacted partition=compact-{} ", case.partition);
+                self.cluster.broker(node).wait_for_line(&line);
+            }
         }
     }
 
