@@ -26,7 +26,7 @@ use odradek_metadata::{
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
         losses::change_losses,
-        mirror::change_mirrors,
+        mirror::{change_mirrors, ledger::with_ledgers},
         producer_ids, quotas,
         reassign_partitions::reassign_partitions,
         registration, removal, scram,
@@ -384,11 +384,11 @@ fn decide(
         }
         Request::CreateAccessRules { rules, reply } => {
             let (records, outcome) = collected(acls::create_rules(image, &rules));
-            Decided::new(records, outcome, reply)
+            Decided::new(with_ledgers(image, records), outcome, reply)
         }
         Request::DeleteAccessRules { filters, reply } => {
             let (records, outcome) = acls::delete_rules(image, &filters);
-            Decided::new(records, outcome, reply)
+            Decided::new(with_ledgers(image, records), outcome, reply)
         }
         Request::AlterQuotas {
             alterations,
@@ -396,6 +396,7 @@ fn decide(
             reply,
         } => {
             let (records, outcome) = collected(quotas::alter_quotas(image, &alterations));
+            let records = with_ledgers(image, records);
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),

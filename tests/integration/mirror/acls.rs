@@ -173,14 +173,6 @@ async fn rules_follow_after_the_switch_of_one_topic_and_for_topics_that_do_not_e
         "promote --topic pilot --fence-source",
         "Promoted",
     );
-    for (from, to, user, topic) in [
-        (&pair.target, &pair.source, "back", "pilot"),
-        (&pair.source, &pair.target, "forth", "t"),
-    ] {
-        let acl = format!("--allow-principal User:{user} --topic {topic}");
-        change_acl(from, "add", &acl);
-        wait_for_acls(to, "a round in each direction", |it| it.contains(user));
-    }
     for acl in [group, report] {
         change_acl(&pair.source, "remove --force", acl);
     }

@@ -3,8 +3,9 @@
 use odradek_connection::Connection;
 use odradek_metadata::{
     MetadataImage, ResourceKind,
-    decide::mirror::access::{
-        Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic,
+    decide::mirror::{
+        access::{Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic},
+        ledger::has_own_rules,
     },
     mirror::Change,
 };
@@ -35,14 +36,22 @@ const ENTRIES_MAX: usize = 50;
 
 /// Copies the ACLs and quotas once, if the mirror has these options.
 pub(super) async fn copy(ctx: &Context) -> Findings {
-    let mut findings = Findings::default();
-    let Some(stored) = ctx
-        .stored()
-        .filter(|it| !it.mirror.is_paused)
-        .filter(Stored::has_copies)
-    else {
-        return findings;
+    let is_due = |it: &Stored| it.has_copies() || has_own_rules(&it.image, &ctx.name);
+    let Some(stored) = ctx.stored().filter(|it| !it.mirror.is_paused && is_due(it)) else {
+        return Findings::default();
     };
+    let has_copies = stored.has_copies();
+    let findings = merge_all(ctx, stored).await;
+    // Without copies, no rule here depends on the source.
+    if has_copies {
+        findings
+    } else {
+        Findings::default()
+    }
+}
+
+async fn merge_all(ctx: &Context, stored: Stored) -> Findings {
+    let mut findings = Findings::default();
     let (source, mut acls, mut quotas) = (ctx.source(&stored), None, None);
     if stored.mirror.settings.copies_acls {
         match all_acls(&source, &stored).await {

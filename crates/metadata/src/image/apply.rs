@@ -100,7 +100,7 @@ impl MetadataImage {
                 self.scram.remove(&record.user, record.mechanism);
             }
             Record::ScramDecoyKey(record) => self.scram.set_decoy_key(record.key),
-            Record::AccessRule(record) => self.set_access_rule(record),
+            Record::AccessRule(record) => self.set_access_rule(&record),
             Record::ClientQuota(record) => self.quotas.apply(record)?,
             Record::Bucket(record) => self.tier.set_bucket(record),
             Record::Pointer(record) => self.tier.set_pointer(record),
@@ -260,18 +260,8 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn set_access_rule(&mut self, record: AccessRuleRecord) {
-        let pattern = ResourcePattern {
-            resource_type: record.resource_type,
-            pattern_type: record.pattern_type,
-            name: record.resource_name.into(),
-        };
-        let rule = AccessRule {
-            principal: record.principal.into(),
-            host: record.host.into(),
-            operation: record.operation,
-            permission: record.permission,
-        };
+    fn set_access_rule(&mut self, record: &AccessRuleRecord) {
+        let (pattern, rule) = access_rule_of(record);
         if record.is_removed {
             self.acls.remove(&pattern, &rule);
         } else {
@@ -290,6 +280,22 @@ impl MetadataImage {
             .set(&resource, record.key.into(), record.value.map(Arc::from));
         Ok(())
     }
+}
+
+/// The rule that `record` adds or removes.
+pub(crate) fn access_rule_of(record: &AccessRuleRecord) -> (ResourcePattern, AccessRule) {
+    let pattern = ResourcePattern {
+        resource_type: record.resource_type,
+        pattern_type: record.pattern_type,
+        name: record.resource_name.as_str().into(),
+    };
+    let rule = AccessRule {
+        principal: record.principal.as_str().into(),
+        host: record.host.as_str().into(),
+        operation: record.operation,
+        permission: record.permission,
+    };
+    (pattern, rule)
 }
 
 /// The record that adds this rule.

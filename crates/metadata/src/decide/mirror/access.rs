@@ -103,11 +103,7 @@ pub fn copy_access(
 ) -> Merged {
     let topics = || image.mirrors.topics_of(mirror);
     let is_copying = topics().any(|it| it.state.is_mirrored());
-    let Some(mirror) = image
-        .mirrors
-        .get(mirror)
-        .filter(|it| is_copying && !it.is_paused)
-    else {
+    let Some(mirror) = image.mirrors.get(mirror).filter(|it| !it.is_paused) else {
         return Merged::default();
     };
     let is_shared = is_shared(image, &mirror.name);
@@ -115,6 +111,7 @@ pub fn copy_access(
     let mut merge = Merge {
         image,
         mirror,
+        is_copying,
         is_shared,
         promoted: promoted
             .filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name))
@@ -133,6 +130,8 @@ pub fn copy_access(
 struct Merge<'a> {
     image: &'a MetadataImage,
     mirror: &'a MirrorRecord,
+    /// A mirror without copies changes no rule. It only sees which of ours the source lacks.
+    is_copying: bool,
     is_shared: bool,
     /// The topics whose clients keep their rules.
     promoted: BTreeSet<&'a str>,
@@ -159,8 +158,15 @@ struct Remote {
     value: String,
     /// `None` while it is not copied. The ledger still remembers a deletion that was made here.
     creation: Option<Result<Vec<Record>, Refusal>>,
-    /// Whether it comes back after a deletion here.
-    is_binding: bool,
+    returns: Returns,
+}
+
+/// Whether a rule of the source comes back after a deletion here.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Returns {
+    Never,
+    UnlessOwn,
+    Always,
 }
 
 impl Merge<'_> {
@@ -195,13 +201,19 @@ impl Merge<'_> {
             // In a shared cluster, the other rules may also be deleted at their origin.
             let is_copy =
                 names_topic(pattern) || !(self.may_serve_promoted(pattern) || self.is_shared);
-            let is_binding = rule.permission == DENY && is_copy;
+            let returns = if rule.permission != DENY || !is_copy {
+                Returns::Never
+            } else if names_topic(pattern) && self.image.topic(&pattern.name).is_some() {
+                Returns::Always
+            } else {
+                Returns::UnlessOwn
+            };
             (
                 acl_key(pattern, rule),
                 Remote {
                     value,
                     creation,
-                    is_binding,
+                    returns,
                 },
             )
         });
@@ -266,13 +278,13 @@ impl Merge<'_> {
                 let creation = alter_quotas(self.image, &[alteration]).pop();
                 let creation = creation.filter(|_| !self.excludes_user(&parts));
                 let value = quota.value.0.to_string();
-                let is_binding = false;
+                let returns = Returns::Never;
                 there.insert(
                     quota_key(&parts, &quota.key),
                     Remote {
                         value,
                         creation,
-                        is_binding,
+                        returns,
                     },
                 );
             }
@@ -296,14 +308,21 @@ impl Merge<'_> {
             Remote {
                 value,
                 creation,
-                is_binding,
+                returns,
             },
         ) in there
         {
             let (copied, is_own) = (ledger.remove(key.as_str()), own.remove(key.as_str()));
-            let Some(creation) = creation else { continue };
+            let Some(creation) = creation.filter(|_| self.is_copying) else {
+                continue;
+            };
             let local = here.get(&key).map(|it| it.value.as_str());
             let is_deleted_own = is_own && copied.is_none();
+            let is_kept = match returns {
+                Returns::Never => is_deleted_own || local != copied,
+                Returns::UnlessOwn => is_deleted_own,
+                Returns::Always => false,
+            };
             match creation {
                 _ if local == Some(value.as_str()) => {
                     if copied == local || KEY_BYTES_MAX < key.len() + OWN.len() {
@@ -315,7 +334,7 @@ impl Merge<'_> {
                         self.write(format!("{OWN}{key}"), Some(String::new()), Vec::new());
                     }
                 }
-                _ if is_deleted_own || local != copied && !is_binding => self.merged.kept += 1,
+                _ if is_kept => self.merged.kept += 1,
                 Ok(_) if KEY_BYTES_MAX < key.len() => {
                     let message = format!("The names of the {key:.100} are too long.");
                     self.merged
@@ -328,6 +347,9 @@ impl Merge<'_> {
         }
         for key in own {
             self.write(format!("{OWN}{key}"), None, Vec::new());
+        }
+        if !self.is_copying {
+            return;
         }
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);

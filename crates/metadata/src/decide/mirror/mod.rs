@@ -15,6 +15,9 @@
 
 pub mod access;
 pub mod ledger;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod ledger_tests;
 mod lifecycle;
 mod lookup;
 mod partitions;

@@ -18,7 +18,7 @@ use crate::{
 const STALE: Result<(), ErrorCode> = Err(ErrorCode::InvalidUpdateVersion);
 const INVALID: Result<(), ErrorCode> = Err(ErrorCode::InvalidRequest);
 
-fn name() -> String {
+pub(super) fn name() -> String {
     "move".to_owned()
 }
 
@@ -33,14 +33,14 @@ fn create(mirror: &str, address: &str) -> Change {
     }
 }
 
-fn identify(id: &str) -> Change {
+pub(super) fn identify(id: &str) -> Change {
     Change::Identify {
         mirror: name(),
         source_cluster_id: id.to_owned(),
     }
 }
 
-fn add(topic: &str) -> Change {
+pub(super) fn add(topic: &str) -> Change {
     let topic = SourceTopic {
         name: topic.to_owned(),
         source_epochs: vec![7],
@@ -77,7 +77,7 @@ fn mirrored() -> (Cluster, Uuid, Uuid) {
 
 impl Cluster {
     /// Also checks that a repetition changes nothing, and that a snapshot loses nothing.
-    fn change(&mut self, change: Change) -> Result<(), ErrorCode> {
+    pub(super) fn change(&mut self, change: Change) -> Result<(), ErrorCode> {
         let id = Uuid::from_u128(1000 + u128::from(self.image.applied_index));
         let twice = [change.clone(), change];
         let mut results = change_mirrors(&self.image, &twice, &SampleSchema, || id);
