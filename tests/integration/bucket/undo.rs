@@ -73,6 +73,19 @@ async fn a_range_of_time_returns_what_no_single_restore_point_has() {
     fails(&broker, &format!("{restore} point"), "were written later");
     tool(&broker, &format!("{restore} range --until now"));
     assert_eq!(read_to_end(&broker, "range", 0, &[]), numbers(0..25));
+
+    append(&broker, "t", 25..30);
+    let later = restore_point(&broker);
+    let up_to = |name: &str, end: &str| format!("{restore} {name} --until {end}");
+    for end in [&good, &later] {
+        fails(
+            &broker,
+            &up_to("range", end),
+            "An earlier restore into range ends at",
+        );
+    }
+    tool(&broker, &up_to("longer", &later));
+    assert!(tool(&broker, &up_to("longer", &later)).contains("has already run"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -165,8 +165,13 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
         return Ok(true);
     }
     let configs = options.config.into_iter().collect();
+    let mut is_whole = true;
     let restore = match options.until {
         Some(until_ms) => {
+            let earlier = admin.topic_restores().await?;
+            if let Some(earlier) = earlier.iter().find(|it| it.name == name) {
+                is_whole = check_end(&admin, earlier, until_ms).await?;
+            }
             admin
                 .restore_topic_until(&source, until_ms, &name, &configs)
                 .await?
@@ -180,11 +185,11 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
     if restore.is_done() {
         say("This restore has already run. For another copy of the records, use --new-name.");
     }
-    let (GroupOptions { group, all_groups }, mut is_whole) = (options.groups, true);
+    let GroupOptions { group, all_groups } = options.groups;
     if all_groups || !group.is_empty() {
         let results = admin.restore_group_offsets(&name, None, &group).await;
         let results = results.inspect_err(|error| complain(&error.to_string()));
-        is_whole = results.is_ok_and(|it| report_groups(&it, &name, restore.source.time_ms));
+        is_whole &= results.is_ok_and(|it| report_groups(&it, &name, restore.source.time_ms));
     }
     if options.no_wait {
         say(&progress(&restore));
@@ -207,6 +212,30 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
          from the timestamps of the records."
     ));
     Ok(is_whole && restore.losses.is_empty())
+}
+
+/// Whether an earlier restore ends at the restore point that `until_ms` selects. Complains if not.
+async fn check_end(admin: &Admin, earlier: &TopicRestore, until_ms: i64) -> Result<bool, Error> {
+    let mut wanted = RestoreSource {
+        name: earlier.source.name.clone(),
+        id: Some(earlier.source.id),
+        time_ms: None,
+    };
+    let mut end = admin.find_backup_topic(&wanted).await?;
+    if until_ms < end.time_ms {
+        wanted.time_ms = Some(until_ms);
+        end = admin.find_backup_topic(&wanted).await?;
+    }
+    let is_same = end.time_ms == earlier.source.time_ms;
+    if !is_same {
+        complain(&format!(
+            "An earlier restore into {} ends at {}, not at {}. For this range, use --new-name.",
+            earlier.name,
+            format_time(earlier.source.time_ms),
+            format_time(end.time_ms)
+        ));
+    }
+    Ok(is_same)
 }
 
 /// Shows the progress until the restore is done. `None` if its topic is deleted.
