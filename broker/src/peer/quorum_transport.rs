@@ -1,8 +1,8 @@
 //! Sends the messages of the metadata quorum to other voters.
 //!
 //! There is one connection for each voter and lane. It is opened when it is needed, and again after
-//! it breaks or the voter has moved. All of this runs on the quorum's own runtime, so load from
-//! clients cannot delay a heartbeat.
+//! it breaks, the voter has moved, or another node has answered. All of this runs on the quorum's
+//! own runtime, so load from clients cannot delay a heartbeat.
 //!
 //! **Invariant:** a connection attempt outlives the message that began it. A TLS handshake and a
 //! login may take longer than the time limit of a vote.
@@ -45,12 +45,13 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Whether the attempt is still running, or its connection is open, and leads to `address`.
-    fn is_usable(&self, address: &Bytes) -> bool {
+    /// Whether the attempt is still running, or its connection is open, and leads to that node at
+    /// `address`. Another node answers if it has got the last IP address of that name.
+    fn is_usable(&self, to: ReplicaKey, address: &Bytes) -> bool {
         match &*self.outcome.borrow() {
             _ if self.address != *address => false,
             None => true,
-            Some(Ok(peer)) => peer.connection.lost().is_none(),
+            Some(Ok(peer)) => peer.node_id.0 == to.node_id && peer.connection.lost().is_none(),
             Some(Err(_)) => false,
         }
     }
@@ -77,7 +78,7 @@ impl QuorumTransport {
             let mut connections = self.connections.lock();
             if !connections
                 .get(&(to, lane))
-                .is_some_and(|it| it.is_usable(address))
+                .is_some_and(|it| it.is_usable(to, address))
             {
                 connections.insert((to, lane), self.connect(address)?);
             }

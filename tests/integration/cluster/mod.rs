@@ -9,6 +9,7 @@
 //! - [`power_loss`]: all replicas lose what they have not synced.
 //! - [`damaged_coordinators`]: a changed bit in the log of a coordinator.
 //! - [`host_names`]: voters whose name gets another address.
+//! - [`swapped_addresses`]: a voter that answers at the address of another.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: transactions stay atomic when any broker is killed.
 //! - [`liveness`]: how dead brokers and slow followers are found.
@@ -70,6 +71,7 @@ mod restored_and_moved;
 mod restored_volumes;
 mod scrub;
 mod static_quorum;
+mod swapped_addresses;
 mod topic_restore;
 mod transactions;
 mod voters;
