@@ -265,10 +265,12 @@ fn directory_problem(config: &Config) -> Option<Problem> {
     if rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).is_err() {
         return problem(
             format!(
-                "this user has no permission to write to {}",
+                "this user (UID {}) has no permission to write to {}",
+                rustix::process::getuid().as_raw(),
                 existing.display()
             ),
-            "change its owner or its mode, or use another directory",
+            "give it to that UID with chown (for a bind mount, on the host), or use another \
+             directory",
         );
     }
     let of_kafka = ["__cluster_metadata-0", "bootstrap.checkpoint"];

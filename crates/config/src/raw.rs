@@ -32,6 +32,9 @@ pub(super) fn last<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
     entries.iter().rfind(|entry| entry.key == key)
 }
 
+/// The variable with which our image selects the defaults for a container.
+pub(super) const IMAGE: &str = "ODRADEK_IMAGE";
+
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
@@ -62,6 +65,7 @@ impl fmt::Display for Origin {
             Self::Default => f.write_str("default"),
             Self::File { name, line } => write!(f, "{name}:{line}"),
             Self::Override => f.write_str("--override"),
+            Self::Variable(name) if name == IMAGE => f.write_str("default of the image"),
             Self::Variable(name) => write!(f, "{}", odradek_text::Excerpt(name)),
             Self::Provider(written) => write!(f, "{written}"),
             Self::AllBrokers => f.write_str("set for all brokers"),

@@ -101,6 +101,14 @@ fn only_the_image_listens_on_every_interface_by_default() {
 }
 
 #[test]
+fn a_problem_with_a_default_of_the_image_blames_no_variable() {
+    let settings = of_variables(&[("ODRADEK_IMAGE", "true")]).config.settings;
+    let problem = settings.problem("log.dirs", "it is read-only".to_owned(), "change that");
+    let text = problem.to_string();
+    assert!(text.contains("default of the image"), "{text}");
+}
+
+#[test]
 fn a_file_switches_the_variables_off_with_a_warning() {
     let variables = [("KAFKA_NUM_PARTITIONS", "3"), ("CLUSTER_ID", "ours")];
     let loaded = of_file("", &variables).unwrap();

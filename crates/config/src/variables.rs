@@ -13,14 +13,11 @@ use crate::{
     bitnami,
     listeners::Address,
     problem::{Problem, Warning},
-    raw::{Entry, Origin, last},
+    raw::{Entry, IMAGE, Origin, last},
     secrets,
     surroundings::Surroundings,
     table::{Key, split_list},
 };
-
-/// The variable with which our image selects the defaults for a container.
-const IMAGE: &str = "ODRADEK_IMAGE";
 
 /// The first line of a file that includes the variables. Kafka's images generate a file from them,
 /// and start scripts append to that file and pass it to `kafka-storage`.
