@@ -1,9 +1,13 @@
 //! `kafka-broker-api-versions`: which APIs and versions each broker serves.
 
+use std::time::Duration;
+
+use futures_util::future::join_all;
 use odradek_client::{
     Admin, Error, VersionRange,
     admin::cluster::{BrokerDescription, BrokerVersions},
 };
+use tokio::{sync::watch, time::sleep};
 
 use crate::{Outcome, connection::ConnectionOptions, output};
 
@@ -14,6 +18,9 @@ pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
 }
+
+/// How long the other brokers may take after the first answer. Health checks often allow 10 s.
+const STRAGGLER_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// The client APIs, by API key. The tool also prints the ones that a broker does not serve.
 const APIS: &[(i16, &str)] = &[
@@ -97,7 +104,7 @@ const APIS: &[(i16, &str)] = &[
 ];
 
 pub(crate) async fn run(options: Options) -> Outcome {
-    let admin = Admin::new(options.connection.config("kafka-broker-api-versions"));
+    let admin = Admin::beside_broker(options.connection.config("kafka-broker-api-versions"));
     match describe(&admin).await {
         Ok(outcome) => outcome,
         Err(error) => {
@@ -107,23 +114,47 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
+/// One broker that answers is a success: a health check in a container often reaches no other.
 async fn describe(admin: &Admin) -> Result<Outcome, Error> {
-    let mut outcome = Outcome::Done;
-    for broker in admin.describe_cluster().await?.brokers.values() {
+    let brokers = admin.describe_cluster().await?.brokers;
+    let has_answer = watch::Sender::new(false);
+    let answers = join_all(brokers.keys().map(|id| ask(admin, *id, &has_answer))).await;
+    let mut outcome = Outcome::Failed;
+    for (broker, answer) in brokers.values().zip(answers) {
         let name = name(broker);
-        match admin.describe_versions(broker.id).await {
+        match answer {
             Ok(versions) => {
+                outcome = Outcome::Done;
                 output::line(&format!("{name} -> ("));
                 output::line(&lines(&versions).join(",\n"));
                 output::line(")");
             }
-            Err(error) => {
-                outcome = Outcome::Failed;
-                output::line(&format!("{name} -> ERROR: {error}"));
-            }
+            Err(error) => output::line(&format!("{name} -> ERROR: {error}")),
         }
     }
     Ok(outcome)
+}
+
+async fn ask(
+    admin: &Admin,
+    id: i32,
+    has_answer: &watch::Sender<bool>,
+) -> Result<BrokerVersions, String> {
+    let answer = async {
+        // This call does not try a refused connection again.
+        admin.connection(Some(id)).await?;
+        let versions = admin.describe_versions(id).await?;
+        has_answer.send_replace(true);
+        Ok::<_, Error>(versions)
+    };
+    let given_up = async {
+        _ = has_answer.subscribe().wait_for(|it| *it).await;
+        sleep(STRAGGLER_TIME_MAX).await;
+    };
+    tokio::select! {
+        answer = Box::pin(answer) => answer.map_err(|it| it.to_string()),
+        () = given_up => Err(format!("no answer within {STRAGGLER_TIME_MAX:?}")),
+    }
 }
 
 fn name(broker: &BrokerDescription) -> String {
