@@ -5,7 +5,17 @@ use std::{fmt, sync::Arc};
 use prometheus_client::{collector::Collector, encoding::DescriptorEncoder};
 
 use super::{Observed, transactions};
-use crate::{liveness::times, metadata, replica, telemetry::metrics::encode_gauge};
+use crate::{
+    diagnostics::gauge::Gauge, liveness::times, metadata, replica, telemetry::metrics::encode_gauge,
+};
+
+/// Only a controller shrinks an ISR or takes a leader away. Without one, these stay at 0 whatever
+/// fails.
+const NEED_CONTROLLER: [&str; 3] = [
+    "kafka_controller_kafkacontroller_offlinepartitionscount",
+    "kafka_server_replicamanager_underreplicatedpartitions",
+    "kafka_server_replicamanager_underminisrpartitioncount",
+];
 
 /// Shows the gauges of all parts to Prometheus.
 #[derive(Debug)]
@@ -14,8 +24,16 @@ pub(super) struct Gauges(pub(super) Arc<Observed>);
 impl Collector for Gauges {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let services = &self.0.services;
+        let is_current = !self.0.misses_controller() && !services.staleness.is_stale();
+        let current = Gauge {
+            name: "odradek_metadata_current",
+            help: "1 while this node is in touch with an active controller",
+            value: u64::from(is_current),
+        };
         replica::gauges(&services.replicas)
             .chain(metadata::gauges::gauges(&services.metadata))
+            .filter(|it| is_current || 0 < it.value || !NEED_CONTROLLER.contains(&it.name))
+            .chain([current])
             .chain(services.fetch_sessions.gauges())
             .chain(self.0.network.gauges())
             .chain(services.disk.gauges())

@@ -216,3 +216,33 @@ fn errors_of_forwarded_requests_are_counted_once() {
     });
     assert_eq!(counted.iter().sum::<usize>(), NODES.len(), "{counted:?}");
 }
+
+#[test]
+fn a_broker_without_a_controller_reports_no_zero_and_passes_a_health_check() {
+    let mut cluster = Cluster::start();
+    let scrape = |broker: &Broker| http::get(broker.admin_port(), "/metrics").unwrap().1;
+    let counts = ["offlinepartitionscount 0", "underminisrpartitioncount 0"];
+    wait::until("current metadata with all brokers", || {
+        let text = scrape(cluster.broker(1));
+        let mut lines = ["metadata_current 1", "activebrokercount 3"]
+            .iter()
+            .chain(&counts);
+        lines
+            .all(|it| text.contains(&format!("{it}\n")))
+            .then_some(())
+    });
+    // A stopped process accepts connections, and never answers.
+    cluster.broker(2).signal(rustix::process::Signal::STOP);
+    cluster.broker_mut(3).kill();
+    let text = wait::until("the loss of the controller", || {
+        Some(scrape(cluster.broker(1))).filter(|it| it.contains("metadata_current 0\n"))
+    });
+    assert!(!counts.iter().any(|it| text.contains(it)), "{text}");
+
+    let (code, versions, error) =
+        said_by(&cluster.broker(1).bootstrap(), "broker-api-versions", "");
+    assert_eq!(code, 0, "{versions}{error}");
+    assert_eq!(versions.matches("-> ERROR").count(), 2, "{versions}");
+    assert_eq!(versions.matches("-> (").count(), 1, "{versions}");
+    cluster.broker_mut(2).kill();
+}
