@@ -26,7 +26,7 @@ use odradek_metadata::{
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
         losses::change_losses,
-        mirror::{change_mirrors, ledger::with_ledgers},
+        mirror::{change_mirrors, ledger},
         producer_ids, quotas,
         reassign_partitions::reassign_partitions,
         registration, removal, scram,
@@ -220,6 +220,12 @@ impl Controller {
             _ => None,
         };
         let is_config = matches!(request, Request::AlterConfigs { .. });
+        let is_access = matches!(
+            request,
+            Request::CreateAccessRules { .. }
+                | Request::DeleteAccessRules { .. }
+                | Request::AlterQuotas { .. }
+        );
         let (topics, rules) = (&self.internal_topics, self.rules);
         let mut decided = match request {
             Request::Tier(request) => decide_tier(image, request, topics, &self.random),
@@ -247,6 +253,8 @@ impl Controller {
         } else if is_config {
             let moves = internal_topics::extend_after_cordon(image, records, topics, rules);
             records.extend(moves);
+        } else if is_access {
+            *records = ledger::with_ledgers(image, std::mem::take(records));
         }
         decided
     }
@@ -384,11 +392,11 @@ fn decide(
         }
         Request::CreateAccessRules { rules, reply } => {
             let (records, outcome) = collected(acls::create_rules(image, &rules));
-            Decided::new(with_ledgers(image, records), outcome, reply)
+            Decided::new(records, outcome, reply)
         }
         Request::DeleteAccessRules { filters, reply } => {
             let (records, outcome) = acls::delete_rules(image, &filters);
-            Decided::new(with_ledgers(image, records), outcome, reply)
+            Decided::new(records, outcome, reply)
         }
         Request::AlterQuotas {
             alterations,
@@ -396,7 +404,6 @@ fn decide(
             reply,
         } => {
             let (records, outcome) = collected(quotas::alter_quotas(image, &alterations));
-            let records = with_ledgers(image, records);
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),

@@ -263,12 +263,9 @@ fn directory_problem(config: &Config) -> Option<Problem> {
         );
     }
     if rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).is_err() {
+        let (uid, existing) = (rustix::process::getuid().as_raw(), existing.display());
         return problem(
-            format!(
-                "this user (UID {}) has no permission to write to {}",
-                rustix::process::getuid().as_raw(),
-                existing.display()
-            ),
+            format!("this user (UID {uid}) has no permission to write to {existing}"),
             "give it to that UID with chown (for a bind mount, on the host), or use another \
              directory",
         );
