@@ -70,22 +70,34 @@ impl Surroundings {
     /// The default data folder in the image: the one that has data, or else the one on a volume. A
     /// change of variables must not move it. `root` is the root of the file system.
     pub(super) fn folder_of_image(&self, root: &Path, is_bitnami: bool) -> PathBuf {
-        let [first, second] = ["var/lib/kafka/data", "bitnami/kafka/data"].map(|it| root.join(it));
-        let (guess, other) = if is_bitnami {
-            (second, first)
-        } else {
-            (first, second)
-        };
         let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+        self.folder_on(root, is_bitnami, &device)
+    }
+
+    /// `device` gives the file system of a path that exists.
+    fn folder_on(
+        &self,
+        root: &Path,
+        is_bitnami: bool,
+        device: &dyn Fn(&Path) -> Option<u64>,
+    ) -> PathBuf {
+        let [apache, bitnami] =
+            ["var/lib/kafka/data", "bitnami/kafka/data"].map(|it| root.join(it));
+        let (guess, other) = if is_bitnami {
+            (&bitnami, &apache)
+        } else {
+            (&apache, &bitnami)
+        };
         let is_on_volume = |folder: &&PathBuf| {
-            let found = folder.ancestors().take(2).find_map(device);
+            let found = folder.ancestors().take(3).find_map(device);
             found.is_some() && found != device(root)
         };
-        let (usual, of_home) = ([&guess, &other], self.data_folder());
-        let mut all = usual.into_iter().chain(&of_home);
+        let of_home = self.data_folder();
+        let mut all = [guess, other].into_iter().chain(&of_home);
         let formatted = all.find(|it| it.join("meta.properties").exists());
-        let found = formatted.or_else(|| usual.into_iter().find(is_on_volume));
-        found.unwrap_or(&guess).clone()
+        // Only a user mounts Bitnami's folder. The other one may be the image's anonymous volume.
+        let found = formatted.or_else(|| [&bitnami, &apache].into_iter().find(is_on_volume));
+        found.unwrap_or(guess).clone()
     }
 }
 
@@ -113,6 +125,24 @@ mod tests {
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("meta.properties"), "")?;
         assert_eq!(surroundings.folder_of_image(root.path(), true), folder);
+        Ok(())
+    }
+
+    #[test]
+    fn a_mount_of_the_user_goes_before_the_volume_of_the_image() -> std::io::Result<()> {
+        let (root, surroundings) = (tempfile::tempdir()?, Surroundings::default());
+        for (mount, expected) in [
+            ("bitnami", "bitnami/kafka/data"),
+            ("bitnami/kafka", "bitnami/kafka/data"),
+            ("elsewhere", "var/lib/kafka/data"),
+        ] {
+            let mounts = ["", "var/lib/kafka", mount].map(|it| root.path().join(it));
+            let device = |path: &Path| Some(mounts.iter().position(|it| it == path)? as u64);
+            for is_bitnami in [false, true] {
+                let folder = surroundings.folder_on(root.path(), is_bitnami, &device);
+                assert_eq!(folder, root.path().join(expected));
+            }
+        }
         Ok(())
     }
 
