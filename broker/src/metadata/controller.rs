@@ -26,7 +26,7 @@ use odradek_metadata::{
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
         losses::change_losses,
-        mirror::{change_mirrors, ledger},
+        mirror::{change_mirrors, tombstones},
         producer_ids, quotas,
         reassign_partitions::reassign_partitions,
         registration, removal, scram,
@@ -254,7 +254,7 @@ impl Controller {
             let moves = internal_topics::extend_after_cordon(image, records, topics, rules);
             records.extend(moves);
         } else if is_access {
-            *records = ledger::with_ledgers(image, std::mem::take(records));
+            records.extend(tombstones::of_change(image, records));
         }
         decided
     }

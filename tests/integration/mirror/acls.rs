@@ -272,3 +272,18 @@ async fn the_rules_of_a_discarded_rehearsal_follow_the_next_mirror() {
     pair.wait_in_sync("t").await;
     assert_eq!(access_of(&here, "bob").await, (false, None));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rules_that_were_tried_out_and_deleted_here_come_from_a_one_way_source() {
+    let pair = Pair::start_with(with_acls(), with_acls());
+    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    create(&pair.target, &pair.source, "t --acls --quotas");
+    says(&pair.target, "pause", "");
+    grant(&here, "bob", "t", 1.0).await;
+    revoke(&here, "bob").await;
+    create_topic(&pair.source, "t", 1, &[]).await;
+    grant(&there, "bob", "t", 50.0).await;
+    says(&pair.target, "resume", "");
+    pair.wait_in_sync("t").await;
+    assert_eq!(access_of(&here, "bob").await, (true, Some(50.0)));
+}

@@ -5,7 +5,7 @@ use odradek_metadata::{
     MetadataImage, ResourceKind,
     decide::mirror::{
         access::{Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic},
-        ledger::has_own_rules,
+        tombstones,
     },
     mirror::Change,
 };
@@ -27,7 +27,7 @@ use super::{
     findings::{Findings, check, condense, problem, unanswered},
     observation::{HIDDEN, SourceTopics, Stored},
 };
-use crate::mirror::source::Source;
+use crate::mirror::source::{Source, mirrors_of};
 
 const OPEN: &str = "allow.everyone.if.no.acl.found";
 
@@ -36,22 +36,15 @@ const ENTRIES_MAX: usize = 50;
 
 /// Copies the ACLs and quotas once, if the mirror has these options.
 pub(super) async fn copy(ctx: &Context) -> Findings {
-    let is_due = |it: &Stored| it.has_copies() || has_own_rules(&it.image, &ctx.name);
-    let Some(stored) = ctx.stored().filter(|it| !it.mirror.is_paused && is_due(it)) else {
-        return Findings::default();
-    };
-    let has_copies = stored.has_copies();
-    let findings = merge_all(ctx, stored).await;
-    // Without copies, no rule here depends on the source.
-    if has_copies {
-        findings
-    } else {
-        Findings::default()
-    }
-}
-
-async fn merge_all(ctx: &Context, stored: Stored) -> Findings {
     let mut findings = Findings::default();
+    let Some(stored) = ctx.stored().filter(|it| !it.mirror.is_paused) else {
+        return findings;
+    };
+    let expired = Box::pin(expire_tombstones(ctx, &stored)).await;
+    if !stored.has_copies() {
+        return findings;
+    }
+    findings.problems.extend(expired.err());
     let (source, mut acls, mut quotas) = (ctx.source(&stored), None, None);
     if stored.mirror.settings.copies_acls {
         match all_acls(&source, &stored).await {
@@ -105,6 +98,38 @@ async fn merge_all(ctx: &Context, stored: Stored) -> Findings {
         .extend(frozen(&ctx.parts.metadata.image(), &stored));
     findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
     findings
+}
+
+/// Comes before each merge, because a tombstone keeps a rule of the source out.
+async fn expire_tombstones(ctx: &Context, stored: &Stored) -> Result<(), MirrorProblem> {
+    if !tombstones::exist(&ctx.parts.metadata.image(), &ctx.name) {
+        return Ok(());
+    }
+    let (source, ours) = (ctx.source(stored), &stored.mirror.settings);
+    let mut theirs = mirrors_of(&source.any().await?)
+        .await?
+        .unwrap_or_default()
+        .mirrors;
+    theirs.retain(|it| stored.image.cluster_id.as_deref() == Some(&it.source_cluster_id));
+    let (mut acls, mut quotas) = (None, None);
+    if ours.copies_acls && theirs.iter().any(|it| it.spec.acls) {
+        acls = all_acls(&source, stored).await?;
+    }
+    if ours.copies_quotas && theirs.iter().any(|it| it.spec.quotas) {
+        quotas = Some(all_quotas(&source).await?.unwrap_or_default());
+    }
+    let (mirror, now_ms) = (ctx.name.clone(), ctx.parts.clock.now_ms());
+    let image = ctx.parts.metadata.image();
+    if !tombstones::expire(&image, &mirror, acls.as_deref(), quotas.as_deref(), now_ms).is_empty() {
+        ctx.commit(Change::ExpireTombstones {
+            mirror,
+            acls,
+            quotas,
+            now_ms,
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 fn report(merged: &Merged, findings: &mut Findings) {
@@ -173,6 +198,7 @@ pub(super) async fn with_new_topics(
     if !stored.mirror.settings.copies_acls {
         return Ok(None);
     }
+    expire_tombstones(ctx, stored).await?;
     let (mirror, acls) = (
         ctx.name.clone(),
         all_acls(&ctx.source(stored), stored).await?,

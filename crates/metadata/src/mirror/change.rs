@@ -94,6 +94,14 @@ wire_enum! {
         ShareAccess { mirror: String, takeover: Takeover, } = 31,
         /// Deletes a fenced topic that had no record in these leader epochs, for a copy.
         DropBlank { topic_id: Uuid, leader_epochs: Vec<i32>, } = 32,
+        /// Forgets deleted rules that the source has lacked for long. Null stands for a kind of
+        /// rule that the source does not copy from us.
+        ExpireTombstones {
+            mirror: String,
+            acls: Option<Vec<AclCreation>>,
+            quotas: Option<Vec<EntryData>>,
+            now_ms: i64,
+        } = 33,
     }
 }
 

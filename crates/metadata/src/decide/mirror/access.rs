@@ -24,7 +24,8 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::ledger::{
-    ACL, KEY_BYTES_MAX, OWN, QUOTA, acl_key, is_shared, names_topic, principal_of, quota_key,
+    ACL, DELETED, KEY_BYTES_MAX, OWN, QUOTA, acl_key, is_shared, names_topic, principal_of,
+    quota_key,
 };
 use crate::{
     decide::{
@@ -103,7 +104,11 @@ pub fn copy_access(
 ) -> Merged {
     let topics = || image.mirrors.topics_of(mirror);
     let is_copying = topics().any(|it| it.state.is_mirrored());
-    let Some(mirror) = image.mirrors.get(mirror).filter(|it| !it.is_paused) else {
+    let Some(mirror) = image
+        .mirrors
+        .get(mirror)
+        .filter(|it| is_copying && !it.is_paused)
+    else {
         return Merged::default();
     };
     let is_shared = is_shared(image, &mirror.name);
@@ -111,7 +116,6 @@ pub fn copy_access(
     let mut merge = Merge {
         image,
         mirror,
-        is_copying,
         is_shared,
         promoted: promoted
             .filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name))
@@ -130,8 +134,6 @@ pub fn copy_access(
 struct Merge<'a> {
     image: &'a MetadataImage,
     mirror: &'a MirrorRecord,
-    /// A mirror without copies changes no rule. It only sees which of ours the source lacks.
-    is_copying: bool,
     is_shared: bool,
     /// The topics whose clients keep their rules.
     promoted: BTreeSet<&'a str>,
@@ -198,15 +200,12 @@ impl Merge<'_> {
         let there = there.map(|((pattern, rule), creation)| {
             let creation = self.covers(pattern, rule).then_some(creation);
             let value = String::new();
-            // In a shared cluster, the other rules may also be deleted at their origin.
-            let is_copy =
-                names_topic(pattern) || !(self.may_serve_promoted(pattern) || self.is_shared);
-            let returns = if rule.permission != DENY || !is_copy {
-                Returns::Never
-            } else if names_topic(pattern) && self.image.topic(&pattern.name).is_some() {
-                Returns::Always
-            } else {
-                Returns::UnlessOwn
+            let is_of_copy = names_topic(pattern) && self.image.topic(&pattern.name).is_some();
+            let returns = match rule.permission {
+                DENY if is_of_copy => Returns::Always,
+                // In a shared cluster, the other rules may also be deleted at their origin.
+                DENY if !self.is_shared && !self.may_serve_promoted(pattern) => Returns::UnlessOwn,
+                _ => Returns::Never,
             };
             (
                 acl_key(pattern, rule),
@@ -264,8 +263,7 @@ impl Merge<'_> {
             }
         }
         for entry in quotas {
-            let entity = QuotaEntity::from_parts(&entry.entity);
-            let parts = entity.map_or_else(|_| entry.entity.clone(), |it| it.to_parts());
+            let parts = parts_of(entry);
             for quota in &entry.values {
                 let alteration = QuotaAlteration {
                     entity: parts.clone(),
@@ -303,22 +301,20 @@ impl Merge<'_> {
         let own = ledger().filter_map(|it| it.0.strip_prefix(OWN));
         let mut own: BTreeSet<_> = own.filter(|it| it.starts_with(prefix)).collect();
         let mut ledger: BTreeMap<_, _> = ledger().filter(|it| it.0.starts_with(prefix)).collect();
-        for (
-            key,
-            Remote {
-                value,
-                creation,
-                returns,
-            },
-        ) in there
-        {
+        for (key, remote) in there {
+            let (value, creation) = (remote.value, remote.creation);
             let (copied, is_own) = (ledger.remove(key.as_str()), own.remove(key.as_str()));
-            let Some(creation) = creation.filter(|_| self.is_copying) else {
+            let Some(creation) = creation else {
                 continue;
             };
             let local = here.get(&key).map(|it| it.value.as_str());
-            let is_deleted_own = is_own && copied.is_none();
-            let is_kept = match returns {
+            let has_tombstone = || {
+                image
+                    .mirrors
+                    .in_ledger(&mirror.name, &format!("{DELETED}{key}"))
+            };
+            let is_deleted_own = copied.is_none() && (is_own || has_tombstone());
+            let is_kept = match remote.returns {
                 Returns::Never => is_deleted_own || local != copied,
                 Returns::UnlessOwn => is_deleted_own,
                 Returns::Always => false,
@@ -347,9 +343,6 @@ impl Merge<'_> {
         }
         for key in own {
             self.write(format!("{OWN}{key}"), None, Vec::new());
-        }
-        if !self.is_copying {
-            return;
         }
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);
@@ -401,7 +394,13 @@ impl Merge<'_> {
     }
 }
 
-fn binding(acl: &AclCreation) -> Binding {
+/// The entity of a quota, with its parts in our order.
+pub(super) fn parts_of(entry: &EntryData) -> Vec<EntityData> {
+    let entity = QuotaEntity::from_parts(&entry.entity);
+    entity.map_or_else(|_| entry.entity.clone(), |it| it.to_parts())
+}
+
+pub(super) fn binding(acl: &AclCreation) -> Binding {
     let pattern = ResourcePattern {
         resource_type: acl.resource_type,
         pattern_type: acl.resource_pattern_type,

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::{
     decide::Refusal,
-    image::{AccessRule, MetadataImage, ResourcePattern, access_rule_of},
+    image::{AccessRule, MetadataImage, ResourcePattern},
     mirror::{FORMER_FENCE, MirrorLedgerRecord, MirrorRecord, Takeover},
     records::Record,
 };
@@ -21,8 +21,11 @@ pub const ACL: &str = "acl ";
 /// The prefix of quotas in the ledger.
 pub const QUOTA: &str = "quota ";
 
-/// The prefix of a rule that was made here, until the source is seen without it. The source may
-/// have copied it from here, so it must not come back after its deletion.
+/// The prefix of the [tombstone](super::tombstones) of a rule.
+pub(super) const DELETED: &str = "deleted ";
+
+/// The prefix of a rule that was made here, and that the source has too. The source may have copied
+/// it from here, so it must not come back after its deletion.
 pub(super) const OWN: &str = "own ";
 
 /// The entry of the ledger that says that the source has taken over with our rules.
@@ -44,49 +47,6 @@ pub fn is_taken(image: &MetadataImage, mirror: &str, topic_id: Uuid) -> bool {
     image
         .mirrors
         .in_ledger(mirror, &format!("{TAKEN}{topic_id}"))
-}
-
-/// Whether the source may still have a rule that was made here.
-pub fn has_own_rules(image: &MetadataImage, mirror: &str) -> bool {
-    image.mirrors.ledger(mirror).any(|it| it.0.starts_with(OWN))
-}
-
-/// Adds to the `records` of a client's change of ACLs or quotas what the mirrors must know of it.
-///
-/// A source that mirrors this cluster shows the state from before the change for a while. No merge
-/// may take that for news, and a merge alone cannot tell: it may never have seen that state here.
-pub fn with_ledgers(image: &MetadataImage, mut records: Vec<Record>) -> Vec<Record> {
-    let mut entries = Vec::new();
-    for mirror in image.mirrors.iter().filter(|_| image.has_level_31()) {
-        for (key, is_removed) in records.iter().filter_map(|it| changed_rule(mirror, it)) {
-            let (key, value) = match (is_removed, image.mirrors.in_ledger(&mirror.name, &key)) {
-                (true, false) if key.len() + OWN.len() <= KEY_BYTES_MAX => {
-                    (format!("{OWN}{key}"), Some(String::new()))
-                }
-                // The source may have copied a deletion that this change takes back.
-                (false, true) if is_shared(image, &mirror.name) => (key, None),
-                _ => continue,
-            };
-            let mirror = mirror.name.clone();
-            entries.push(MirrorLedgerRecord { mirror, key, value }.into());
-        }
-    }
-    records.append(&mut entries);
-    records
-}
-
-/// The key of the rule in `record` and whether it is removed, if the mirror copies such rules.
-fn changed_rule(mirror: &MirrorRecord, record: &Record) -> Option<(String, bool)> {
-    match record {
-        Record::AccessRule(it) if mirror.settings.copies_acls => {
-            let (pattern, rule) = access_rule_of(it);
-            Some((acl_key(&pattern, &rule), it.is_removed))
-        }
-        Record::ClientQuota(it) if mirror.settings.copies_quotas => {
-            Some((quota_key(&it.entity, &it.key), it.is_removed))
-        }
-        _ => None,
-    }
 }
 
 /// Notes the rules that the source has taken over as copies of its own, so that they end here if it
@@ -135,7 +95,11 @@ pub(super) fn share(
     }
     let mut changed = Vec::new();
     for (key, copied) in image.mirrors.ledger(&mirror.name) {
-        let rule = key.strip_prefix(OWN).unwrap_or(key);
+        // Only a planned promotion has copied all our deletions.
+        let rule = key
+            .strip_prefix(DELETED)
+            .filter(|_| taken.diverged.is_empty())
+            .unwrap_or(key);
         let is_rule = acls && rule.starts_with(ACL) || quotas && rule.starts_with(QUOTA);
         match wanted.get(key) {
             Some(value) if value.as_deref() == Some(copied) => drop(wanted.remove(key)),
@@ -150,14 +114,7 @@ pub(super) fn share(
             .into_iter()
             .filter(|it| it.1.is_some() && it.0.len() <= KEY_BYTES_MAX),
     );
-    let record = |(key, value)| {
-        MirrorLedgerRecord {
-            mirror: mirror.name.clone(),
-            key,
-            value,
-        }
-        .into()
-    };
+    let record = |(key, value)| entry(&mirror.name, key, value);
     Ok(changed.into_iter().map(record).collect())
 }
 
@@ -178,6 +135,7 @@ pub(super) fn bequeath(image: &MetadataImage, mirror: &MirrorRecord) -> Vec<Reco
         let is_rule = key.starts_with(ACL) || key.starts_with(QUOTA);
         image.has_level_31()
             && (key.starts_with(FORMER_FENCE)
+                || key.starts_with(DELETED)
                 || of_topics.contains(key)
                 || is_rule && !has_promoted)
     };
@@ -202,20 +160,18 @@ fn move_ledger(
 ) -> Vec<Record> {
     let mut records = Vec::new();
     for (key, value) in image.mirrors.ledger(from) {
-        let entry = |mirror: &str, value| {
-            MirrorLedgerRecord {
-                mirror: mirror.to_owned(),
-                key: key.to_owned(),
-                value,
-            }
-            .into()
-        };
-        records.push(entry(from, None));
+        records.push(entry(from, key.to_owned(), None));
         if is_kept(key) {
-            records.push(entry(to, Some(value.to_owned())));
+            records.push(entry(to, key.to_owned(), Some(value.to_owned())));
         }
     }
     records
+}
+
+/// The record that sets or removes one entry.
+pub(super) fn entry(mirror: &str, key: String, value: Option<String>) -> Record {
+    let mirror = mirror.to_owned();
+    MirrorLedgerRecord { mirror, key, value }.into()
 }
 
 pub(super) fn principal_of(entity: &[EntityData]) -> Option<String> {

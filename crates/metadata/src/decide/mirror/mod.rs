@@ -7,6 +7,7 @@
 //! - `standby`: fences a source, and turns it into a copy
 //! - [`access`]: merges the source's ACLs and quotas into ours
 //! - [`ledger`]: remembers where each ACL and quota came from
+//! - [`tombstones`]: keeps a deleted rule from coming back from a standby
 //! - `lookup`: finds the objects of a change, or refuses it
 //!
 //! **Invariants:**
@@ -15,9 +16,6 @@
 
 pub mod access;
 pub mod ledger;
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod ledger_tests;
 mod lifecycle;
 mod lookup;
 mod partitions;
@@ -26,6 +24,10 @@ mod standby;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+pub mod tombstones;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tombstones_tests;
 mod topics;
 
 use odradek_protocol::ErrorCode;
@@ -85,6 +87,7 @@ fn check_cluster(image: &MetadataImage, change: &Change) -> Result<(), Refusal> 
         | Change::ClaimFence { .. }
         | Change::Unretire { .. }
         | Change::DropBlank { .. }
+        | Change::ExpireTombstones { .. }
         | Change::ShareAccess { .. } => DURABILITY,
         _ => MIRRORS,
     };
@@ -148,6 +151,8 @@ fn decide(
             topics::drop_blank(image, *topic_id, leader_epochs),
         Change::Unretire { mirror, topic } => topics::unretire(image, mirror, topic),
         Change::ShareAccess { mirror, takeover } => ledger::share(image, mirror, takeover),
+        Change::ExpireTombstones { mirror, acls, quotas, now_ms } =>
+            Ok(tombstones::expire(image, mirror, acls.as_deref(), quotas.as_deref(), *now_ms)),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>
             promotion::start(image, mirror, topic_ids, *mode, *now_ms, random()),
         Change::CancelPromotion { mirror, topic_ids } =>

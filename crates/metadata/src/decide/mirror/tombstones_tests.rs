@@ -12,23 +12,25 @@ use odradek_protocol::{
 
 use super::{
     access::{copy_access, fence, has_acl},
-    ledger::{has_own_rules, with_ledgers},
     tests::{add, identify, name},
+    tombstones::{self, GRACE_MS},
 };
 use crate::{
-    decide::sample_cluster::{Cluster, RULES},
+    decide::sample_cluster::{Cluster, RULES, TOPIC},
     mirror::{Change, Settings, Takeover},
     records::{AccessRuleRecord, ClientQuotaRecord, Record},
 };
 
 const RATE: &str = "producer_byte_rate";
 
-fn acl() -> AclCreation {
-    AclCreation {
+/// A grant on a group, and a DENY on a topic that does not exist.
+fn acls() -> [AclCreation; 2] {
+    let grant = AclCreation {
         resource_type: ResourceType::Group.number(),
         permission_type: ALLOW,
         ..fence("g")
-    }
+    };
+    [grant, fence("future")]
 }
 
 fn acl_record(acl: AclCreation, is_removed: bool) -> Record {
@@ -69,12 +71,15 @@ fn with_mirror() -> Cluster {
     cluster
 }
 
-/// Whether the cluster has the ACL, and the quota.
-fn rules(cluster: &Cluster) -> [bool; 2] {
-    [
-        has_acl(&cluster.image, &acl()),
-        !cluster.image.quotas.is_empty(),
-    ]
+/// Whether the cluster has each of the ACLs, and the quota.
+fn rules(cluster: &Cluster) -> [bool; 3] {
+    let [grant, deny] = acls().map(|it| has_acl(&cluster.image, &it));
+    [grant, deny, !cluster.image.quotas.is_empty()]
+}
+
+fn commit_for_client(cluster: &mut Cluster, mut records: Vec<Record>) {
+    records.extend(tombstones::of_change(&cluster.image, &records));
+    cluster.commit(records);
 }
 
 fn set_rules(cluster: &mut Cluster, is_removed: bool) {
@@ -84,27 +89,32 @@ fn set_rules(cluster: &mut Cluster, is_removed: bool) {
         value: Float64(5.0),
         is_removed,
     };
-    let records = vec![acl_record(acl(), is_removed), quota.into()];
-    cluster.commit(with_ledgers(&cluster.image, records));
+    let [grant, deny] = acls().map(|it| acl_record(it, is_removed));
+    commit_for_client(cluster, vec![grant, deny, quota.into()]);
 }
 
-fn merge(cluster: &mut Cluster, source: &Cluster) {
-    let [has_acl, has_quota] = rules(source);
-    let quota = has_quota.then(|| EntryData {
+/// One round of a mirror that has seen these [`rules`] in a source which mirrors it too.
+fn merge(cluster: &mut Cluster, seen: [bool; 3], now_ms: i64) {
+    let quota = seen[2].then(|| EntryData {
         entity: user(),
         values: vec![ValueData {
             key: RATE.to_owned(),
             value: Float64(5.0),
         }],
     });
-    let acl = has_acl.then(acl);
-    let merged = copy_access(
+    let acls = acls().into_iter().zip(seen);
+    let acls: Vec<_> = acls
+        .filter_map(|(acl, is_seen)| is_seen.then_some(acl))
+        .collect();
+    let (acls, quotas) = (Some(acls.as_slice()), Some(quota.as_slice()));
+    cluster.commit(tombstones::expire(
         &cluster.image,
         &name(),
-        Some(acl.as_slice()),
-        Some(quota.as_slice()),
-    );
-    cluster.commit(merged.records);
+        acls,
+        quotas,
+        now_ms,
+    ));
+    cluster.commit(copy_access(&cluster.image, &name(), acls, quotas).records);
 }
 
 /// The standby has taken over one topic.
@@ -148,29 +158,70 @@ fn the_last_change_of_a_rule_holds_in_both_clusters_in_any_order_of_merges() {
                         set_rules(&mut active, is_set);
                         is_set = !is_set;
                     }
-                    1 => merge(&mut active, &standby),
-                    _ => merge(&mut standby, &active),
+                    1 => merge(&mut active, rules(&standby), 0),
+                    _ => merge(&mut standby, rules(&active), 0),
                 }
-                assert_eq!(rules(&active), [is_set; 2], "{steps:?}, {switch_at}");
+                assert_eq!(rules(&active), [is_set; 3], "{steps:?}, {switch_at}");
             }
-            assert_eq!(rules(&standby), [is_set; 2], "{steps:?}, {switch_at}");
+            assert_eq!(rules(&standby), [is_set; 3], "{steps:?}, {switch_at}");
         }
     }
 }
 
+/// A cluster with a copy, whose client has made the rules and deleted them.
+fn after_a_revocation() -> Cluster {
+    let mut cluster = with_mirror();
+    cluster.change(add("a")).unwrap();
+    set_rules(&mut cluster, false);
+    set_rules(&mut cluster, true);
+    cluster
+}
+
 #[test]
-fn a_mirror_without_copies_takes_no_rule_and_forgets_a_deletion_that_the_source_has() {
-    let (mut active, mut standby) = (with_mirror(), with_mirror());
-    set_rules(&mut standby, false);
-    merge(&mut active, &standby);
-    assert_eq!(rules(&active), [false; 2]);
-    set_rules(&mut active, false);
-    set_rules(&mut active, true);
-    merge(&mut active, &standby);
-    assert!(has_own_rules(&active.image, &name()));
-    set_rules(&mut standby, true);
-    merge(&mut active, &standby);
-    assert!(!has_own_rules(&active.image, &name()));
+fn a_tombstone_outlasts_a_late_copy_and_then_expires() {
+    let mut cluster = after_a_revocation();
+    for (is_seen, now_ms) in [
+        (false, 0),
+        (false, GRACE_MS - 1),
+        (true, GRACE_MS),
+        (false, 2 * GRACE_MS),
+    ] {
+        merge(&mut cluster, [is_seen; 3], now_ms);
+        assert_eq!(rules(&cluster), [false; 3]);
+        assert!(tombstones::exist(&cluster.image, &name()));
+    }
+    merge(&mut cluster, [false; 3], 3 * GRACE_MS);
+    merge(&mut cluster, [true; 3], 3 * GRACE_MS);
+    assert_eq!(rules(&cluster), [true; 3]);
+}
+
+#[test]
+fn a_source_that_copies_no_rule_from_here_needs_no_tombstone() {
+    let mut cluster = after_a_revocation();
+    cluster.commit(tombstones::expire(&cluster.image, &name(), None, None, 0));
+    assert!(!tombstones::exist(&cluster.image, &name()));
+}
+
+#[test]
+fn tombstones_end_with_a_planned_switch_but_not_with_a_forced_one() {
+    for diverged in [vec![], vec![TOPIC]] {
+        let (mut cluster, is_planned) = (after_a_revocation(), diverged.is_empty());
+        let takeover = Takeover {
+            acls: true,
+            quotas: true,
+            is_complete: true,
+            diverged,
+            ..Takeover::default()
+        };
+        cluster
+            .change(Change::ShareAccess {
+                mirror: name(),
+                takeover,
+            })
+            .unwrap();
+        merge(&mut cluster, [true; 3], 0);
+        assert_eq!(rules(&cluster), [is_planned; 3]);
+    }
 }
 
 #[test]
@@ -184,7 +235,7 @@ fn the_deny_of_a_copied_topic_comes_back_whoever_made_it() {
     }];
     for is_removed in [false, true] {
         let records = vec![acl_record(deny[0].clone(), is_removed)];
-        standby.commit(with_ledgers(&standby.image, records));
+        commit_for_client(&mut standby, records);
     }
     standby.commit(copy_access(&standby.image, &name(), Some(&deny), None).records);
     assert!(has_acl(&standby.image, &deny[0]));
