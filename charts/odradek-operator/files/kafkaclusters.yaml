@@ -1571,7 +1571,7 @@ spec:
                 x-kubernetes-validations:
                 - message: resources.requests.memory must not be above resources.limits.memory
                   optionalOldSelf: true
-                  rule: oldSelf.hasValue() && self == oldSelf.value() || !has(self.requests) || !has(self.requests.memory) || !has(self.limits) || !has(self.limits.memory) || !string(self.requests.memory).matches('^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]{1,2})?$') || !string(self.limits.memory).matches('^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]{1,2})?$') || !quantity(string(self.requests.memory)).isGreaterThan(quantity(string(self.limits.memory)))
+                  rule: oldSelf.hasValue() && self == oldSelf.value() || !has(self.requests) || !has(self.requests.memory) || !has(self.limits) || !has(self.limits.memory) || !string(self.requests.memory).matches('^[+]?[.]?[0-9][0-9.]*[^0-9]*.?.?$') || !isQuantity(string(self.requests.memory)) || !string(self.limits.memory).matches('^[+]?[.]?[0-9][0-9.]*[^0-9]*.?.?$') || !isQuantity(string(self.limits.memory)) || !quantity(string(self.requests.memory)).isGreaterThan(quantity(string(self.limits.memory)))
               restartAt:
                 description: |-
                   Change this timestamp to restart all brokers, one at a time. Any time is valid, such as the

@@ -13,6 +13,11 @@ use super::scalar;
 const SYNTAX: &str =
     "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]{1,2})?$";
 
+/// Of the texts that `isQuantity` accepts, this matches the same as [`SYNTAX`]. Up to Kubernetes
+/// 1.33, the estimated cost of a match ignores the `maxLength` of an int-or-string, and grows with
+/// the length of the pattern. The budget of a rule then has room for only one [`SYNTAX`].
+const SHORT_SYNTAX: &str = "^[+]?[.]?[0-9][0-9.]*[^0-9]*.?.?$";
+
 const UNITS: &str = "the units are Ki, Mi, Gi, Ti, Pi and k, M, G, T, P, without a B";
 
 /// The size of a volume.
@@ -56,10 +61,12 @@ pub(super) fn amounts(_: &mut SchemaGenerator) -> Schema {
 /// The rules that compare requests with limits.
 pub(super) fn requests_within_limits() -> Value {
     let (request, limit) = ("string(self.requests.memory)", "string(self.limits.memory)");
+    let [bad_request, bad_limit] =
+        [request, limit].map(|it| format!("!{it}.matches('{SHORT_SYNTAX}') || !isQuantity({it})"));
     let rule = format!(
         "!has(self.requests) || !has(self.requests.memory) || !has(self.limits) || \
-         !has(self.limits.memory) || !{request}.matches('{SYNTAX}') || \
-         !{limit}.matches('{SYNTAX}') || !quantity({request}).isGreaterThan(quantity({limit}))"
+         !has(self.limits.memory) || {bad_request} || {bad_limit} || \
+         !quantity({request}).isGreaterThan(quantity({limit}))"
     );
     json!([if_changed(
         &rule,
