@@ -11,7 +11,7 @@ step_shellcheck() {
   shellcheck --external-sources .ci/* scripts/* bin/{odradek-broker,kubectl-odradek,programs.sh} \
     packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/scenarios/chart/offline \
     crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
-    operator/plugin/tests/plugin/kubectl xtask/src/mirror/*.sh
+    operator/plugin/tests/plugin/kubectl xtask/src/mirror/*.sh tests/api-server/*
   grep -rlZ '^#!/bin/bash' packaging/image | xargs -0 shellcheck --external-sources tests/image/*
   # The runner starts scenarios with `bash -e`, and they source commands that it takes from the docs.
   shellcheck --shell=bash --external-sources --check-sourced --severity=warning \
@@ -39,6 +39,20 @@ step_chart() {
   from_conda helm kubernetes-helm 4.2.0 || skip "install helm or micromamba"
   unpack_promtool || true
   tests/e2e/scenarios/chart/offline
+}
+
+# The oldest Kubernetes that the chart allows, and the newest that conda-forge has.
+step_api_server() {
+  local oldest newest=1.34 version
+  have micromamba || skip "install micromamba"
+  oldest=$(grep -oP '^kubeVersion: ">=\K\d+\.\d+' charts/odradek-operator/Chart.yaml)
+  from_conda helm kubernetes-helm 4.2.0
+  exactly_from_conda etcd etcd 3.4.16
+  exactly_from_conda kubectl kubernetes-client $newest
+  for version in "$oldest" $newest; do
+    exactly_from_conda kube-apiserver kubernetes-server "$version"
+    tests/api-server/run
+  done
 }
 
 step_dependencies() {

@@ -27,13 +27,18 @@ install_tools() {
 
 # Puts a program on the PATH, or fails: from_conda PROGRAM PACKAGE VERSION
 from_conda() {
+  PATH=$CARGO_TARGET_DIR/tools/$2-$3/bin:$PATH
+  if ! have "$1" && have micromamba; then exactly_from_conda "$@"; fi
+  have "$1"
+}
+
+# Like from_conda, but another version on the PATH does not count.
+exactly_from_conda() {
   local folder=$CARGO_TARGET_DIR/tools/$2-$3
   PATH=$folder/bin:$PATH
-  if ! have "$1" && have micromamba; then
-    rm -rf "$folder"
-    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "$2=$3"
-  fi
-  have "$1"
+  if [ -x "$folder/bin/$1" ]; then return; fi
+  rm -rf "$folder"
+  micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "$2=$3"
 }
 
 # Compiles a program if it is missing: from_crate NAME VERSION
