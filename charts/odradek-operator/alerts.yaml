@@ -1,4 +1,5 @@
-# tests/e2e/scenarios/chart/alerts.yaml tests these rules.
+# alerts.yaml and outages.yaml in tests/e2e/scenarios/chart test these rules.
+# docs/operations/monitoring.md names the labels that they need.
 groups:
   - name: odradek
     rules:
@@ -20,18 +21,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} has two brokers on one node."
-      - alert: OdradekPartitionsOffline
-        expr: max by (namespace, pod) (kafka_controller_kafkacontroller_offlinepartitionscount{container="broker"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} reports partitions without a leader."
-      - alert: OdradekPartitionsUnderMinIsr
-        expr: max by (namespace, pod) (kafka_server_replicamanager_underminisrpartitioncount{container="broker"}) > 0
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
       - alert: OdradekRecordsLost
         expr: max by (namespace) (odradek_lost_records{container="broker"}) > 0
         labels: {severity: critical}
@@ -49,18 +38,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} has corrupt records that no replica has repaired."
-      - alert: OdradekRequestsStalled
-        expr: max by (namespace, pod) (odradek_requests_stalled{container="broker"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "Requests to {{ $labels.namespace }}/{{ $labels.pod }} make no progress. The condition RequestsProgressing says why."
-      - alert: OdradekDiskFull
-        expr: max by (namespace, pod) (odradek_storage_produces_refused{container="broker"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} is full. Raise spec.storage.size."
       - alert: OdradekClockInDoubt
         expr: max by (namespace, pod) (odradek_deletion_by_age_suspended{container="broker"}) > 0
         for: 10m
@@ -85,20 +62,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The uploads of {{ $labels.namespace }}/{{ $labels.pod }} are far behind. Its disk keeps the records meanwhile."
-      - alert: OdradekPartitionsWaitForBucket
-        expr: max by (namespace, pod) (odradek_tier_restoring_partitions{container="broker"}) > 0
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: "Partitions of {{ $labels.namespace }}/{{ $labels.pod }} do not serve until they have their records from the bucket."
       - alert: OdradekReconciliationFails
         expr: max by (kind) (odradek_operator_failing_resources) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The operator cannot reconcile a {{ $labels.kind }}. Its log says why."
+      # No operator is expected if all clusters run outside Kubernetes.
       - alert: OdradekOperatorDown
-        expr: absent(up{job="odradek-operator"} == 1)
+        expr: absent(up{job="odradek-operator"} == 1) unless (count(up{job="odradek-standalone"}) unless count(up{job!="odradek-standalone", kafka_odradek_io_cluster!=""}))
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -175,15 +147,102 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The mirror {{ $labels.mirror }} of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} is more than five minutes behind its source."
-      - alert: OdradekMirrorPromotionBlocked
-        expr: max by (namespace, kafka_odradek_io_cluster, mirror) (odradek_mirror_promotion_blockers{container="broker"}) > 0
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: "A promotion in the mirror {{ $labels.mirror }} of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} is blocked, and producers wait."
       - alert: OdradekMirrorLateWrites
         expr: max by (namespace, kafka_odradek_io_cluster, mirror) (odradek_mirror_late_records{container="broker"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The source of the mirror {{ $labels.mirror }} of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} has got records after the promotion."
+      - alert: OdradekNodeDown
+        expr: max by (namespace, pod) (up{container="broker", kafka_odradek_io_cluster!=""}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} does not answer Prometheus."
+  # The states in which clients cannot write. Each fires within two minutes: 30 s for the brokers to notice, 30 s until
+  # the next scrape, 15 s until the next evaluation, and 45 s in which a second scrape confirms it.
+  - name: odradek-outages
+    interval: 15s
+    rules:
+      # A pod that is pending or gone is no target. So a cluster without targets counts as down for a day, unless a
+      # running operator shows that it was deleted.
+      - alert: OdradekClusterDown
+        expr: |
+          (
+            max by (namespace, kafka_odradek_io_cluster) (up{container="broker", kafka_odradek_io_cluster!=""})
+            or max by (namespace, kafka_odradek_io_cluster) (last_over_time(up{container="broker", kafka_odradek_io_cluster!=""}[1d]))
+              and max by (namespace, kafka_odradek_io_cluster) (label_replace(odradek_operator_cluster_condition, "kafka_odradek_io_cluster", "$1", "name", "(.*)"))
+            or max by (namespace, kafka_odradek_io_cluster) (last_over_time(up{container="broker", kafka_odradek_io_cluster!=""}[1d]))
+              unless on () up{job="odradek-operator"} == 1
+          )
+          unless max by (namespace, kafka_odradek_io_cluster) (up{container="broker", kafka_odradek_io_cluster!=""}) == 1
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} answers Prometheus."
+      - alert: OdradekNoActiveController
+        expr: max by (namespace, kafka_odradek_io_cluster) (kafka_controller_kafkacontroller_activecontrollercount{container="broker"}) == 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} has no active controller, so no leader or ISR can change."
+      - alert: OdradekNoActiveBroker
+        expr: max by (namespace, kafka_odradek_io_cluster) (kafka_controller_kafkacontroller_activebrokercount{container="broker"}) == 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "All brokers of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} are fenced."
+      - alert: OdradekMetadataStale
+        expr: max by (namespace, pod) (odradek_metadata_current{container="broker"}) == 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has no contact with an active controller, so the state of its partitions is unknown."
+      - alert: OdradekDiskFailed
+        expr: max by (namespace, pod) (kafka_log_logmanager_offlinelogdirectorycount{container="broker"}) > 0 or max by (namespace, pod) (odradek_metadata_log_failed{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} has failed."
+      - alert: OdradekCertificateExpired
+        expr: min by (namespace, pod, listener) (odradek_certificate_expiry_seconds{container="broker"}) < time()
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of the listener {{ $labels.listener }} of {{ $labels.namespace }}/{{ $labels.pod }} has expired."
+      - alert: OdradekPartitionsOffline
+        expr: max by (namespace, pod) (kafka_controller_kafkacontroller_offlinepartitionscount{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} reports partitions without a leader."
+      - alert: OdradekPartitionsUnderMinIsr
+        expr: max by (namespace, pod) (kafka_server_replicamanager_underminisrpartitioncount{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+      - alert: OdradekRequestsStalled
+        expr: max by (namespace, pod) (odradek_requests_stalled{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests to {{ $labels.namespace }}/{{ $labels.pod }} make no progress. The condition RequestsProgressing says why."
+      - alert: OdradekDiskFull
+        expr: max by (namespace, pod) (odradek_storage_produces_refused{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} is full. Raise spec.storage.size."
+      - alert: OdradekPartitionsWaitForBucket
+        expr: max by (namespace, pod) (odradek_tier_restoring_partitions{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions of {{ $labels.namespace }}/{{ $labels.pod }} do not serve until they have their records from the bucket."
+      - alert: OdradekMirrorPromotionBlocked
+        expr: max by (namespace, kafka_odradek_io_cluster, mirror) (odradek_mirror_promotion_blockers{container="broker"}) > 0
+        for: 45s
+        labels: {severity: critical}
+        annotations:
+          summary: "A promotion in the mirror {{ $labels.mirror }} of {{ $labels.namespace }}/{{ $labels.kafka_odradek_io_cluster }} is blocked, and producers wait."

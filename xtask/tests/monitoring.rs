@@ -54,7 +54,8 @@ struct Series(BTreeMap<String, Labels>);
 impl Series {
     fn read() -> Self {
         let targets = Labels::from(TARGET_LABELS.map(str::to_owned));
-        let mut all = BTreeMap::from([("up".to_owned(), targets.clone())]);
+        let of_brokers = &targets | &Labels::from([CLUSTER_LABEL.to_owned()]);
+        let mut all = BTreeMap::from([("up".to_owned(), of_brokers)]);
         let page = read("docs/reference/metrics.md");
         for row in page.lines().filter(|line| line.starts_with("| `")) {
             let cells: Vec<_> = row.split('|').map(str::trim).collect();
@@ -100,7 +101,9 @@ impl Series {
                 return Err("the total and the topics are counted together".to_owned());
             }
             let mut used = matched.iter().chain(&grouped).chain(shown);
-            if let Some(label) = used.find(|label| !labels.contains(*label)) {
+            let is_added =
+                |label: &str| query.contains(&format!("label_replace({name}, {label:?}"));
+            if let Some(label) = used.find(|it| !labels.contains(*it) && !is_added(it)) {
                 return Err(format!("{name} has no label {label}"));
             }
         }
@@ -191,5 +194,33 @@ fn a_mistake_in_a_query_is_found() {
     ] {
         let found = series.check(query, &["pod".to_owned()]);
         assert_eq!(found, Err(error.to_owned()), "{query}");
+    }
+}
+
+#[test]
+fn no_panel_counts_unhealthy_partitions_without_an_active_controller() {
+    let queries = find_all(
+        r#""expr": (.*(?:offlinepartitions|underminisr|underreplicated).*)"#,
+        &read("charts/odradek-operator/dashboard.json"),
+    );
+    assert!(!queries.is_empty());
+    let guard = compiled(r" and sum\(\w+_activecontrollercount\{[^}]*\}\) > 0");
+    for query in queries {
+        assert!(guard.is_match(&query), "{query}");
+    }
+}
+
+#[test]
+fn the_scrape_config_of_the_manual_sets_the_labels_that_the_alerts_select() {
+    let blocks = find_all(r"```yaml\n([^`]*)", &read("docs/operations/monitoring.md"));
+    let config: Value = serde_yaml::from_str(&blocks[0]).unwrap();
+    let job = &config["scrape_configs"][0];
+    let labels = &job["static_configs"][0]["labels"];
+    assert!(labels["namespace"].is_string() && labels[CLUSTER_LABEL].is_string());
+    assert_eq!(job["relabel_configs"][0]["target_label"], "pod");
+    let alerts = read("charts/odradek-operator/alerts.yaml");
+    assert!(alerts.contains(&format!("job={}", job["job_name"])));
+    for container in find_all(r#"container="(\w+)""#, &alerts) {
+        assert_eq!(labels["container"], container);
     }
 }

@@ -66,9 +66,9 @@ tests:
       - series: kafka_server_replicamanager_underminisrpartitioncount{namespace="kafka",pod="demo-broker-0",container="broker"}
         values: 0+0x89 1+0x90
     alert_rule_test:
-      - {alertname: OdradekPartitionsUnderMinIsr, eval_time: 91m, exp_alerts: []}
+      - {alertname: OdradekPartitionsUnderMinIsr, eval_time: 90m, exp_alerts: []}
       - alertname: OdradekPartitionsUnderMinIsr
-        eval_time: 92m
+        eval_time: 91m
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
             exp_annotations:
@@ -192,9 +192,9 @@ tests:
       - series: odradek_tier_restoring_partitions{namespace="kafka",pod="demo-broker-0",container="broker"}
         values: 0+0x89 3+0x90
     alert_rule_test:
-      - {alertname: OdradekPartitionsWaitForBucket, eval_time: 94m, exp_alerts: []}
+      - {alertname: OdradekPartitionsWaitForBucket, eval_time: 90m, exp_alerts: []}
       - alertname: OdradekPartitionsWaitForBucket
-        eval_time: 95m
+        eval_time: 91m
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
             exp_annotations:
@@ -340,9 +340,9 @@ tests:
       - series: odradek_mirror_promotion_blockers{namespace="kafka",pod="demo-broker-0",container="broker",kafka_odradek_io_cluster="demo",mirror="move"}
         values: 0+0x89 1+0x90
     alert_rule_test:
-      - {alertname: OdradekMirrorPromotionBlocked, eval_time: 94m, exp_alerts: []}
+      - {alertname: OdradekMirrorPromotionBlocked, eval_time: 90m, exp_alerts: []}
       - alertname: OdradekMirrorPromotionBlocked
-        eval_time: 95m
+        eval_time: 91m
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, kafka_odradek_io_cluster: demo, mirror: move}
             exp_annotations:
