@@ -52,13 +52,32 @@ struct Run {
     /// A unique name for this process among all operators.
     #[arg(long, value_name = "NAME")]
     identity: String,
-    /// Manages resources in this namespace only. Without it, in all namespaces.
+    /// Manages resources in this namespace only; may be repeated. Without it, in all namespaces.
     #[arg(long, value_name = "NAMESPACE")]
-    watch_namespace: Option<String>,
+    watch_namespace: Vec<String>,
+    /// Also serves the KafkaTopics and KafkaUsers of this namespace; may be repeated.
+    #[arg(long, value_name = "NAMESPACE", requires = "watch_namespace")]
+    application_namespace: Vec<String>,
+    /// Keeps no copy of the clusters' CAs and passwords in the namespace of this operator.
+    #[arg(long)]
+    no_secret_backup: bool,
     /// The address for `/livez` and `/metrics`. Without a host, as in `:8080`, the operator listens
     /// on all addresses.
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "ADDRESS:PORT")]
     listen: Listen,
+}
+
+impl Run {
+    fn scope(&self) -> Scope {
+        match (&self.watch_namespace[..], &self.application_namespace[..]) {
+            ([], _) => Scope::Cluster,
+            ([only], []) => Scope::Namespace(only.clone()),
+            (managed, applications) => Scope::Namespaces {
+                managed: managed.iter().cloned().collect(),
+                applications: applications.iter().cloned().collect(),
+            },
+        }
+    }
 }
 
 fn main() -> ExitCode {
@@ -100,6 +119,7 @@ fn start(flags: Run) -> anyhow::Result<()> {
 
 /// Runs until a signal comes. Reconciles only while it is the leader.
 async fn operate(flags: Run) -> anyhow::Result<()> {
+    let scope = flags.scope();
     let mut config = Config::infer().await.context("find the API server")?;
     // A watch is silent for at most 290 seconds; then the API server ends it.
     config.read_timeout = Some(std::time::Duration::from_mins(5));
@@ -118,9 +138,6 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
     let serve = telemetry::serve(&flags.listen, metrics.clone(), std::future::pending());
     let leases: Api<Lease> = Api::namespaced(client.clone(), &flags.namespace);
     let election = Election::new(leases, "odradek-operator", flags.identity);
-    let scope = flags
-        .watch_namespace
-        .map_or(Scope::Cluster, Scope::Namespace);
     let program = std::env::current_exe()?.with_file_name("odradek-broker");
     let recorder = Recorder::new(client.clone(), "odradek-operator".into());
     let context = Arc::new(Context {
@@ -130,6 +147,7 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
             image: flags.image,
             operator_namespace: flags.namespace,
         },
+        backs_up_secrets: !flags.no_secret_backup,
         brokers: KafkaBrokers::new(program),
         keyring: Keyring::default(),
         // 244 random bits.

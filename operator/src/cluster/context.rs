@@ -12,6 +12,8 @@ pub struct Context<B> {
     pub client: Client,
     /// Properties of the operator itself.
     pub environment: OperatorEnvironment,
+    /// Whether the operator's namespace gets a copy of each cluster's CA and passwords.
+    pub backs_up_secrets: bool,
     /// The brokers of any cluster.
     pub brokers: B,
     /// The credentials for the brokers of each cluster.

@@ -3,16 +3,12 @@
 //! A cluster without KafkaMirrors is asked only once, for mirrors whose resources were deleted. The
 //! operator works without the CRD and without the permission to read it.
 
-use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use kube::{
     ResourceExt,
-    runtime::{
-        WatchStreamExt,
-        reflector::{self, Store},
-        watcher,
-    },
+    runtime::{WatchStreamExt, watcher},
 };
 use tokio::time::{Instant, interval};
 
@@ -20,7 +16,7 @@ use super::{
     Scope,
     agenda::Agenda,
     attempt::attempt,
-    store::{ConstantBackoff, empty_without_crd},
+    store::{Cache, ConstantBackoff, empty_without_crd},
     telemetry::Metrics,
 };
 use crate::{
@@ -41,25 +37,24 @@ const REFRESH: Duration = Duration::from_secs(10);
 pub(super) async fn reconcile_all<B: Brokers>(
     scope: &Scope,
     context: &Context<B>,
-    clusters: &Store<KafkaCluster>,
+    clusters: &Cache<KafkaCluster>,
     metrics: &Metrics,
 ) {
-    if clusters.wait_until_ready().await.is_err() {
+    if !clusters.wait_until_synced().await {
         return;
     }
-    let (mirrors, writer) = reflector::store();
-    let api = scope.api::<Stored<KafkaMirror>>(&context.client);
-    let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
-    let mut events = pin!(events.flat_map(empty_without_crd).reflect(writer));
-    // With an incomplete list, KafkaMirrors would seem to be deleted.
-    let is_complete = || matches!(mirrors.wait_until_ready().now_or_never(), Some(Ok(())));
+    let (mirrors, mut events) = Cache::new(&scope.managed(), |scope| {
+        let api = scope.api::<Stored<KafkaMirror>>(&context.client);
+        let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
+        events.flat_map(empty_without_crd).boxed()
+    });
     let (mut agenda, mut versions) = (Agenda::default(), BTreeMap::<Key, Version>::new());
     let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
     let mut last_error = String::new();
     loop {
         tokio::select! {
             event = events.next() => match event {
-                // A missing CRD or permission gives the same error every few seconds.
+                // A missing CRD gives the same error every few seconds.
                 Some(Err(error)) if error.to_string() != last_error => {
                     last_error = error.to_string();
                     tracing::warn!("watch mirrors: {error}");
@@ -75,9 +70,6 @@ pub(super) async fn reconcile_all<B: Brokers>(
                 }
             }
             now = ticks.tick() => {
-                if !is_complete() {
-                    continue;
-                }
                 let mut groups = groups(context, clusters, &mirrors);
                 let present = groups.iter().map(|(key, it)| (key.clone(), it.version()));
                 let earlier = std::mem::replace(&mut versions, present.collect());
@@ -110,9 +102,10 @@ type Version = (bool, BTreeMap<Option<String>, Option<i64>>);
 /// Groups the KafkaMirrors by cluster. Resources that are being deleted count as deleted.
 fn groups<B>(
     context: &Context<B>,
-    clusters: &Store<KafkaCluster>,
-    mirrors: &Store<Stored<KafkaMirror>>,
+    clusters: &Cache<KafkaCluster>,
+    mirrors: &Cache<Stored<KafkaMirror>>,
 ) -> BTreeMap<Key, Group> {
+    let coverages = [clusters.coverage(), mirrors.coverage()];
     let (mut clusters, mut mirrors) = (clusters.state(), mirrors.state());
     clusters.retain(|it| it.metadata.deletion_timestamp.is_none());
     mirrors.retain(|it| it.metadata.deletion_timestamp.is_none());
@@ -132,6 +125,8 @@ fn groups<B>(
         let key = (mirror.namespace().unwrap_or_default(), cluster.to_owned());
         groups.entry(key).or_default().mirrors.push(mirror);
     }
+    // With an incomplete list, resources would seem to be deleted.
+    groups.retain(|(namespace, _), _| coverages.iter().all(|it| it.includes(namespace)));
     groups
 }
 

@@ -7,7 +7,8 @@
 //! - [`volumes`]: retains PVs as soon as a deletion endangers them
 //! - [`agenda`]: schedules the reconciliations of topics, users and mirrors
 //! - [`mod@attempt`]: the time limit, log line and metrics of every reconciliation
-//! - [`store`]: a copy of all clusters
+//! - [`scope`]: the watched namespaces; [`watches`]: merges their watches
+//! - [`store`]: a copy of all resources of one kind
 //! - [`pulse`]: polls brokers for changes that cause no Kubernetes event
 //! - [`telemetry`]: the log, the metrics and the health of the operator
 
@@ -15,38 +16,40 @@ mod agenda;
 mod attempt;
 mod mirrors;
 mod pulse;
+mod scope;
 mod store;
 pub mod telemetry;
 mod topics;
 mod users;
 mod volumes;
+mod watches;
 
 use std::{future::ready, sync::Arc, time::Duration};
 
-use futures_util::StreamExt;
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::{
-        apps::v1::StatefulSet,
-        core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
-        networking::v1::NetworkPolicy,
-        policy::v1::PodDisruptionBudget,
-    },
+use futures_util::{StreamExt, future::join_all};
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
+    networking::v1::NetworkPolicy,
+    policy::v1::PodDisruptionBudget,
 };
 use kube::{
-    Api, Client, Resource, ResourceExt,
+    ResourceExt,
     core::PartialObjectMeta,
     runtime::{
         Controller,
         controller::{self, Action},
-        reflector::{self, ObjectRef},
+        reflector::{ObjectRef, Store},
         watcher,
     },
 };
-use tokio::time::sleep;
+use tokio::{sync::Semaphore, time::sleep};
 
+pub use self::scope::Scope;
 use self::{
     attempt::{Failed, attempt},
+    scope::WatchScope,
+    store::Cache,
     telemetry::Metrics,
 };
 use crate::{
@@ -67,52 +70,20 @@ const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 /// A KafkaCluster without its content, which each reconciliation reads for itself.
 type ClusterMeta = PartialObjectMeta<KafkaCluster>;
 
-/// The namespaces that the operator manages.
-#[derive(Debug, Clone)]
-pub enum Scope {
-    /// All namespaces.
-    Cluster,
-    /// Only this one.
-    Namespace(String),
-}
-
-impl Scope {
-    /// Whether the operator sees the clusters of a namespace. The error is the status of a topic or
-    /// a user that names such a cluster.
-    fn sees(&self, namespace: &str) -> Result<(), Progress> {
-        match self {
-            Self::Namespace(own) if own != namespace => Err(Progress::Stalled {
-                reason: "ClusterNotWatched",
-                message: format!(
-                    "the operator of the namespace {own} watches no other namespace: create this \
-                     resource in {namespace}, or use one operator with scope: Cluster"
-                ),
-                serving: false,
-            }),
-            _ => Ok(()),
-        }
-    }
-
-    fn api<K>(&self, client: &Client) -> Api<K>
-    where
-        K: Resource<Scope = NamespaceResourceScope>,
-        K::DynamicType: Default,
-    {
-        match self {
-            Self::Cluster => Api::all(client.clone()),
-            Self::Namespace(namespace) => Api::namespaced(client.clone(), namespace),
-        }
-    }
-}
-
 /// Reconciles clusters, with their topics, users and mirrors. Runs until it is dropped.
 pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, metrics: Metrics) {
-    let api = scope.api::<ClusterMeta>(&context.client);
-    let controller = Controller::new(api, watcher::Config::default());
-    let (store, writer) = reflector::store();
-    let controller =
-        controller.reconcile_all_on(pulse::changes(Arc::clone(&context), store.clone()));
-    let controller = controller.reconcile_all_on(volumes::deletions(context.client.clone()));
+    let (store, events) = Cache::new(&scope.managed(), |it| {
+        store::watch_clusters(it, &context.client)
+    });
+    let fill = events.for_each(|event| {
+        if let Err(error) = event {
+            tracing::warn!("watch: {error}");
+        }
+        ready(())
+    });
+    let permits = Arc::new(Semaphore::new(CONCURRENCY.into()));
+    let controllers = (store.stores.iter())
+        .map(|(scope, store)| clusters(scope, store, &context, &metrics, &permits));
     let topics = topics::look_after(scope, &context, &store, &metrics);
     let conditions = async {
         loop {
@@ -121,72 +92,60 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
         }
     };
     tokio::join!(
-        Box::pin(store::fill(scope.api(&context.client), writer)),
+        fill,
         conditions,
         Box::pin(volumes::guard_all(scope, &context)),
-        clusters(scope, controller, &context, metrics.clone()),
+        join_all(controllers),
         topics,
         Box::pin(mirrors::reconcile_all(scope, &context, &store, &metrics)),
         users::reconcile_all(scope, &context, &store, &metrics)
     );
 }
 
+/// Runs the controller of one watch scope. All controllers share the `permits`.
 async fn clusters<B: Brokers>(
-    scope: &Scope,
-    controller: Controller<ClusterMeta>,
+    scope: &WatchScope,
+    store: &Store<KafkaCluster>,
     context: &Arc<Context<B>>,
-    metrics: Metrics,
+    metrics: &Metrics,
+    permits: &Arc<Semaphore>,
 ) {
     let client = &context.client;
     // Only the metadata of these objects is watched, because it shows that something has changed.
     let objects = || watcher::Config::default().labels(CLUSTER);
     let secrets = objects().labels(&format!("{CLUSTER},app.kubernetes.io/component=broker"));
-    let pods = scope.api::<PartialObjectMeta<Pod>>(client);
-    let claims = scope.api::<PartialObjectMeta<PersistentVolumeClaim>>(client);
+    let pods = scope.metadata::<Pod>(client);
+    let claims = scope.metadata::<PersistentVolumeClaim>(client);
     let config = controller::Config::default()
         .debounce(DEBOUNCE)
         .concurrency(CONCURRENCY);
-    controller
+    Controller::new(scope.api::<ClusterMeta>(client), watcher::Config::default())
+        .reconcile_all_on(pulse::changes(Arc::clone(context), store.clone()))
+        .reconcile_all_on(volumes::deletions(client.clone()))
         .with_config(config)
         .watches(pods, objects(), cluster_of)
+        .watches(scope.metadata::<StatefulSet>(client), objects(), cluster_of)
+        .watches(scope.metadata::<Service>(client), objects(), cluster_of)
+        .watches(scope.metadata::<ConfigMap>(client), objects(), cluster_of)
         .watches(
-            scope.api::<PartialObjectMeta<StatefulSet>>(client),
+            scope.metadata::<ServiceAccount>(client),
             objects(),
             cluster_of,
         )
         .watches(
-            scope.api::<PartialObjectMeta<Service>>(client),
+            scope.metadata::<PodDisruptionBudget>(client),
             objects(),
             cluster_of,
         )
         .watches(
-            scope.api::<PartialObjectMeta<ConfigMap>>(client),
+            scope.metadata::<NetworkPolicy>(client),
             objects(),
             cluster_of,
         )
-        .watches(
-            scope.api::<PartialObjectMeta<ServiceAccount>>(client),
-            objects(),
-            cluster_of,
-        )
-        .watches(
-            scope.api::<PartialObjectMeta<PodDisruptionBudget>>(client),
-            objects(),
-            cluster_of,
-        )
-        .watches(
-            scope.api::<PartialObjectMeta<NetworkPolicy>>(client),
-            objects(),
-            cluster_of,
-        )
-        .watches(
-            scope.api::<PartialObjectMeta<Secret>>(client),
-            secrets,
-            cluster_of,
-        )
+        .watches(scope.metadata::<Secret>(client), secrets, cluster_of)
         .watches(claims, objects(), cluster_of)
         .run(
-            move |cluster, context| reconcile(cluster, context, metrics.clone()),
+            |cluster, context| reconcile(cluster, context, metrics.clone(), Arc::clone(permits)),
             |_, _, _| Action::requeue(RETRY),
             Arc::clone(context),
         )
@@ -211,7 +170,9 @@ async fn reconcile<B: Brokers>(
     cluster: Arc<ClusterMeta>,
     context: Arc<Context<B>>,
     metrics: Metrics,
+    permits: Arc<Semaphore>,
 ) -> Result<Action, Failed> {
+    let _permit = permits.acquire().await;
     let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
     let work = Box::pin(cluster::reconcile(&key.1, &key.0, &context));
     attempt("KafkaCluster", &key, &metrics, work).await

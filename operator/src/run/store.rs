@@ -1,33 +1,95 @@
-//! Keeps a copy of all KafkaClusters, for their topics, users and metrics.
+//! Keeps a copy of all resources of one kind, such as the KafkaClusters for their topics and users.
 
-use std::{future::ready, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{
+    Stream, StreamExt,
+    stream::{self, BoxStream},
+};
 use kube::{
-    Api,
+    Client, Resource,
     runtime::{
         WatchStreamExt,
-        reflector::store::Writer,
+        reflector::{ObjectRef, Store, store::Writer},
         utils::Backoff,
         watcher::{self, Event, watcher},
     },
 };
+use tokio::sync::watch;
 
+use super::{
+    scope::WatchScope,
+    watches::{self, Coverage, Watched},
+};
 use crate::{
     cluster::observe::resource::parse, crd::cluster::KafkaCluster, kubernetes::stored::Stored,
 };
 
-/// Keeps the store up to date. A cluster that cannot be parsed is in it as a paused one.
-pub(super) async fn fill(api: Api<Stored<KafkaCluster>>, mut writer: Writer<KafkaCluster>) {
-    let events = watcher(api, watcher::Config::default()).default_backoff();
-    let store = |event| {
-        match event {
-            Ok(event) => writer.apply_watcher_event(&parsed(event, |it| parse(it).resource)),
-            Err(error) => tracing::warn!("watch: {error}"),
-        }
-        ready(())
-    };
-    events.for_each(store).await;
+/// One store for each watch, because a new list replaces all that a store has.
+pub(super) struct Cache<K: Resource<DynamicType = ()> + 'static> {
+    pub(super) stores: Vec<(WatchScope, Store<K>)>,
+    coverage: watch::Receiver<Coverage>,
+}
+
+impl<K: Resource<DynamicType = ()> + Clone + Send + Sync + 'static> Cache<K> {
+    /// Starts a watch for each scope. Polling the returned stream keeps the cache up to date.
+    pub(super) fn new(
+        scopes: &BTreeSet<WatchScope>,
+        start: impl Fn(&WatchScope) -> BoxStream<'static, Watched<K>>,
+    ) -> (Self, BoxStream<'static, Watched<K>>) {
+        let writers = scopes.iter().map(|it| (it.clone(), Writer::default()));
+        let mut writers: BTreeMap<_, Writer<K>> = writers.collect();
+        let stores = writers
+            .iter()
+            .map(|(scope, it)| (scope.clone(), it.as_reader()));
+        let stores = stores.collect();
+        let (sender, coverage) = watch::channel(Coverage::new(scopes));
+        let items = watches::merge(scopes, start).map(move |(scope, item)| {
+            if let (Some(writer), Ok(event)) = (writers.get_mut(&scope), &item) {
+                writer.apply_watcher_event(event);
+            }
+            sender.send_modify(|it| it.observe(&scope, &item));
+            item
+        });
+        (Self { stores, coverage }, items.boxed())
+    }
+
+    /// Returns `false` if the watches were dropped first.
+    pub(super) async fn wait_until_synced(&self) -> bool {
+        let mut coverage = self.coverage.clone();
+        coverage.wait_for(Coverage::is_synced).await.is_ok()
+    }
+
+    pub(super) fn coverage(&self) -> Coverage {
+        self.coverage.borrow().clone()
+    }
+
+    pub(super) fn state(&self) -> Vec<Arc<K>> {
+        self.stores.iter().flat_map(|(_, it)| it.state()).collect()
+    }
+
+    pub(super) fn get(&self, key: &ObjectRef<K>) -> Option<Arc<K>> {
+        self.stores.iter().find_map(|(_, it)| it.get(key))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.stores.iter().all(|(_, it)| it.is_empty())
+    }
+}
+
+/// A cluster that cannot be parsed appears as a paused one.
+pub(super) fn watch_clusters(
+    scope: &WatchScope,
+    client: &Client,
+) -> BoxStream<'static, Watched<KafkaCluster>> {
+    watcher(scope.api(client), watcher::Config::default())
+        .default_backoff()
+        .map(|item| item.map(|event| parsed(event, |it| parse(it).resource)))
+        .boxed()
 }
 
 /// Restarts a watch every few seconds. With the default backoff, the resources of a CRD that was

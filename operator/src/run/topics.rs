@@ -3,16 +3,12 @@
 //!
 //! Several clusters are handled at the same time, each with a time limit.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use kube::{
     ResourceExt,
-    runtime::{
-        WatchStreamExt,
-        reflector::{ObjectRef, Store},
-        watcher,
-    },
+    runtime::{WatchStreamExt, reflector::ObjectRef, watcher},
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, interval, sleep_until};
@@ -21,8 +17,9 @@ use super::{
     DEBOUNCE, Scope,
     agenda::Agenda,
     attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
-    store::{ConstantBackoff, empty_without_crd},
+    store::{Cache, ConstantBackoff, empty_without_crd},
     telemetry::Metrics,
+    watches::{self, Coverage},
 };
 use crate::{
     brokers::Brokers,
@@ -53,33 +50,40 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn look_after<B: Brokers>(
     scope: &Scope,
     context: &Context<B>,
-    clusters: &Store<KafkaCluster>,
+    clusters: &Cache<KafkaCluster>,
     metrics: &Metrics,
 ) {
     // Before the list of clusters is complete, every topic would seem to have no cluster.
-    if clusters.wait_until_ready().await.is_err() {
+    if !clusters.wait_until_synced().await {
         return;
     }
-    let api = scope.api::<Stored<KafkaTopic>>(&context.client);
-    let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
-    let mut events = pin!(events.flat_map(empty_without_crd));
+    let mut coverage = Coverage::new(&scope.served());
+    let mut events = watches::merge(&scope.served(), |scope| {
+        let api = scope.api::<Stored<KafkaTopic>>(&context.client);
+        let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
+        events.flat_map(empty_without_crd).boxed()
+    });
     let (mut resources, mut agenda) = (Resources::default(), Agenda::default());
     let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
     loop {
-        let next = agenda.next();
+        let next = agenda.next().filter(|_| coverage.is_synced());
         tokio::select! {
-            event = events.next() => match event {
-                Some(Ok(event)) => {
-                    for cluster in resources.observe(event, Instant::now()) {
-                        agenda.add(cluster, Instant::now() + DEBOUNCE);
+            event = events.next() => {
+                let Some((scope, event)) = event else { return };
+                coverage.observe(&scope, &event);
+                match event {
+                    Ok(event) => {
+                        let now = Instant::now();
+                        for cluster in resources.observe_in(&|it| scope.covers(it), event, now) {
+                            agenda.add(cluster, now + DEBOUNCE);
+                        }
+                    }
+                    Err(error) => {
+                        tracing::warn!("watch topics: {error}");
+                        resources.interrupt();
                     }
                 }
-                Some(Err(error)) => {
-                    tracing::warn!("watch topics: {error}");
-                    resources.interrupt();
-                }
-                None => return,
-            },
+            }
             now = ticks.tick() => {
                 for key in changed(clusters, &resources) {
                     agenda.add(key, now);
@@ -95,7 +99,7 @@ pub(super) async fn look_after<B: Brokers>(
             () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
                 for key in agenda.begin(Instant::now()) {
                     let look = Look::new(key, clusters, &mut resources);
-                    at_work.push(look.run(scope, context, metrics));
+                    at_work.push(look.run(clusters.coverage(), context, metrics));
                 }
             }
         }
@@ -103,7 +107,7 @@ pub(super) async fn look_after<B: Brokers>(
 }
 
 /// The clusters with a change that concerns their topics.
-fn changed(clusters: &Store<KafkaCluster>, resources: &Resources) -> Vec<Key> {
+fn changed(clusters: &Cache<KafkaCluster>, resources: &Resources) -> Vec<Key> {
     let changed = clusters.state().into_iter().filter_map(|cluster| {
         let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
         let is_news =
@@ -122,7 +126,7 @@ struct Look {
 }
 
 impl Look {
-    fn new(key: Key, clusters: &Store<KafkaCluster>, resources: &mut Resources) -> Self {
+    fn new(key: Key, clusters: &Cache<KafkaCluster>, resources: &mut Resources) -> Self {
         let (namespace, name) = &key;
         let cluster = clusters.get(&ObjectRef::new(name).within(namespace));
         // A cluster that is being deleted counts as deleted.
@@ -139,13 +143,13 @@ impl Look {
     /// Returns the pause before the next reconciliation.
     async fn run<B: Brokers>(
         self,
-        scope: &Scope,
+        clusters: Coverage,
         context: &Context<B>,
         metrics: &Metrics,
     ) -> (Self, Duration) {
         let (mut admitted, mut refusals) = (Vec::new(), Vec::new());
         for topic in self.topics.iter().map(Arc::as_ref) {
-            match self.admit(scope, topic) {
+            match self.admit(&clusters, topic) {
                 Ok(()) => admitted.push(topic),
                 Err(refusal) => refusals.push((topic, refusal)),
             }
@@ -181,8 +185,8 @@ impl Look {
     }
 
     /// Decides whether a resource may use the cluster.
-    fn admit(&self, scope: &Scope, topic: &Declared) -> Result<(), Progress> {
-        scope.sees(&self.key.0)?;
+    fn admit(&self, clusters: &Coverage, topic: &Declared) -> Result<(), Progress> {
+        clusters.require(&self.key.0)?;
         let cluster = self.cluster.as_deref();
         admit(Kind::Topic, topic.namespace(), &self.key, cluster)
     }

@@ -8,20 +8,15 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
-    pin::pin,
     sync::Arc,
     time::Duration,
 };
 
-use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{
     ResourceExt,
-    runtime::{
-        WatchStreamExt,
-        reflector::{self, Store},
-        watcher,
-    },
+    runtime::{WatchStreamExt, watcher},
 };
 use serde_json::json;
 use tokio::time::{Instant, interval, timeout};
@@ -30,8 +25,9 @@ use super::{
     RETRY, Scope,
     agenda::Agenda,
     attempt::attempt,
-    store::{ConstantBackoff, empty_without_crd, parsed},
+    store::{Cache, ConstantBackoff, empty_without_crd, parsed},
     telemetry::Metrics,
+    watches::Coverage,
 };
 use crate::{
     brokers::Brokers,
@@ -59,20 +55,18 @@ const WORK_MAX: Duration = Duration::from_secs(50);
 pub(super) async fn reconcile_all<B: Brokers>(
     scope: &Scope,
     context: &Context<B>,
-    clusters: &Store<KafkaCluster>,
+    clusters: &Cache<KafkaCluster>,
     metrics: &Metrics,
 ) {
-    if clusters.wait_until_ready().await.is_err() {
+    if !clusters.wait_until_synced().await {
         return;
     }
-    let (users, writer) = reflector::store();
-    let api = scope.api::<Stored<KafkaUser>>(&context.client);
-    let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
-    let events = events.flat_map(empty_without_crd);
-    let events = events.map(|event| event.map(|it| parsed(it, read)));
-    let mut events = pin!(events.reflect(writer));
-    // With an incomplete list, users would seem to be deleted, and would lose their accounts.
-    let is_complete = || matches!(users.wait_until_ready().now_or_never(), Some(Ok(())));
+    let (users, mut events) = Cache::new(&scope.served(), |scope| {
+        let api = scope.api::<Stored<KafkaUser>>(&context.client);
+        let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
+        let events = events.flat_map(empty_without_crd);
+        events.map(|event| event.map(|it| parsed(it, read))).boxed()
+    });
     let (mut agenda, mut fingerprints) = (Agenda::default(), BTreeMap::new());
     let mut departures = Arc::<Departures>::default();
     let mut results = BTreeMap::<Key, Settled>::new();
@@ -90,7 +84,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
                 results.insert(key, settled);
             }
             now = ticks.tick() => {
-                if !is_complete() {
+                if !users.coverage().is_synced() {
                     continue;
                 }
                 let mut groups = groups(context, clusters, &users, &departures);
@@ -104,7 +98,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
                 for key in agenda.begin(now) {
                     let last = results.remove(&key);
                     match groups.remove(&key) {
-                        Some(group) => at_work.push(group.run(key, last, scope, context, metrics)),
+                        Some(group) => at_work.push(group.run(key, last, context, metrics)),
                         None => agenda.end(&key),
                     }
                 }
@@ -116,7 +110,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
 /// Notes the deletions and the interruptions of the watch.
 fn note(
     event: watcher::Result<watcher::Event<KafkaUser>>,
-    users: &Store<KafkaUser>,
+    users: &Cache<KafkaUser>,
     departures: &mut Arc<Departures>,
 ) {
     if let Err(error) = &event {
@@ -178,15 +172,19 @@ struct Group {
     access: Option<Arc<Access>>,
     users: Vec<Arc<KafkaUser>>,
     departures: Arc<Departures>,
+    cluster_coverage: Arc<Coverage>,
+    /// As old as `users`. With a later one, users would seem deleted, and lose their accounts.
+    user_coverage: Arc<Coverage>,
 }
 
 /// Groups the users by cluster. Resources that are being deleted count as deleted.
 fn groups<B>(
     context: &Context<B>,
-    clusters: &Store<KafkaCluster>,
-    users: &Store<KafkaUser>,
+    clusters: &Cache<KafkaCluster>,
+    users: &Cache<KafkaUser>,
     departures: &Arc<Departures>,
 ) -> BTreeMap<Key, Group> {
+    let coverages = (Arc::new(clusters.coverage()), Arc::new(users.coverage()));
     let (mut clusters, mut users) = (clusters.state(), users.state());
     clusters.retain(|it| it.metadata.deletion_timestamp.is_none());
     users.retain(|it| it.metadata.deletion_timestamp.is_none());
@@ -205,6 +203,9 @@ fn groups<B>(
         let key = cluster_key(&own, spec.cluster_namespace.as_deref(), &spec.cluster);
         groups.entry(key).or_default().users.push(user);
     }
+    for group in groups.values_mut() {
+        (group.cluster_coverage, group.user_coverage) = coverages.clone();
+    }
     groups
 }
 
@@ -216,6 +217,7 @@ impl Group {
         for metadata in users.chain(self.cluster.iter().map(|it| &it.metadata)) {
             (&metadata.uid, metadata.generation, &metadata.annotations).hash(&mut hasher);
         }
+        (&self.cluster_coverage, &self.user_coverage).hash(&mut hasher);
         let access = self.access.as_ref();
         let access = access.map(|it| (&it.authority.0.bundle, it.has_authorizer));
         (access, self.is_serving()).hash(&mut hasher);
@@ -245,7 +247,6 @@ impl Group {
         self,
         key: Key,
         last: Option<Settled>,
-        scope: &Scope,
         context: &Context<B>,
         metrics: &Metrics,
     ) -> (Key, Settled) {
@@ -259,7 +260,7 @@ impl Group {
         }
         let (mut pause, mut inputs) = (RETRY, Inputs::default());
         let work = Box::pin(async {
-            let reconciled = self.reconcile(&key, scope, context).await?;
+            let reconciled = self.reconcile(&key, context).await?;
             (pause, inputs) = (reconciled.pause, reconciled.inputs);
             reconciled.unreported.map_or(Ok(()), Err)
         });
@@ -280,12 +281,11 @@ impl Group {
     async fn reconcile<B: Brokers>(
         &self,
         key: &Key,
-        scope: &Scope,
         context: &Context<B>,
     ) -> Result<Reconciled, UserError> {
         let (mut admitted, mut told) = (Vec::new(), Vec::new());
         for user in &self.users {
-            match self.admit(key, scope, &user.namespace().unwrap_or_default()) {
+            match self.admit(key, &user.namespace().unwrap_or_default()) {
                 Ok(()) => admitted.push(Arc::clone(user)),
                 Err(refusal) => told.push((user, refusal)),
             }
@@ -293,7 +293,7 @@ impl Group {
         let mut result = match (&self.cluster, &self.access) {
             (Some(cluster), Some(access)) if !cluster.spec.paused && self.is_serving() => {
                 let is_hidden = |namespace: &str| {
-                    scope.sees(namespace).is_err()
+                    !self.user_coverage.includes(namespace)
                         && admit(Kind::User, namespace, key, Some(cluster)).is_ok()
                 };
                 let users = Users {
@@ -332,8 +332,8 @@ impl Group {
     }
 
     /// Decides whether the users of a namespace may use the cluster.
-    fn admit(&self, key: &Key, scope: &Scope, namespace: &str) -> Result<(), Progress> {
-        scope.sees(&key.0)?;
+    fn admit(&self, key: &Key, namespace: &str) -> Result<(), Progress> {
+        self.cluster_coverage.require(&key.0)?;
         admit(Kind::User, namespace, key, self.cluster.as_deref())
     }
 

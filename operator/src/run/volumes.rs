@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures_util::{
-    Stream, StreamExt,
+    Stream, StreamExt, TryFutureExt,
     stream::{BoxStream, select_all},
 };
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVolumeClaim, Pod};
@@ -27,7 +27,7 @@ use super::{ClusterMeta, Scope};
 use crate::cluster::{
     Context, ReconcileError,
     model::names::{CLUSTER, Names},
-    protection::{VOLUME_OF, guard},
+    protection::{VOLUME_OF, guard, guard_after_lockout},
 };
 
 /// Deletions that arrive together share one pass over their cluster.
@@ -44,12 +44,14 @@ type Alarm = (Names, Option<ObjectReference>);
 /// Guards the volumes of all clusters. Runs until it is dropped.
 pub(super) async fn guard_all<B>(scope: &Scope, context: &Context<B>) {
     let (client, ours) = (&context.client, Config::default().labels(CLUSTER));
-    let alarms = select_all([
-        alarms::<ClusterMeta>(scope.api(client), Config::default()),
-        // A namespace deletes its pods first, and after that nothing holds the PVCs.
-        alarms::<PartialObjectMeta<Pod>>(scope.api(client), ours.clone()),
-        alarms::<PartialObjectMeta<PersistentVolumeClaim>>(scope.api(client), ours),
-    ]);
+    let alarms = select_all(scope.managed().iter().flat_map(|scope| {
+        [
+            alarms::<ClusterMeta>(scope.api(client), Config::default()),
+            // A namespace deletes its pods first, and after that nothing holds the PVCs.
+            alarms::<PartialObjectMeta<Pod>>(scope.api(client), ours.clone()),
+            alarms::<PartialObjectMeta<PersistentVolumeClaim>>(scope.api(client), ours.clone()),
+        ]
+    }));
     let clusters = alarms.ready_chunks(BATCH_MAX).flat_map(|batch| {
         let mut clusters = HashMap::<Names, Vec<ObjectReference>>::new();
         for (names, claim) in batch {
@@ -66,7 +68,9 @@ async fn retry<B>(context: &Context<B>, names: Names, claims: Vec<ObjectReferenc
     let mut failure = ReconcileError::TimedOut(ATTEMPT_MAX);
     for pause_ms in PAUSES_MS {
         sleep(Duration::from_millis(pause_ms)).await;
-        match timeout(ATTEMPT_MAX, Box::pin(guard(context, &names, &claims))).await {
+        let work = guard(context, &names, &claims)
+            .or_else(|failure| guard_after_lockout(context, &names, failure));
+        match timeout(ATTEMPT_MAX, Box::pin(work)).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => failure = error,
             Err(_) => {}

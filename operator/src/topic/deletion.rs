@@ -27,7 +27,7 @@ use crate::{
         topic::KafkaTopic,
         topic_deletion::CONFIRMATION,
     },
-    kubernetes::{definition::Definition, pages},
+    kubernetes::{definition::Definition, pages, strimzi},
 };
 
 /// The controller applies the deletions of one request at once.
@@ -44,6 +44,10 @@ pub(super) async fn schedule<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
         sync.state.lock().queue.retain(|_| false);
         return Ok(());
     };
+    let has_observed = sync.state.lock().queue.has_observed();
+    if has_observed && strimzi::is_beside(client, &cluster).await? {
+        sync.state.lock().queue.mark_ambiguous();
+    }
     let policy = cluster.spec.topic_deletion.unwrap_or_default();
     let (retained, scheduled) = {
         let (queue, key) = (&mut sync.state.lock().queue, key(&cluster));
@@ -137,9 +141,25 @@ async fn cancel_reapplied<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
             }
             ControlFlow::Continue(())
         };
-        pages::visit(sync.publisher.client, &path, ListParams::default(), cancel).await?;
+        match pages::visit(sync.publisher.client, &path, ListParams::default(), cancel).await {
+            Err(kube::Error::Api(it)) if it.code == 403 => cancel_unchecked(sync, &namespace).await,
+            listed => _ = listed?,
+        }
     }
     Ok(())
+}
+
+/// Keeps the topics of a namespace in which the operator has lost its Role.
+async fn cancel_unchecked<B>(sync: &Sync<'_, B>, namespace: &str) {
+    let mut due = sync.state.lock().queue.due(sync.publisher.now);
+    due.retain(|it| it.namespace == namespace);
+    let (ids, topics): (BTreeSet<_>, Vec<_>) = due.into_iter().map(|it| (it.id, it.topic)).unzip();
+    sync.state.lock().queue.retain(|it| !ids.contains(&it.id));
+    let fact = format!(
+        "these topics stay, because the operator may no longer list the KafkaTopics of the \
+         namespace {namespace}. Delete them with kafka-topics.sh if nobody needs them"
+    );
+    sync.warn("TopicsRetained", &fact, &topics).await;
 }
 
 fn key(cluster: &KafkaCluster) -> Key {

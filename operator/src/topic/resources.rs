@@ -44,10 +44,20 @@ pub struct Resources {
 impl Resources {
     /// Applies an event, and returns the clusters whose topics must be reconciled.
     pub fn observe(&mut self, event: Event<Stored<KafkaTopic>>, now: Instant) -> Vec<Key> {
+        self.observe_in(&|_| true, event, now)
+    }
+
+    /// The same for a watch that `covers` only some namespaces. Its lists leave the others alone.
+    pub fn observe_in(
+        &mut self,
+        covers: &dyn Fn(&str) -> bool,
+        event: Event<Stored<KafkaTopic>>,
+        now: Instant,
+    ) -> Vec<Key> {
         match event {
             Event::Init => {
                 self.interrupt();
-                self.arriving.clear();
+                self.arriving.retain(|key, _| !covers(&key.0));
                 Vec::new()
             }
             Event::InitApply(stored) => {
@@ -56,7 +66,11 @@ impl Resources {
                 Vec::new()
             }
             Event::InitDone => {
-                (self.topics, self.complete) = (std::mem::take(&mut self.arriving), true);
+                let arrived = std::mem::take(&mut self.arriving).into_iter();
+                let (listed, others) = arrived.partition(|(key, _)| covers(&key.0));
+                (self.arriving, self.complete) = (others, true);
+                self.topics.retain(|key, _| !covers(&key.0));
+                self.topics.extend(listed);
                 let named = self.topics.values().map(|it| it.cluster());
                 named.chain(self.present.keys().cloned()).collect()
             }

@@ -21,6 +21,7 @@
 //! - `repairs`: dead nodes, lost volumes, failed disks
 //! - `volumes`: volumes that grow, are in the wrong place, or only seem to be lost
 //! - `volume_accidents`: deleted PVCs, PVs and their owners; `storage`: PVs in memory, for these
+//! - `pool_accidents`: deleted PVCs of the few nodes that have the last copies
 //! - `replacements`: new zones and new storage classes
 //! - `replication`: a cluster that knows which volumes have the records
 //! - `safety`: no step endangers a partition or the quorum, from random states
@@ -38,6 +39,7 @@
 //! - `topic_accidents`, `user_accidents`, `definitions`: deleted CRDs, prunes and old backups
 //! - `buckets`, `restores`: the bucket and the backup of a cluster, and a cluster from a backup
 //! - `mirrors`, `memory_mirrors`: KafkaMirrors, and the KafkaTopics that wait for them
+//! - `permissions`, `least_privilege`: the chart's roles; `confined`: Roles in listed namespaces
 //! - `running`: the whole operator with its watches, in virtual time
 
 mod accidents;
@@ -50,6 +52,7 @@ mod canary;
 mod cert_manager;
 mod certificates;
 mod clusters;
+mod confined;
 mod controllers;
 mod copies;
 mod creation;
@@ -74,6 +77,7 @@ mod openshift_routes;
 mod own_authority;
 mod permissions;
 mod placement;
+mod pool_accidents;
 mod pools;
 mod ports;
 mod preflight;
@@ -129,6 +133,7 @@ fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBroker
             image: "odradek:1".to_owned(),
             operator_namespace: "odradek-system".to_owned(),
         },
+        backs_up_secrets: true,
         brokers: brokers.beside(server),
         keyring: Keyring::default(),
         new_token: || "a token".to_owned(),

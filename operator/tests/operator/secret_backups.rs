@@ -2,11 +2,12 @@
 #![allow(clippy::unwrap_used)]
 
 use http::StatusCode;
-use odradek_operator::kubernetes::secret::encode;
+use odradek_operator::{cluster::reconcile, kubernetes::secret::encode};
 use serde_json::{Value, json};
 
 use super::{
     handshakes::CORE,
+    operator,
     storage::{CLUSTER, VOLUMES},
     users::{SECRETS, path, protected, writer},
     world::World,
@@ -219,6 +220,30 @@ async fn a_user_that_is_applied_later_than_its_cluster_keeps_account_and_passwor
     world.put_user("alice", &writer("scram"));
     world.run_operator().await;
     assert_eq!(world.secret_entry("alice", "password").unwrap(), "first");
+}
+
+#[tokio::test]
+async fn without_the_backup_no_request_goes_to_the_namespace_of_the_operator() {
+    let world = cluster(json!({})).await;
+    delete_all(&world, BACKUPS);
+    world.server.take_requests();
+    for is_on in [false, true] {
+        let mut context = operator(&world.server, &world.brokers);
+        context.backs_up_secrets = is_on;
+        reconcile("demo", "default", &context).await.unwrap();
+        assert_eq!(
+            world.server.take_requests().concat().contains(BACKUPS),
+            is_on
+        );
+        assert_eq!(paths(&world, BACKUPS).is_empty(), !is_on);
+        assert!(
+            !world
+                .server
+                .cluster()
+                .to_string()
+                .contains("SecretsNotBackedUp")
+        );
+    }
 }
 
 #[tokio::test]

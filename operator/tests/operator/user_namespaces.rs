@@ -12,10 +12,10 @@ use super::{
     world::World,
 };
 
-const TOPICS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkatopics";
+pub(crate) const TOPICS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkatopics";
 
 /// A cluster that allows the namespaces `shop` and `bank`.
-async fn shared(grants: Value) -> World {
+pub(crate) async fn shared(grants: Value) -> World {
     let mut spec = protected();
     spec["allowedNamespaces"] = json!({ "topics": ["*"], "users": ["shop", "bank"] });
     spec["allowedNamespaces"]["grants"] = grants;
@@ -23,7 +23,7 @@ async fn shared(grants: Value) -> World {
 }
 
 /// Creates a user with a password and a quota, and with these changes.
-fn put_tenant(world: &World, user: &str, changes: Value) {
+pub(crate) fn put_tenant(world: &World, user: &str, changes: Value) {
     let spec = json!({
         "cluster": "demo",
         "clusterNamespace": "default",
@@ -34,7 +34,7 @@ fn put_tenant(world: &World, user: &str, changes: Value) {
     world.change_user(user, changes);
 }
 
-fn put_topic(world: &World, topic: &str) {
+pub(crate) fn put_topic(world: &World, topic: &str) {
     let (collection, name) = locate(TOPICS, topic);
     let topic = json!({
         "apiVersion": "kafka.odradek.io/v1alpha1",

@@ -2,8 +2,10 @@
 //!
 //! - `volume`: reads and writes PVs
 //! - `state`: what has happened to a PV, and what it needs
+//! - `outage`: whether PVCs without a pod may have last copies
 //! - `advice`: the messages for the status
 //! - `guard`: sets PVs to `Retain` at once, also after the KafkaCluster is gone
+//! - `lockout`: does so after a deleted namespace has taken the operator's Role
 //! - `stage`: the stage of a reconciliation, which binds PVs to their next PVCs
 //! - `secrets`: keeps the CA and the passwords with the PVs; `secret_backup`: its plan
 //!
@@ -14,6 +16,8 @@
 
 mod advice;
 mod guard;
+mod outage;
+mod lockout;
 mod secret_backup;
 mod secrets;
 mod stage;
@@ -22,6 +26,7 @@ mod volume;
 
 pub(crate) use self::{
     guard::guard,
+    lockout::guard_after_lockout,
     secrets::keep_secrets,
     stage::{Protection, step},
     volume::VOLUME_OF,

@@ -45,6 +45,9 @@ pub(crate) async fn keep_secrets<B>(
         && labelled
             .iter()
             .any(|it| it.is_retained && it.quorum.is_some());
+    if !context.backs_up_secrets {
+        return Ok(None);
+    }
     let volumes = state::available(&labelled, resource, observed);
     let Some(cluster_id) = volumes.first().and_then(|it| it.cluster_id()) else {
         return Ok(None);

@@ -179,6 +179,11 @@ impl ApiServer {
         self.state.lock().refused.push((path.to_owned(), status));
     }
 
+    /// Undoes each [`Self::refuse`].
+    pub(crate) fn refuse_nothing(&self) {
+        self.state.lock().refused.clear();
+    }
+
     /// Lets somebody else write this merge patch right before the operator next writes to the path.
     pub(crate) fn overtake(&self, path: &str, patch: Value) {
         self.state.lock().rival = Some((path.to_owned(), patch));
