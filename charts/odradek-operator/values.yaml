@@ -17,6 +17,19 @@ replicas: 1
 # ClusterRole, also set nodes.read to false.
 scope: Cluster
 
+namespaces:
+  # Confines an operator of the scope Cluster to these namespaces, which must exist. It gets a Role in
+  # each, and no access to the Secrets and pods of others. If empty, it manages all namespaces.
+  managed: []
+  # More namespaces, in which it serves only KafkaTopics and KafkaUsers. It may read and write Secrets
+  # there, but not list them or create pods. Needs namespaces.managed.
+  applications: []
+
+secretBackup:
+  # Keeps a copy of each cluster's CA key and passwords in the operator's namespace, so that they
+  # survive a deleted namespace. If false, copies that exist are neither used nor deleted.
+  enabled: true
+
 crds:
   # Installs the custom resource definitions. Set this to false if kubectl or a release with another
   # name has installed them: Helm refuses to take them over.

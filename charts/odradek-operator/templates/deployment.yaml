@@ -65,8 +65,15 @@ spec:
             - --namespace={{ .Release.Namespace }}
             - --identity=$(POD_NAME)
             - --listen=:8080
-            {{- if eq .Values.scope "Namespace" }}
-            - --watch-namespace={{ .Release.Namespace }}
+            {{- $namespaces := include "operator.namespaces" . | fromYaml }}
+            {{- range $namespaces.managed }}
+            - --watch-namespace={{ . }}
+            {{- end }}
+            {{- range $namespaces.applications }}
+            - --application-namespace={{ . }}
+            {{- end }}
+            {{- if not (include "operator.backsUpSecrets" .) }}
+            - --no-secret-backup
             {{- end }}
           env:
             - name: POD_NAME

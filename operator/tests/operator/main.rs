@@ -63,6 +63,7 @@ mod growth;
 mod handshakes;
 mod identity;
 mod labels;
+mod least_privilege;
 mod listeners;
 mod logins;
 mod maintenance;

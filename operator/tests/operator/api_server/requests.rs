@@ -39,7 +39,7 @@ impl ApiServer {
         }
         let query = parts.uri.query().unwrap_or_default();
         let is_watch = parameter(query, "watch") == Some("true");
-        crate::permissions::check(&parts, is_watch);
+        crate::permissions::check(&parts, is_watch, state.objects.contains_key(&path));
         if is_watch {
             return Ok(Response::new(self.watch(&path, query, &state)));
         }

@@ -1,0 +1,2 @@
+# Refused with: applications
+namespaces: {managed: [kafka], applications: [team-*]}

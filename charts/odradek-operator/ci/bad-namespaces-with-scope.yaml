@@ -1,0 +1,3 @@
+# Refused with: Set scope to Cluster
+scope: Namespace
+namespaces: {managed: [kafka]}

@@ -1,0 +1,2 @@
+# Refused with: needs namespaces.managed
+namespaces: {applications: [shop]}

@@ -1,0 +1,151 @@
+{{/*
+The operator's permissions. operator/tests/operator/least_privilege.rs fails on a verb that is unused.
+
+Each kind that gets an owner has `delete`: with OwnerReferencesPermissionEnforcement, as on OpenShift,
+changing an object's owner needs it. No owner reference sets blockOwnerDeletion, which would need
+`update` on the owner's finalizers.
+*/}}
+
+{{/* In a namespace with KafkaClusters. */}}
+{{- define "operator.rules.managed" }}
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkaclusters]
+  verbs: [get, list, watch]
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkatopics, kafkausers, kafkamirrors]
+  verbs: [get, list, watch]
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkaclusters/status, kafkatopics/status, kafkausers/status, kafkamirrors/status]
+  verbs: [patch]
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [configmaps, serviceaccounts]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [services]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [pods/eviction]
+  verbs: [create]
+- apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  verbs: [list, watch, patch{{ if and .Values.nodes.read .Values.volumes.replace }}, delete{{ end }}]
+- apiGroups: [apps]
+  resources: [statefulsets]
+  verbs: [list, watch, create, patch, delete]
+- apiGroups: [policy]
+  resources: [poddisruptionbudgets]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [get, list, watch, create, patch, delete]
+{{- if (.Values.listeners).ingress }}
+- apiGroups: [networking.k8s.io]
+  resources: [ingresses]
+  verbs: [get, list, create, patch, delete]
+{{- end }}
+{{- if (.Values.listeners).tlsRoute }}
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [tlsroutes]
+  verbs: [get, list, create, patch, delete]
+{{- end }}
+{{- if (.Values.listeners).route }}
+- apiGroups: [route.openshift.io]
+  resources: [routes]
+  verbs: [get, list, create, patch, delete]
+# OpenShift asks for this permission when a host is set or changed.
+- apiGroups: [route.openshift.io]
+  resources: [routes/custom-host]
+  verbs: [create, update]
+{{- end }}
+{{- if (.Values.listeners).certManager }}
+- apiGroups: [cert-manager.io]
+  resources: [certificates]
+  verbs: [get, list, create, patch, delete]
+{{- end }}
+- apiGroups: [monitoring.coreos.com]
+  resources: [podmonitors]
+  verbs: [get, create, patch, delete]
+- apiGroups: [""]
+  resources: [events]
+  verbs: [list]
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]
+{{- end }}
+
+{{/* In a namespace with only KafkaTopics and KafkaUsers. */}}
+{{- define "operator.rules.applications" }}
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkatopics, kafkausers]
+  verbs: [get, list, watch]
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkatopics/status, kafkausers/status]
+  verbs: [patch]
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, create, patch, delete]
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]
+{{- end }}
+
+{{/* In the operator's namespace, for the copies of CAs and passwords. */}}
+{{- define "operator.rules.backup" }}
+- apiGroups: [""]
+  resources: [secrets, configmaps]
+  verbs: [get, create, patch, delete]
+{{- end }}
+
+{{/* In the operator's namespace. */}}
+{{- define "operator.rules.election" }}
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [create]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [odradek-operator]
+  verbs: [get, update]
+{{- end }}
+
+{{/* Cluster-wide, to notice a deleted CRD. */}}
+{{- define "operator.rules.definitions" }}
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  resourceNames: [kafkaclusters.kafka.odradek.io, kafkatopics.kafka.odradek.io, kafkausers.kafka.odradek.io]
+  verbs: [get]
+{{- end }}
+
+{{/* Cluster-wide, with nodes.read. */}}
+{{- define "operator.rules.nodes" }}
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [get, list]
+- apiGroups: [storage.k8s.io]
+  resources: [storageclasses]
+  verbs: [list]
+- apiGroups: [""]
+  resources: [persistentvolumes]
+  verbs: [get{{ if .Values.volumes.replace }}, list, watch, patch{{ end }}]
+{{- end }}
+
+{{/* Cluster-wide, to save the PVs of a deleted namespace whose Role is gone already. */}}
+{{- define "operator.rules.lockout" }}
+{{- if and .Values.volumes.replace (.Values.namespaces).managed }}
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: {{ toJson .Values.namespaces.managed }}
+  verbs: [get]
+{{- end }}
+{{- end }}
