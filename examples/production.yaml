@@ -1,5 +1,13 @@
 # A cluster as one would run it for others: resources, a class of disks, nodes of its own, and volumes that
 # are kept. `kubectl explain kafkacluster.spec` tells more about each field.
+#
+# chart/production.yaml confines the operator to this cluster's namespace, and to that of an application:
+#
+#   kubectl create namespace kafka
+#   kubectl create namespace shop
+#   helm install odradek charts/odradek-operator --namespace odradek --create-namespace \
+#     --values examples/chart/production.yaml
+#   kubectl apply --namespace kafka --filename examples/production.yaml
 apiVersion: kafka.odradek.io/v1alpha1
 kind: KafkaCluster
 metadata: {name: events}
@@ -17,6 +25,7 @@ spec:
   topicDefaults: {partitions: 12, replicationFactor: 3, minInSyncReplicas: 2}
   topicDeletion: {gracePeriodSeconds: 86400, confirmAbove: 10}
   deletionPolicy: Retain
+  allowedNamespaces: {topics: [shop], users: [shop]}
   networkPolicy: true
   metrics: {namespaces: [monitoring]}
 ---
