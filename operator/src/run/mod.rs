@@ -55,7 +55,7 @@ use self::{
 use crate::{
     brokers::Brokers,
     cluster::{self, Context, model::names::CLUSTER},
-    crd::{cluster::KafkaCluster, conditions::Progress},
+    crd::cluster::KafkaCluster,
 };
 
 /// Events that come together, such as those of starting pods, cause one reconciliation.
