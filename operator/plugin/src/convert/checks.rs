@@ -1,5 +1,5 @@
 //! Applies the checks of the operator and of the broker to the result. Only an API server can apply
-//! the rules of the CRDs.
+//! the CEL rules and patterns of the CRDs.
 
 use odradek_config::{Surroundings, problem::Problems, raw};
 use odradek_operator::{

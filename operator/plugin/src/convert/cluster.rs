@@ -10,6 +10,7 @@ use super::{
     secrets::Copies,
     security,
     source::{Field, Source, copy, put},
+    storage,
 };
 
 /// Fields of `spec`, and why they are dropped.
@@ -111,7 +112,8 @@ pub(super) fn convert(
 fn nodes(pods: &Pods<'_>) -> Value {
     let (mut spec, mut others, empty) = (json!({}), Vec::new(), json!({}));
     for (position, pool) in pods.pools.iter().enumerate() {
-        let mut fields = json!({ "replicas": pool.replicas, "storage": pool.storage() });
+        let storage = storage::convert(&pool.storage());
+        let mut fields = json!({ "replicas": pool.replicas, "storage": storage });
         let claims = pool.template("persistentVolumeClaim").get("metadata");
         for (key, value) in [
             ("pod", pods.convert(pool)),
@@ -136,13 +138,14 @@ fn nodes(pods: &Pods<'_>) -> Value {
 }
 
 fn deletion_policy(pools: &[Pool<'_>], spec: &mut Value) {
-    let deleting = pools.iter().map(|it| it.volume().get("deleteClaim"));
+    let volumes = || pools.iter().flat_map(|it| storage::volumes(&it.storage()));
+    let deleting = volumes().map(|it| it.get("deleteClaim"));
     let deleting: Vec<_> = deleting.filter(|it| it.flag() == Some(true)).collect();
-    if deleting.len() == pools.len() {
+    if deleting.len() == volumes().count() {
         spec["deletionPolicy"] = "Delete".into();
     } else {
         for field in deleting {
-            field.discard("all pools share one deletionPolicy, and another pool keeps its PVCs");
+            field.discard("all volumes share one deletionPolicy, and another one keeps its PVCs");
         }
     }
 }

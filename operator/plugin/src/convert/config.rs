@@ -3,7 +3,7 @@
 use odradek_config::table::{Key, Kind, Status};
 use serde_json::{Value, json};
 
-use super::{checks, source::Field};
+use super::{checks, cipher_suites, source::Field};
 
 /// Strimzi ignores the keys with these beginnings, so they must not take effect now.
 const IGNORED: [&str; 17] = [
@@ -33,6 +33,9 @@ const OBEYED: [&str; 3] = [
     "ssl.enabled.protocols",
 ];
 
+/// The key that opens each resource without ACLs.
+pub(super) const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
 /// The remedy for each setting of tiered storage.
 pub(super) const TIERED: &str = "tiered storage needs spec.bucket instead of a plugin: convert \
     without it, and add it to the result";
@@ -44,6 +47,14 @@ pub(super) fn convert(config: &Field<'_>, brokers: usize) -> Value {
         if let Some(value) = entry(key, &field) {
             kept[key] = value;
         }
+    }
+    cipher_suites::adapt(config, &mut kept);
+    if kept[ALLOW_EVERYONE] == true {
+        config.get(ALLOW_EVERYONE).note(
+            "each resource is open to all clients until its ACLs exist. Before you admit clients \
+             or copy records, wait until all KafkaUsers are Ready, and add the ACLs that have no \
+             KafkaUser",
+        );
     }
     // The operator has other defaults than Kafka.
     for (key, value) in [
@@ -88,10 +99,6 @@ fn entry(name: &str, field: &Field<'_>) -> Option<Value> {
 /// Why a key is only safe with its default value.
 fn danger(key: &str) -> Option<&'static str> {
     Some(match key {
-        "allow.everyone.if.no.acl.found" => {
-            "each topic would be open until its ACLs exist: convert without it, and set it when \
-             all ACLs are in place"
-        }
         "principal.builder.class" => {
             "principals would change without this Java class: remove it, and check the ACLs"
         }

@@ -1,16 +1,11 @@
 //! Finds the resources of one Strimzi cluster, in files or in Kubernetes.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    io::{self, Read},
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, path::PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use super::{metadata::CLUSTER_LABEL, source::Source, yaml};
+use super::{files::Reader, metadata::CLUSTER_LABEL, source::Source};
 use crate::kubectl::{Kubectl, List};
 
 const GROUP: &str = "kafka.strimzi.io";
@@ -26,9 +21,6 @@ const OTHER_KINDS: [&str; 6] = [
     "KafkaMirrorMaker2",
     "KafkaRebalance",
 ];
-
-/// Enough for an export of 100 000 topics.
-const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// The resources of one cluster.
 pub(super) struct Input {
@@ -47,8 +39,10 @@ pub(super) fn read(
     if files.is_empty() {
         documents = fetch(kubectl)?;
     }
+    let mut reader = Reader::default();
     for path in files {
-        read_path(path, &mut documents)
+        reader
+            .read(path, &mut |it| collect(it, &mut documents))
             .with_context(|| format!("cannot read {}", path.display()))?;
     }
     let cluster = choose(&documents, wanted)?;
@@ -56,6 +50,7 @@ pub(super) fn read(
         .iter()
         .find(|it| it["kind"] == "Kafka" && cluster_of(it) == Some(&cluster));
     let of_kafka = kafka.and_then(|it| it["metadata"]["namespace"].as_str());
+    let of_kafka = of_kafka.filter(|it| !it.is_empty());
     let namespace = of_kafka.map(str::to_owned).or_else(|| kubectl.namespace());
     let (mut sources, mut seen) = (Vec::new(), BTreeSet::new());
     for document in documents {
@@ -69,6 +64,10 @@ pub(super) fn read(
                 ));
                 continue;
             }
+            None if kind == "KafkaUser" => source.root().refuse(&format!(
+                "it has no label {CLUSTER_LABEL}, so Strimzi ignores it: remove it, or add the \
+                 label. If Kustomize adds the label, convert the output of `kustomize build`"
+            )),
             // Kustomize often adds the label to all files.
             None if wanted.is_none() && KINDS.contains(&kind) => source.root().refuse(&format!(
                 "it has no label {CLUSTER_LABEL}: add the label, or name the cluster in the command"
@@ -146,39 +145,6 @@ fn fetch(kubectl: &Kubectl) -> anyhow::Result<Vec<Value>> {
     Ok(documents)
 }
 
-fn read_path(path: &Path, documents: &mut Vec<Value>) -> anyhow::Result<()> {
-    if path.is_dir() {
-        return read_folder(path, documents);
-    }
-    let text = if path == Path::new("-") {
-        let mut bytes = Vec::new();
-        io::stdin().read_to_end(&mut bytes)?;
-        odradek_text::decode(&bytes)?
-    } else {
-        odradek_text::read(path, FILE_BYTES_MAX)?
-    };
-    yaml::read(&text)?
-        .into_iter()
-        .try_for_each(|it| collect(it, documents))
-}
-
-/// Includes subfolders, so that `users/` is not missed.
-fn read_folder(folder: &Path, documents: &mut Vec<Value>) -> anyhow::Result<()> {
-    let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let (path, name) = (entry.path(), entry.file_name());
-        let extension = path.extension().unwrap_or_default();
-        let is_manifest = ["yaml", "yml", "json"]
-            .iter()
-            .any(|it| extension.eq_ignore_ascii_case(it));
-        if !name.as_encoded_bytes().starts_with(b".") && (is_manifest || path.is_dir()) {
-            read_path(&path, documents).with_context(|| name.display().to_string())?;
-        }
-    }
-    Ok(())
-}
-
 /// Adds the resources of Strimzi in a document, which may be a list.
 fn collect(mut document: Value, documents: &mut Vec<Value>) -> anyhow::Result<()> {
     if let Some(items) = document.get_mut("items").filter(|it| it.is_array()) {
@@ -187,6 +153,7 @@ fn collect(mut document: Value, documents: &mut Vec<Value>) -> anyhow::Result<()
     if let Value::Array(items) = document {
         return items.into_iter().try_for_each(|it| collect(it, documents));
     }
+    check_spelling(&document)?;
     let [kind, api] = ["kind", "apiVersion"].map(|it| document[it].as_str().unwrap_or_default());
     let (group, version) = api.split_once('/').unwrap_or(("", api));
     let is_known = KINDS.iter().any(|it| it.eq_ignore_ascii_case(kind));
@@ -211,5 +178,29 @@ fn collect(mut document: Value, documents: &mut Vec<Value>) -> anyhow::Result<()
         "a {kind} has no metadata.name"
     );
     documents.push(document);
+    Ok(())
+}
+
+/// Fails for a document of Strimzi that a misspelled key would hide.
+fn check_spelling(document: &Value) -> anyhow::Result<()> {
+    let mentions_group = |it: &Value| it.to_string().contains(&format!("{GROUP}/"));
+    ensure!(
+        !(document.is_string() && mentions_group(document)),
+        "a document is one text instead of a map: write a space after each colon"
+    );
+    for (key, value) in document.as_object().into_iter().flatten() {
+        let text = value.as_str().unwrap_or_default();
+        let meant = if text.starts_with(&format!("{GROUP}/")) {
+            Some("apiVersion")
+        } else {
+            let mut known = ["apiVersion", "kind", "metadata", "items"].into_iter();
+            known.find(|it| it.eq_ignore_ascii_case(key))
+        };
+        if let Some(meant) = meant.filter(|it| document.get(it).is_none())
+            && (KINDS.contains(&text) || mentions_group(document))
+        {
+            bail!("a document has the key {key:?}: write {meant}");
+        }
+    }
     Ok(())
 }

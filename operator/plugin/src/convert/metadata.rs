@@ -3,7 +3,10 @@
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
-use super::source::{Field, Source, put};
+use super::{
+    bounds,
+    source::{Field, Source, put},
+};
 
 /// The label that ties a resource to a Kafka.
 pub(super) const CLUSTER_LABEL: &str = "strimzi.io/cluster";
@@ -83,6 +86,11 @@ impl Target<'_> {
         let api = "kafka.odradek.io/v1alpha1";
         let mut resource = json!({ "apiVersion": api, "kind": kind, "metadata": metadata });
         resource["spec"] = spec;
+        if !source.is_refused()
+            && let Err(mistake) = bounds::check(&resource)
+        {
+            source.root().refuse(&mistake);
+        }
         resource
     }
 }

@@ -1,20 +1,26 @@
 //! `kubectl odradek convert`: turns Strimzi's resources into ours.
 //!
-//! - [`input`], [`yaml`]: read the documents, and write the result.
+//! - [`input`], [`files`], [`limits`], [`yaml`]: read the documents, and write the result.
 //! - [`source`]: one resource of Strimzi, and the record of the fields that were read.
-//! - [`cluster`], with [`pools`], [`pod`], [`listeners`], [`addresses`], [`security`] and
-//!   [`config`]; [`topic`]; [`user`]; [`metadata`]: the mappings. Pure.
+//! - [`applied`]: refuses the resources that have no effect in Strimzi.
+//! - [`cluster`], with [`pools`], [`storage`], [`pod`], [`listeners`], [`addresses`], [`security`],
+//!   [`config`] and [`cipher_suites`]; [`topic`]; [`user`]; [`metadata`]: the mappings. Pure.
 //! - [`secrets`]: the commands that copy passwords and CAs.
-//! - [`checks`]: the checks of the operator and the broker, applied to the result.
+//! - [`checks`], [`bounds`]: the checks of operator, broker and CRDs, applied to the result.
 //!
 //! **Invariant:** each field is mapped, listed as dropped, or refused. After a refusal, standard
 //! output stays empty, so a pipe to `kubectl apply` changes nothing.
 
 mod addresses;
+mod applied;
+mod bounds;
 mod checks;
+mod cipher_suites;
 mod cluster;
 mod config;
+mod files;
 mod input;
+mod limits;
 mod listeners;
 mod metadata;
 mod pod;
@@ -22,6 +28,7 @@ mod pools;
 mod secrets;
 mod security;
 mod source;
+mod storage;
 mod topic;
 mod user;
 mod yaml;
@@ -91,6 +98,7 @@ fn convert(sources: &[Source], target: Target<'_>, copies: &mut Copies) -> Vec<V
     let kafka = of_kind("Kafka").next();
     let (mut resources, mut owners) = (Vec::new(), BTreeMap::new());
     for source in sources {
+        applied::check(source, kafka, target.namespace);
         let root = source.root();
         match source.kind() {
             "Kafka" => resources.insert(0, cluster::convert(source, &pools, target, copies)),

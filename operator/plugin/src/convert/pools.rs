@@ -7,14 +7,11 @@ use serde_json::{Value, json};
 
 use super::{
     metadata,
-    source::{Field, Source, copy, put},
+    source::{Field, Source, copy},
 };
 
 /// Each pool has this many node ids, in the order of `spec.pools`. It cannot use all of them.
 const IDS: usize = 100;
-
-/// The limit of an `emptyDir` that has none in Strimzi.
-const EPHEMERAL_SIZE: &str = "10Gi";
 
 const JVM_FIELDS: [&str; 3] = ["jvmOptions", "jmxOptions", "logging"];
 
@@ -138,46 +135,8 @@ impl<'a> Pool<'a> {
         format!("p{position}")
     }
 
-    /// The settings of its only volume.
-    pub(super) fn volume(&self) -> Field<'a> {
-        let storage = self.spec.get("storage").required();
-        if storage.get("type").take() != "jbod" {
-            return storage;
-        }
-        let volumes = storage.get("volumes").items();
-        if volumes.len() != 1 {
-            storage.refuse("a node has exactly one volume: write one with the total size");
-        }
-        volumes.into_iter().next().unwrap_or(storage)
-    }
-
-    pub(super) fn storage(&self) -> Value {
-        let volume = self.volume();
-        volume.get("id").settle();
-        volume.get("kraftMetadata").settle();
-        volume
-            .get("volumeAttributesClass")
-            .discard("set it on the PVCs");
-        let types = [("ephemeral", true), ("persistent-claim", false)];
-        if volume.get("type").required().choice(&types) == Some(true) {
-            for field in ["size", "class"] {
-                volume.get(field).discard("ephemeral storage has no PVC");
-            }
-            let size = volume.get("sizeLimit").text().unwrap_or_else(|| {
-                volume.note(&format!("the emptyDir is limited to {EPHEMERAL_SIZE}"));
-                EPHEMERAL_SIZE.to_owned()
-            });
-            return json!({ "ephemeral": true, "size": size });
-        }
-        let mut storage = json!({ "size": volume.get("size").required().text() });
-        let class = volume.get("class").text();
-        if class.as_deref() == Some("") {
-            volume
-                .get("class")
-                .refuse("name a StorageClass, or remove the field for the default one");
-        }
-        put(&mut storage, "class", class);
-        storage
+    pub(super) fn storage(&self) -> Field<'a> {
+        self.spec.get("storage").required()
     }
 
     /// The ids that its nodes have, and then those that it asks for, as in `[3, 10-12]`.

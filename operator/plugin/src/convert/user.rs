@@ -7,10 +7,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
+    config::ALLOW_EVERYONE,
     metadata::{self, Target},
     secrets::Copies,
     source::{Field, Source, put},
 };
+
+/// The limit in the CRD.
+const NAME_LENGTH_MAX: usize = 64;
 
 const QUOTAS: [&str; 4] = [
     "producerByteRate",
@@ -48,13 +52,25 @@ pub(super) fn convert(
             _ => {}
         }
     }
+    if NAME_LENGTH_MAX < name.len() {
+        source.root().at("metadata.name").refuse(
+            "a KafkaUser's name has at most 64 characters: shorten it, and set spec.userName in \
+             the result",
+        );
+    }
     let template = from.get("template").harmless();
     if spec["authentication"] != "external" {
         // The operator does not overwrite Strimzi's Secret.
         spec["secret"] = metadata::of_objects(&template.at("secret.metadata"));
         spec["secret"]["name"] = format!("{old_secret}-odradek").into();
     }
-    from.at("authorization.type").choice(&[("simple", ())]);
+    if from.get("authorization").is_set() {
+        from.at("authorization.type")
+            .required()
+            .choice(&[("simple", ())]);
+    }
+    let open = kafka.and_then(|it| it.root().at("spec.kafka.config").get(ALLOW_EVERYONE).flag());
+    let acl = |rule| acl(rule, open == Some(true));
     let rules = from.at("authorization.acls").items();
     put(
         &mut spec,
@@ -93,7 +109,8 @@ fn password(login: &Field<'_>, generated: &str, target: Target<'_>, copies: &mut
     json!({ "name": name })
 }
 
-fn acl(rule: &Field<'_>) -> Option<Value> {
+/// `is_open` says whether the cluster allows everything on a resource without ACLs.
+fn acl(rule: &Field<'_>, is_open: bool) -> Option<Value> {
     let resource = rule.get("resource");
     let types = ["topic", "group", "transactionalId", "cluster"].map(|it| (it, it));
     let mut acl = json!({ "resource": resource.get("type").required().choice(&types) });
@@ -119,6 +136,11 @@ fn acl(rule: &Field<'_>) -> Option<Value> {
     }
     put(&mut acl, "host", host);
     put(&mut acl, "operations", operations(rule, denies));
+    if is_open && acl["operations"].is_null() {
+        rule.refuse(&format!(
+            "without this ACL, {ALLOW_EVERYONE} could open its resource: give it another operation"
+        ));
+    }
     acl["operations"].is_array().then_some(acl)
 }
 

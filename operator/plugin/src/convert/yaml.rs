@@ -1,6 +1,6 @@
 //! Reads and writes YAML so that it means the same as for `kubectl`.
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use serde_yaml::Value as Yaml;
@@ -13,6 +13,32 @@ pub(super) fn read(text: &str) -> anyhow::Result<Vec<Value>> {
         documents.map(Yaml::deserialize).collect()
     });
     documents?.into_iter().map(to_json).collect()
+}
+
+/// Adds the invisible character that may have caused an error: the nearest one to its place.
+pub(super) fn explain(error: anyhow::Error, text: &str) -> anyhow::Error {
+    let place = error.downcast_ref().and_then(serde_yaml::Error::location);
+    let place = place.map(|it| it.line());
+    let causes = text.lines().zip(1_usize..).filter_map(|(line, number)| {
+        // The parser itself fails at a tab that does harm.
+        let cause = if place.is_some() && line.trim_start_matches([' ', '-']).starts_with('\t') {
+            "is indented with a tab".to_owned()
+        } else {
+            let code = u32::from(line.chars().find(|it| is_false_space(*it))?);
+            format!("has a no-break space or a similar character (U+{code:04X})")
+        };
+        Some((number, cause))
+    });
+    match causes.min_by_key(|(number, _)| number.abs_diff(place.unwrap_or(0))) {
+        Some((number, cause)) => anyhow!("{error:#}. Line {number} {cause}: use plain spaces"),
+        None => error,
+    }
+}
+
+/// Whether a character looks like a space or like nothing, but is a letter for YAML.
+fn is_false_space(character: char) -> bool {
+    (character.is_whitespace() && !character.is_ascii())
+        || matches!(character, '\u{200b}' | '\u{2060}')
 }
 
 fn to_json(yaml: Yaml) -> anyhow::Result<Value> {
@@ -37,6 +63,9 @@ fn to_object(entries: serde_yaml::Mapping) -> anyhow::Result<Map<String, Value>>
     let mut object = Map::new();
     for (key, value) in entries {
         let key = match to_json(key)? {
+            Value::String(key) if key.trim_matches(is_false_space) != key => {
+                bail!("the key {key:?} has an invisible character")
+            }
             Value::String(key) => key,
             Value::Object(_) => bail!("a key is a map: render templates such as {{{{ … }}}} first"),
             other => other.to_string(),

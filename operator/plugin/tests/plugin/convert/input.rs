@@ -51,12 +51,18 @@ fn the_command_names_the_cluster_if_the_input_leaves_doubt() {
     fake.answer("a", POOLS);
     fake.answer(
         "b",
-        &edited(ZOOKEEPER, ", labels: {strimzi.io/cluster: mill}", ""),
+        &edited(ZOOKEEPER, "  labels: {strimzi.io/cluster: mill}\n", ""),
     );
     fake.run("convert -f a -f b").fails_with("name one");
     fake.run("convert -f b").fails_with("no label");
     let named = fake.run("convert mill -f b");
-    assert!(named.errors.contains("KafkaUser/miller: it is converted"));
+    assert!(named.errors.contains("KafkaTopic/grain: it is converted"));
+    fake.answer(
+        "c",
+        &edited(ZOOKEEPER, ", labels: {strimzi.io/cluster: mill}", ""),
+    );
+    fake.run("convert mill -f c")
+        .fails_with("refused: KafkaUser/miller: it has no label");
     fake.run("convert dock -f a").fails_with("no resource");
     fake.run("convert -f a --name A").fails_with("--name");
     let all = resources(&fake.run("convert mill -f a -f b --name wheel -n farm"));
@@ -70,6 +76,7 @@ fn a_running_cluster_is_read_with_its_watched_namespace() {
     let (fake, mut all) = (Fake::new(), documents(ZOOKEEPER));
     all[0]["metadata"] = json!({ "name": "mill", "namespace": "farm", "uid": "1" });
     all[0]["spec"]["entityOperator"]["userOperator"]["watchedNamespace"] = "staff".into();
+    all[0]["spec"]["kafka"]["authorization"]["type"] = "simple".into();
     all[3]["metadata"]["namespace"] = "staff".into();
     all[3]["spec"]["authentication"]["type"] = "scram-sha-512".into();
     for (subject, at) in [("kafkas", 0), ("kafkatopics", 2), ("kafkausers", 3)] {
@@ -86,4 +93,65 @@ fn a_running_cluster_is_read_with_its_watched_namespace() {
             .contains("copy staff farm miller-odradek-password")
     );
     assert!(fake.calls("secret").is_empty());
+}
+
+#[test]
+fn invisible_characters_and_misspelled_keys_are_named() {
+    let user = "apiVersion: kafka.strimzi.io/v1\nkind: KafkaUser";
+    for (old, new, message) in [
+        ("  ", "\t", "Line 4 is indented with a tab"),
+        ("  ", "\u{a0}\u{a0}", "no-break space"),
+        (" ", "\u{a0}", "U+00A0"),
+        ("  quotas", "  \u{200b}quotas", "U+200B"),
+        ("kind: KafkaUser", "Kind: KafkaUser", "write kind"),
+        ("items:", "Items:", "write items"),
+        (
+            user,
+            "ApiVersion: kafka.strimzi.io/v1\nKind: KafkaUser",
+            "write apiVersion",
+        ),
+        (
+            user,
+            "api: kafka.strimzi.io/v1\ntype: KafkaUser",
+            "write apiVersion",
+        ),
+    ] {
+        convert(&edited(POOLS, old, new)).fails_with(message);
+    }
+}
+
+#[test]
+fn input_beyond_a_limit_is_refused_with_that_limit() {
+    let aliases = |anchor: String| format!("a: &a {anchor}\nb: [{}]", "*a,".repeat(2000));
+    for (text, message) in [
+        ("{\"a\":".repeat(100_000), "100 levels"),
+        (format!("a: {}", "[".repeat(1_000_000)), "100 levels"),
+        ("- ".repeat(101), "100 levels"),
+        ("&a [*a]".to_owned(), "100 levels"),
+        (aliases("x".repeat(2000)), "aliases"),
+        (
+            aliases(format!("!tag [{}]", "x,1,-1,0.5,true,~,".repeat(100))),
+            "aliases",
+        ),
+        (format!("[{}]", "x,".repeat(4_000_000)), "4 million"),
+    ] {
+        convert(&text).fails_with(message);
+    }
+    let program = env!("CARGO_BIN_EXE_kubectl-odradek");
+    let endless = format!("'{program}' convert -f - </dev/zero");
+    Fake::new().shell(&endless).fails_with("64 MiB");
+}
+
+#[test]
+fn odd_characters_in_a_comment_and_cyclic_links_change_nothing() {
+    let fake = Fake::new();
+    fake.answer(
+        "all.yaml",
+        &format!("#\t\u{a0}{}\n{POOLS}", "[".repeat(1000)),
+    );
+    fake.shell("ln -s . a && ln -s . b").succeeds_with("");
+    assert_eq!(
+        resources(&fake.run("convert -f .")),
+        resources(&convert(POOLS))
+    );
 }

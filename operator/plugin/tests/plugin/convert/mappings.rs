@@ -147,3 +147,45 @@ fn texts_stay_texts_for_kubectl() {
     run.succeeds_with("topicName: \"NO\"\n");
     run.succeeds_with("example.com/private: \"yes\"\n");
 }
+
+#[test]
+fn several_disks_become_one_volume_of_their_total_size() {
+    let old = "{type: persistent-claim, size: 20Gi, deleteClaim: true}";
+    for (second, size, policy) in [
+        ("size: 1004Gi, deleteClaim: true", "1Ti", "Delete"),
+        ("size: 0.5Gi", "20992Mi", "null"),
+        ("size: 1G", "22474836480", "null"),
+    ] {
+        let new = format!("{{type: jbod, volumes: [{old}, {{type: persistent-claim, {second}}}]}}");
+        let run = convert(&edited(ZOOKEEPER, old, &new));
+        let spec = &resources(&run)[0]["spec"];
+        assert_eq!(spec["storage"]["size"], size);
+        is(&spec["deletionPolicy"], policy);
+        assert!(
+            run.errors
+                .contains(&format!("2 disks become one volume of {size}"))
+        );
+    }
+}
+
+#[test]
+fn resources_without_acls_stay_open_with_a_note() {
+    let key = "allow.everyone.if.no.acl.found";
+    let run = convert(&edited(
+        POOLS,
+        "super.users: User:intruder",
+        &format!("{key}: TRUE"),
+    ));
+    is(&resources(&run)[0]["spec"]["config"][key], "true");
+    assert!(run.errors.contains("until its ACLs exist"));
+}
+
+#[test]
+fn an_rsa_cipher_suite_gets_its_ecdsa_form() {
+    let [rsa, ecdsa] = ["RSA", "ECDSA"].map(|it| format!("TLS_ECDHE_{it}_WITH_AES_256_GCM_SHA384"));
+    let new = format!("ssl.enabled.protocols: TLSv1.2\n      ssl.cipher.suites: {rsa}");
+    let run = convert(&edited(POOLS, "super.users: User:intruder", &new));
+    let config = &resources(&run)[0]["spec"]["config"];
+    assert_eq!(config["ssl.cipher.suites"], format!("{rsa},{ecdsa}"));
+    assert!(run.errors.contains(&format!("{ecdsa} is added")));
+}

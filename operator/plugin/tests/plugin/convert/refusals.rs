@@ -31,7 +31,7 @@ fn authentication_and_acls_are_never_weakened() {
             ("192.0.2.7", "192.0.2.0/24", "one IP address"),
             ("Rate: 1024", "Rate: 0", "at least 1"),
             ("broker: 11", "broker: 1", "next-node-ids"),
-            (key, "allow.everyone.if.no.acl.found: TRUE", "open until"),
+            ("    type: simple\n", "", "type: this field is required"),
             (key, "principal.builder.class: a.B", "principals"),
         ],
     );
@@ -56,6 +56,17 @@ fn durability_is_never_weakened() {
             ("jvmOptions", "tieredStorage", "bucket"),
             ("topology.kubernetes.io/zone", "shelf", "label the nodes"),
             ("volumes: [", "volumes: [{id: 1}, ", "one volume"),
+            ("volumes: [", "volumes: [{type: ephemeral}, ", "same type"),
+            (
+                "volumes: [",
+                "volumes: [{type: persistent-claim, size: 1Gi}, ",
+                "and class",
+            ),
+            (
+                "volumes: [",
+                "volumes: [{type: persistent-claim, size: 1GB, class: nvme}, ",
+                "100Gi",
+            ),
             ("[broker]", "[broker, controller]", "3 voters instead of 7"),
             ("[controller]", "[broker]", "all its KafkaNodePools"),
         ],
@@ -120,4 +131,75 @@ fn a_new_field_in_any_map_shows_in_the_result_or_the_report() {
         let run = convert(&changed.to_string());
         assert!((run.printed + &run.errors).contains("novelty"), "{pointer}");
     }
+}
+
+#[test]
+fn a_resource_that_strimzi_ignores_gives_nobody_rights() {
+    let (user, operator) = (
+        "metadata: {name: crane,",
+        "userOperator: {secretPrefix: login-}",
+    );
+    let status = |it| format!("status: {{conditions: [{{type: {it}, status: 'True'}}]}}\n{user}");
+    let edit = format!("status: {{observedGeneration: 1}}\n{user} generation: 2,");
+    let outside = "outside the namespace streams";
+    refuses(
+        POOLS,
+        &[
+            ("name: crane", "name: crane, namespace: team", outside),
+            ("name: arrivals", "name: arrivals, namespace: team", outside),
+            ("name: slow", "name: slow, namespace: team", outside),
+            (
+                "secretPrefix: login-",
+                "watchedNamespace: team",
+                "namespace team",
+            ),
+            (operator, "", "standalone User Operator"),
+            ("authorization: {type: simple,", "#", "all rights"),
+            (user, &status("NotReady"), "has not applied"),
+            (user, &edit, "has not applied"),
+        ],
+    );
+    let standalone = edited(&edited(POOLS, operator, ""), user, &status("Ready"));
+    convert(&standalone).succeeds_with("KafkaUser");
+}
+
+#[test]
+fn no_dropped_acl_opens_a_resource() {
+    let open = edited(
+        POOLS,
+        "super.users: User:intruder",
+        "allow.everyone.if.no.acl.found: true",
+    );
+    refuses(&open, &[("[Read, Write]", "[ClusterAction]", "could open")]);
+}
+
+#[test]
+fn brokers_need_a_cipher_suite_for_an_enabled_protocol() {
+    for (protocol, suites) in [
+        ("TLSv1.3", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"),
+        (
+            "TLSv1.2",
+            "TLS_AES_256_GCM_SHA384,TLS_RSA_WITH_AES_256_GCM_SHA384",
+        ),
+    ] {
+        let new = format!("ssl.enabled.protocols: {protocol}\n      ssl.cipher.suites: {suites}");
+        refuses(
+            POOLS,
+            &[("super.users: User:intruder", &new, "could not connect")],
+        );
+    }
+}
+
+#[test]
+fn the_result_keeps_the_bounds_of_the_crds() {
+    let rules = "\n      - {resource: {type: cluster}, operation: Describe}".repeat(255);
+    refuses(
+        POOLS,
+        &[
+            ("acls:", &format!("acls:{rules}"), "at most 256 items"),
+            ("customs.", "''", "acls[1].prefix of the result needs"),
+            ("partitions: 6", "partitions: 10001", "at most 10000"),
+            ("crane", &"c".repeat(65), "64 characters"),
+        ],
+    );
 }
