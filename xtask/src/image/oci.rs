@@ -62,6 +62,13 @@ impl Layout {
             "config": document(layout, &config, &media("config.v1+json"))?,
             "layers": self.layers,
         });
+        // Docker's classic image store reads only this file.
+        let for_docker = json!([{
+            "Config": path_of(&manifest["config"]),
+            "RepoTags": [with_tag(name)],
+            "Layers": self.layers.iter().map(path_of).collect::<Vec<_>>(),
+        }]);
+        fs::write(layout.join("manifest.json"), for_docker.to_string())?;
         let mut manifest = document(layout, &manifest, &media("manifest.v1+json"))?;
         manifest["annotations"] = json!({
             "io.containerd.image.name": name,
@@ -75,6 +82,18 @@ impl Layout {
         println!("{name}: {megabytes:.1} MB, {}", archive.display());
         Ok(())
     }
+}
+
+/// Docker refuses to load a name without a tag.
+fn with_tag(name: &str) -> String {
+    let has_tag = name.rsplit('/').next().is_some_and(|it| it.contains(':'));
+    format!("{name}{}", if has_tag { "" } else { ":latest" })
+}
+
+/// The place of a blob in the archive.
+fn path_of(descriptor: &Value) -> String {
+    let digest = descriptor["digest"].as_str().unwrap_or_default();
+    format!("blobs/{}", digest.replace(':', "/"))
 }
 
 fn media(kind: &str) -> String {
@@ -102,4 +121,40 @@ fn digest(file: &Path) -> anyhow::Result<String> {
         .next()
         .context("read what sha256sum printed")?;
     Ok(format!("sha256:{sum}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manifest_for_docker_leads_to_the_config_and_the_layers() -> anyhow::Result<()> {
+        let folder = tempfile::tempdir()?;
+        let root = packing::empty_folder(folder.path().join("root"))?;
+        let archive = folder.path().join("image.tar");
+        let mut layout = Layout::new(folder.path().join("oci"), true)?;
+        for file in ["first", "second"] {
+            fs::write(root.join(file), file)?;
+            layout.add_layer(&root)?;
+        }
+        let extract = |path: &Value, filter: &str| {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("tar -xOf \"$0\" {path} | {filter}")]);
+            workspace::output(shell.arg(&archive))
+        };
+        for (name, tagged) in [("a:1", "a:1"), ("localhost:1/a", "localhost:1/a:latest")] {
+            layout.pack(name, &json!({}), &archive)?;
+            let images: Value = serde_json::from_str(&extract(&json!("manifest.json"), "cat")?)?;
+            assert_eq!(images[0]["RepoTags"], json!([tagged]));
+            let config: Value = serde_json::from_str(&extract(&images[0]["Config"], "cat")?)?;
+            for at in 0..2 {
+                let sum = extract(&images[0]["Layers"][at], "gunzip | sha256sum")?;
+                assert_eq!(
+                    config["rootfs"]["diff_ids"][at],
+                    format!("sha256:{sum:.64}")
+                );
+            }
+        }
+        Ok(())
+    }
 }
