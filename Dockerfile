@@ -5,6 +5,7 @@ FROM scratch AS distroless
 COPY target/image/root /
 ENV PATH=/bin:/usr/local/bin ODRADEK_IMAGE=true LOG_DIR=/tmp/logs
 EXPOSE 9092
+VOLUME /var/lib/kafka
 USER 10001:10001
 HEALTHCHECK --interval=2s --start-period=600s --retries=30 CMD ["/bin/odradek-broker", "--ready"]
 ENTRYPOINT ["/bin/odradek-broker"]

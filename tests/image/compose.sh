@@ -79,6 +79,24 @@ case_confluent_command_with_a_restart() {
   done
 }
 
+# Compose gives a recreated container only the volumes of the old one.
+case_recreated_container() {
+  local volume topics=(kafka-topics --bootstrap-server localhost:9092 --topic kept)
+  volume=$(configured '.Volumes | keys[]')
+  start
+  await is_healthy
+  inside "${topics[@]}" --create
+  stop
+  mv "$box/files" "$box/old"
+  create
+  cp -a "$box/old$volume/." "$box/files$volume"
+  variables=(KAFKA_NUM_PARTITIONS=2)
+  start
+  await is_healthy
+  inside "${topics[@]}" --describe
+  stop
+}
+
 case_example_with_registry() {
   mapfile -t variables < <(sed -nE 's/^ +(KAFKA_\w+): "?([^"]*)"?$/\1=\2/p' examples/compose/registry-and-connect.yaml)
   start

@@ -43,6 +43,10 @@ const WRITABLE: [&str; 4] = [
     "tmp",
 ];
 
+/// Compose hands this volume on when it recreates a container. It is the parent of the data folder:
+/// a volume on that folder itself would hide the data of a user who mounts the parent.
+const VOLUME: &str = "/var/lib/kafka";
+
 /// The folders in which health checks of compose files look for Kafka's tools.
 const TOOL_FOLDERS: [&str; 3] = ["opt/kafka", "opt/bitnami/kafka", "usr"];
 
@@ -268,6 +272,7 @@ fn config(entry_point: &str, health_check: &[&str]) -> Value {
         "User": USER,
         "Env": ["PATH=/bin:/usr/local/bin", "ODRADEK_IMAGE=true", "LOG_DIR=/tmp/logs"],
         "ExposedPorts": { "9092/tcp": {} },
+        "Volumes": { VOLUME: {} },
         "Entrypoint": [entry_point],
         // Docker Swarm kills an unhealthy container, so the start period covers a long recovery.
         "Healthcheck": {
@@ -290,7 +295,9 @@ mod tests {
         for config in [distroless_config(), shell_config()] {
             let check = &config["Healthcheck"];
             let seconds = |key: &str| check[key].as_u64().unwrap_or_default() / 1_000_000_000;
+            assert_eq!(config["Volumes"], json!({ VOLUME: {} }));
             for line in [
+                format!("VOLUME {VOLUME}"),
                 format!("ENV {}", words(&config["Env"])?.join(" ")),
                 format!("ENTRYPOINT {}", config["Entrypoint"]),
                 format!(
