@@ -26,6 +26,7 @@ const WORK_FOLDER: &str = "KUBE_FIXTURE_DIR";
 const KIND_CLUSTER: &str = "KIND_CLUSTER_NAME";
 /// The name of the kind cluster for scenarios, separate from the user's own clusters.
 const OUR_KIND_CLUSTER: &str = "odradek-e2e";
+const KIND_CONFIG: &str = "tests/e2e/kind.yaml";
 
 /// The variable that tells scenarios who made the cluster.
 const MAKER: &str = "MAKER";
@@ -112,7 +113,12 @@ impl Kubernetes {
         self.is_ours = true;
         let mut create = self.command("kind");
         create.args(["create", "cluster", "--wait", "3m", "--config"]);
-        (self.run)(create.arg(workspace::root().join("tests/e2e/kind.yaml")))?;
+        (self.run)(create.arg(workspace::root().join(KIND_CONFIG)))?;
+        // kind waits only for the control plane, and `--all` covers only the Nodes that exist.
+        for worker in kind_workers()? {
+            let mut exists = self.command("kubectl");
+            (self.run)(exists.args(["wait", "--for=create", &worker, "--timeout=3m"]))?;
+        }
         // The operator reads the zones of nodes that are ready.
         let mut ready = self.command("kubectl");
         let ready = ready.args(["wait", "--for=condition=Ready", "nodes", "--all"]);
@@ -198,6 +204,18 @@ pub(crate) fn load_image(archive: &Path) -> anyhow::Result<()> {
     workspace::run(command.arg(archive))
 }
 
+/// The Nodes of the workers, as kind names them.
+fn kind_workers() -> anyhow::Result<Vec<String>> {
+    let config: serde_json::Value = serde_yaml::from_str(&workspace::read(KIND_CONFIG)?)?;
+    let nodes = config["nodes"].as_array().into_iter().flatten();
+    let count = nodes.filter(|it| it["role"] == "worker").count();
+    let name = |number| match number {
+        1 => format!("node/{OUR_KIND_CLUSTER}-worker"),
+        _ => format!("node/{OUR_KIND_CLUSTER}-worker{number}"),
+    };
+    Ok((1..=count).map(name).collect())
+}
+
 fn script(name: &str) -> anyhow::Result<Command> {
     let folder = env::var_os(FIXTURE).with_context(|| format!("read {FIXTURE}"))?;
     let mut command = Command::new(Path::new(&folder).join(name));
@@ -253,14 +271,20 @@ mod tests {
     #[test]
     fn a_cluster_of_kind_is_deleted_also_after_a_failure() {
         for (failing, expected) in [
-            ("", "get delete create wait load delete"),
-            ("load", "get delete create wait load delete"),
+            ("", "get delete create wait wait wait wait load delete"),
+            ("load", "get delete create wait wait wait wait load delete"),
             ("wait", "get delete create wait delete"),
             ("create", "get delete create delete"),
             ("get", "get"),
         ] {
             assert_eq!(verbs(Maker::Kind, failing), expected);
         }
+    }
+
+    #[test]
+    fn each_worker_of_kind_is_awaited_by_its_name() {
+        let names = ["", "2", "3"].map(|it| format!("node/odradek-e2e-worker{it}"));
+        assert_eq!(kind_workers().unwrap(), names);
     }
 
     #[test]
