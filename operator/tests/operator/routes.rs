@@ -32,10 +32,8 @@ impl World {
     /// OpenShift's router.
     pub(crate) fn run_gateway(&self) {
         self.run_router();
-        let names = ["", "-0", "-1", "-2", "-3"].map(|it| format!("{ROUTES}/demo-kafka-out{it}"));
-        let older = names.clone().map(|it| it.replace("/v1/", "/v1alpha2/"));
-        for path in names.iter().chain(&older) {
-            let route = self.server.get(path).unwrap_or_default();
+        let is_route = |path: &str| path.contains("/tlsroutes/demo-kafka-out");
+        for (path, route) in &self.server.select(is_route) {
             let (gateway, now) = (
                 &route["spec"]["parentRefs"][0],
                 &route["metadata"]["generation"],

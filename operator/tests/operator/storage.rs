@@ -1,4 +1,4 @@
-//! Kubernetes' PV controller, PVC protection and a provisioner, for a cluster without zones.
+//! Kubernetes' PV controller, PVC protection and a provisioner.
 
 use odradek_operator::cluster::{model::discard::DISCARD, reconcile};
 use serde_json::{Value, json};
@@ -8,6 +8,10 @@ use super::{operator, world::World};
 pub(crate) const VOLUMES: &str = "/api/v1/persistentvolumes";
 pub(crate) const CLUSTER: &str =
     "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkaclusters/demo";
+
+pub(crate) const PODS: &str = "/api/v1/namespaces/default/pods/";
+/// The path of a PVC, up to the name of its pod.
+pub(crate) const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims/data-";
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
@@ -19,9 +23,11 @@ impl World {
         let world = Self::new(spec).await;
         // Only objects with a namespace lead a watch to their cluster.
         let placed = json!({ "metadata": { "namespace": "default" } });
-        for id in 0..world.bound_volumes().len() {
-            world.server.patch(&Self::claim(id), placed.clone());
-            world.server.patch(&Self::pod(id), placed.clone());
+        for (path, _) in world.all_claims() {
+            world.server.patch(&path, placed.clone());
+            world
+                .server
+                .patch(&path.replace(CLAIMS, PODS), placed.clone());
         }
         world.run_storage();
         world.settle().await;
@@ -41,9 +47,8 @@ impl World {
 
     /// The names of the brokers' PVs.
     pub(crate) fn bound_volumes(&self) -> Vec<String> {
-        let claims = (0..9).filter_map(|id| self.server.get(&Self::claim(id)));
-        claims
-            .map(|it| text(&it["spec"]["volumeName"]).to_owned())
+        self.all_claims()
+            .map(|(_, it)| text(&it["spec"]["volumeName"]).to_owned())
             .collect()
     }
 
@@ -52,6 +57,12 @@ impl World {
         self.all_volumes()
             .map(|(_, mut it)| it["spec"]["persistentVolumeReclaimPolicy"].take())
             .collect()
+    }
+
+    pub(crate) fn all_claims(&self) -> impl Iterator<Item = (String, Value)> {
+        self.server
+            .select(|path| path.starts_with(CLAIMS))
+            .into_iter()
     }
 
     fn all_volumes(&self) -> impl Iterator<Item = (String, Value)> {
@@ -63,17 +74,19 @@ impl World {
     /// Runs the controllers once. A broker is ready only after its PVC has the quorum.
     pub(crate) fn run_storage(&self) {
         let server = &self.server;
-        let claims = || (0..9).filter_map(|id| Some((id, server.get(&Self::claim(id))?)));
-        for (id, claim) in claims() {
-            if claim["metadata"]["deletionTimestamp"].is_string()
-                && server.get(&Self::pod(id)).is_none()
-            {
-                server.delete(&Self::claim(id));
+        let is_held = |claim: &str| {
+            let pod = server.get(&claim.replace(CLAIMS, PODS));
+            pod.is_some_and(|it| it["spec"]["nodeName"].is_string())
+        };
+        for (path, claim) in self.all_claims() {
+            if claim["metadata"]["deletionTimestamp"].is_string() && !is_held(&path) {
+                server.delete(&path);
             }
         }
+        let claims: Vec<_> = self.all_claims().collect();
         for (path, volume) in self.all_volumes() {
             let uid = &volume["spec"]["claimRef"]["uid"];
-            if uid.is_string() && claims().all(|(_, it)| it["metadata"]["uid"] != *uid) {
+            if uid.is_string() && claims.iter().all(|(_, it)| it["metadata"]["uid"] != *uid) {
                 server.patch(&path, json!({ "status": { "phase": "Released" } }));
                 if volume["spec"]["persistentVolumeReclaimPolicy"] == "Delete" {
                     server.delete(&path);
@@ -81,26 +94,28 @@ impl World {
             }
         }
         server.run_pods();
-        for (id, claim) in claims() {
+        for (path, claim) in self.all_claims() {
             if !text(&claim["spec"]["volumeName"]).starts_with("pv-") {
-                let patch = json!({ "spec": { "volumeName": self.bind(id, &claim["metadata"]) } });
-                server.patch(&Self::claim(id), patch);
+                let patch = json!({ "spec": { "volumeName": self.bind(&claim["metadata"]) } });
+                server.patch(&path, patch);
             }
             let is_new = claim["metadata"]["annotations"]["kafka.odradek.io/quorum"].is_null();
-            if is_new && server.get(&Self::pod(id)).is_some() {
-                server.patch(&Self::pod(id), json!({ "status": { "conditions": null } }));
+            let pod = path.replace(CLAIMS, PODS);
+            if is_new && is_held(&path) {
+                server.patch(&pod, json!({ "status": { "conditions": null } }));
             }
         }
     }
 
     /// Binds the PV that is reserved for a PVC, or a new one. Returns its name.
-    fn bind(&self, id: usize, claim: &Value) -> Value {
+    fn bind(&self, claim: &Value) -> Value {
         let reference = json!({ "namespace": "default", "name": claim["name"] });
+        let [name, version] = ["name", "resourceVersion"].map(|it| text(&claim[it]));
         let mut volumes = self.all_volumes().map(|(_, it)| it);
         let reserved = volumes.find(|it| it["spec"]["claimRef"] == reference);
         let mut volume = reserved.unwrap_or_else(|| {
             json!({
-                "metadata": { "name": format!("pv-{id}-{}", text(&claim["resourceVersion"])) },
+                "metadata": { "name": format!("pv-{name}-{version}") },
                 "spec": {
                     "capacity": { "storage": "1Gi" },
                     "claimRef": reference,

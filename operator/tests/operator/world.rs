@@ -75,10 +75,19 @@ impl World {
 
     /// The pod of this broker finds no node.
     pub(crate) fn make_unschedulable(&self, id: usize) {
-        let condition = json!({ "type": "PodScheduled", "reason": "Unschedulable" });
+        self.make_pod_unschedulable(&Self::pod(id));
+    }
+
+    /// The same for the pod at this path.
+    pub(crate) fn make_pod_unschedulable(&self, path: &str) {
+        let condition = json!({
+            "type": "PodScheduled",
+            "reason": "Unschedulable",
+            "message": "3 Insufficient cpu",
+        });
         let status = json!({ "conditions": [condition], "containerStatuses": [] });
         let patch = json!({ "spec": { "nodeName": null }, "status": status });
-        self.server.patch(&Self::pod(id), patch);
+        self.server.patch(path, patch);
     }
 
     /// The PersistentVolume of this broker is deleted.

@@ -192,6 +192,13 @@ impl BrokerPod {
             .is_some_and(|it| it == CONTROLLER)
     }
 
+    /// Whether the scheduler has found no node for it.
+    pub fn is_unschedulable(&self) -> bool {
+        self.stuck
+            .as_ref()
+            .is_some_and(|it| it.reason == UNSCHEDULABLE)
+    }
+
     /// Whether it is a broker that clients can use.
     pub fn serves_clients(&self) -> bool {
         self.ready && !self.is_controller_only()

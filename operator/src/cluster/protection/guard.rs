@@ -4,9 +4,10 @@
 //! has none. Invariant: the guard never lets a PV go, so it may run beside a reconciliation.
 
 use k8s_openapi::{api::core::v1::ObjectReference, jiff::Timestamp};
-use kube::{Client, Resource, ResourceExt, api::ListParams};
+use kube::{Client, Resource};
 
 use super::{
+    outage,
     state::{self, State},
     volume::{self, Volume},
 };
@@ -97,7 +98,8 @@ pub(crate) async fn guard<B>(
         let observed = objects::observe_claims(client, names).await?;
         let deleted = Deleted::read(client, names, &observed, (context.now)());
         let volumes = volume::read(client, names, &observed);
-        let rest = tokio::try_join!(deleted, volumes, is_outage(client, names, &observed))?;
+        let is_outage = outage::read(client, names, &observed);
+        let rest = tokio::try_join!(deleted, volumes, is_outage)?;
         Ok((observed, rest))
     };
     let (observed, (deleted, mut volumes, is_outage)) = read.await.map_err(ReconcileError::read)?;
@@ -133,20 +135,6 @@ pub(crate) async fn guard<B>(
         .await;
     }
     Ok(())
-}
-
-/// Whether at least half of the pods are deleted. `kubectl delete all,pvc` begins so, and a PVC
-/// without a pod goes at once, with no time to retain its PV.
-pub(super) async fn is_outage(
-    client: &Client,
-    names: &Names,
-    observed: &Observed,
-) -> kube::Result<bool> {
-    let ours = ListParams::default().labels(&names.selector_text());
-    let mut pods = objects::pods(client, names).list(&ours).await?.items;
-    pods.retain(|it| it.meta().deletion_timestamp.is_none() && names.is_pod(&it.name_any()));
-    let members = observed.claims.iter().filter(|it| !state::is_retired(it));
-    Ok(2 * pods.len() <= members.count())
 }
 
 /// Says what becomes of the records of a deleted PVC.

@@ -16,8 +16,8 @@
 
 mod advice;
 mod guard;
-mod outage;
 mod lockout;
+mod outage;
 mod secret_backup;
 mod secrets;
 mod stage;

@@ -10,6 +10,7 @@ use serde_json::json;
 use super::{
     advice,
     guard::{self, Deleted},
+    outage,
     state::{self, State},
     volume::{self, Volume},
 };
@@ -54,20 +55,23 @@ pub(crate) async fn step<B: Brokers>(
     let mut volumes: Vec<_> = volumes
         .map(|it| (state::of(&it, resource, observed), it))
         .collect();
-    if volumes.iter().any(|(state, _)| state.is_endangered()) {
+    let stage = Stage {
+        layout: observed.layout().unwrap_or_default(),
+        is_outage: outage::is_outage(names, observed, &observed.pods),
+        context,
+        resource,
+        names,
+        observed,
+    };
+    if volumes.iter().any(|(state, it)| {
+        state.is_endangered() || !it.is_retained && it.version.is_some() && stage.is_exposed(*state)
+    }) {
         // The KafkaCluster was read before its PVCs, which may be following it.
         let deleted = Deleted::read(&context.client, names, observed, (context.now)()).await;
         if !matches!(deleted.map_err(ReconcileError::read)?, Deleted::Nothing(_)) {
             return Ok(Protection::default());
         }
     }
-    let stage = Stage {
-        layout: observed.layout().unwrap_or_default(),
-        context,
-        resource,
-        names,
-        observed,
-    };
     for (state, volume) in &mut volumes {
         stage.protect(volume, *state).await?;
     }
@@ -89,14 +93,30 @@ struct Stage<'a, B> {
     names: &'a Names,
     observed: &'a Observed,
     layout: Layout,
+    is_outage: bool,
 }
 
 impl<B: Brokers> Stage<'_, B> {
+    /// Whether a PV needs `Retain` before anybody deletes its PVC. A pod may be unschedulable for
+    /// days, and people then delete its PVC, whatever only that volume has.
+    fn is_exposed(&self, state: State<'_>) -> bool {
+        let State::InUse(claim) = state else {
+            return false;
+        };
+        let is_pending = self
+            .pod(&claim.pod)
+            .is_some_and(BrokerPod::is_unschedulable);
+        outage::has_data(claim) && (self.is_outage || is_pending)
+    }
+
     async fn protect(&self, volume: &mut Volume, state: State<'_>) -> Result<(), WriteError> {
         let mut wanted = state::protected(volume, state, self.resource);
         if matches!(state, State::InUse(it) if it.quorum.is_some()) {
             let range = self.layout.range_of_pod(self.names, &volume.pod);
             wanted.range = range.filter(|_| !self.layout.is_plain()).cloned();
+        }
+        if self.is_exposed(state) {
+            wanted.retain_for_outage();
         }
         let regarding = self.resource.object_ref(&());
         let has_changed =
@@ -120,7 +140,8 @@ impl<B: Brokers> Stage<'_, B> {
             if volume.is_retained_for_outage()
                 && matches!(state, State::InUse(it) if !state::is_retired(it))
                 && self.pod(&volume.pod).is_some_and(|it| it.ready)
-                && !guard::is_outage(client, names, self.observed)
+                && !self.is_outage
+                && !outage::read(client, names, self.observed)
                     .await
                     .map_err(ReconcileError::read)?
             {
@@ -283,7 +304,7 @@ impl<B: Brokers> Stage<'_, B> {
         Ok(Some(advice::rebinding(volume)))
     }
 
-    /// Whether at least half of the brokers confirm that they have the records of this one.
+    /// Whether at least half of the nodes confirm that others have the data of this one.
     async fn is_replicated(&self, pod: &str) -> bool {
         let (replicas, answers) = (self.observed.replicas().max(1), self.ask_others(pod).await);
         let voters = votes::stored(self.names, self.observed);
@@ -296,10 +317,25 @@ impl<B: Brokers> Stage<'_, B> {
         let voting =
             others.filter(|it| self.broker(&it.name).is_some_and(|id| voters.contains(&id)));
         voters.len() < 2 * voting.count()
+            && self.has_serving_peers(pod)
             && replicas <= 2 * answers.len()
             && answers
                 .iter()
                 .all(|it| it.offline.is_empty() && it.single_replica.is_empty())
+    }
+
+    /// Whether at least half of the brokers serve beside this one. Controllers have no records.
+    fn has_serving_peers(&self, pod: &str) -> bool {
+        let is_broker = |id: &usize| {
+            self.layout
+                .range_of(*id)
+                .is_none_or(|it| !it.controller_only)
+        };
+        let nodes = self.observed.nodes_in_sets(self.names, &self.layout);
+        let pods = self.observed.pods.iter();
+        let serving = pods.filter(|it| it.serves_clients() && it.name != pod);
+        self.broker(pod).is_some_and(|id| !is_broker(&id))
+            || nodes.into_iter().filter(is_broker).count() <= 2 * serving.count()
     }
 
     async fn may_stop(&self, pod: &str) -> bool {

@@ -206,7 +206,8 @@ pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaClust
 pub(super) fn may_reserve(volume: &Volume, state: State<'_>, observed: &Observed) -> bool {
     let is_of_deleted = match state {
         State::Terminating(claim) => volume.is_bound_to(claim),
-        State::Unclaimed => volume.is_released,
+        // The phase lags behind a reservation, which must not be decided a second time.
+        State::Unclaimed => volume.is_released && !volume.is_reserved(),
         _ => false,
     };
     is_of_deleted && volume.is_retained && !observed.claims.iter().any(|it| volume.is_bound_to(it))

@@ -26,7 +26,7 @@ const NAMESPACE: &str = "kafka.odradek.io/volume-of-namespace";
 const RETAINED_FOR: &str = "kafka.odradek.io/retained-for";
 const RETAINED_IN_ADVANCE: &str = "kafka.odradek.io/retained-in-advance";
 
-/// The value of [`RETAINED_FOR`] while no PVC is deleted, but most pods are.
+/// The value of [`RETAINED_FOR`] while no PVC is deleted, but PVCs lack the pods that hold them.
 const OUTAGE: &str = "outage";
 
 /// A broker's PV.

@@ -4,7 +4,12 @@
 
 mod objects;
 
-use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    sync::Arc,
+    time::Duration,
+};
 
 use kube::Api;
 use odradek_operator::{
@@ -16,8 +21,13 @@ use tokio::time::{Instant, sleep};
 
 use self::objects::Objects;
 use super::{
-    api_server::ApiServer, brokers::MemoryBrokers, copies, operator, permissions::ROLES,
-    storage::CLUSTER, topic_world, world::World,
+    api_server::ApiServer,
+    brokers::MemoryBrokers,
+    copies, operator,
+    permissions::ROLES,
+    storage::{CLUSTER, PODS},
+    topic_world,
+    world::World,
 };
 
 const PAGE: &str = concat!(
@@ -93,13 +103,18 @@ fn strike(world: &World, accident: Accident, path: &str, edit: &Value, mut old: 
         Accident::Deleted if path.ends_with("/namespaces/default") => {
             world.mark_deleted(path);
             server.delete(&topic_world::path("orders"));
-            (0..3).for_each(|id| world.mark_deleted(&World::claim(id)));
+            world
+                .all_claims()
+                .for_each(|(it, _)| world.mark_deleted(&it));
             server.delete_cluster();
         }
         // Kubernetes keeps a volume until its pod is gone.
         Accident::Deleted if path.contains("/persistentvolume") => {
             world.mark_deleted(path);
-            server.delete(&World::pod(1));
+            let claim = old
+                .pointer("/spec/claimRef")
+                .unwrap_or_else(|| &old["metadata"]);
+            server.delete(&claim["name"].as_str().unwrap().replace("data-", PODS));
         }
         Accident::Deleted => server.delete(path),
         Accident::Terminating => world.mark_deleted(path),
@@ -206,6 +221,7 @@ impl Cell<'_> {
         loop {
             sleep(pause).await;
             self.world.run_storage();
+            self.world.brokers.follow_pods(&self.world.server);
             self.world.run_gateway();
             let outcomes = self.outcomes();
             if outcomes.contains(expected) {
@@ -229,10 +245,34 @@ impl Cell<'_> {
 }
 
 async fn walk(accident: Accident) {
-    let ((base, backup), rows) = (objects::cluster().await, objects::rows());
+    let wrong = wrong_cells(accident, &objects::cluster().await, &objects::rows()).await;
+    assert!(wrong.is_empty(), "{accident:?}\n{}", wrong.join("\n"));
+}
+
+async fn walk_with_pool(role: &str, replicas: usize) {
+    use Accident::{Deleted, Edited, Restored, Terminating};
+    let pools = json!([{ "name": "p", "roles": [role], "replicas": replicas }]);
+    let (cluster, rows) = (
+        objects::cluster_with(&pools).await,
+        objects::rows_of_pool("p"),
+    );
+    let mut wrong = Vec::new();
+    for accident in [Deleted, Terminating, Edited, Restored] {
+        let cells = wrong_cells(accident, &cluster, &rows).await;
+        wrong.extend(cells.iter().map(|it| format!("{accident:?} {it}")));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+async fn wrong_cells(
+    accident: Accident,
+    (base, backup): &(World, Objects),
+    rows: &BTreeMap<String, (String, Value)>,
+) -> Vec<String> {
     let (mut left, mut wrong) = (table(), Vec::new());
+    left.retain(|row| rows.contains_key(&row[0]));
     while !left.is_empty() {
-        let world = &objects::fork(&base);
+        let world = &objects::fork(base);
         let story = async {
             // By then the operator has seen the topics and the users.
             sleep(10 * STEP).await;
@@ -273,7 +313,17 @@ async fn walk(accident: Accident) {
         };
         operated(world, story).await;
     }
-    assert!(wrong.is_empty(), "{accident:?}\n{}", wrong.join("\n"));
+    wrong
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_accident_hits_a_pool_of_controllers() {
+    walk_with_pool("controller", 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_accident_hits_a_pool_of_brokers() {
+    walk_with_pool("broker", 2).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -32,7 +32,7 @@ StatefulSet: [statefulsets/demo-broker, {spec: {updateStrategy: {type: RollingUp
 Pod: [pods/demo-broker-1, {metadata: {labels: {kafka.odradek.io/cluster: null}}}]
 Pod -brokers-preflight: [pods/demo-brokers-preflight, {metadata: {annotations: null}}]
 PVC: [persistentvolumeclaims/data-demo-broker-1, {metadata: {labels: null}}]
-PV: [persistentvolumes/, {metadata: {labels: null}}]
+PV: [persistentvolumes/pv-data-demo-broker-1, {metadata: {labels: null}}]
 Service -kafka: [services/demo-kafka, {spec: {selector: {app: x}}}]
 Service -brokers: [services/demo-brokers, {spec: {publishNotReadyAddresses: null}}]
 Service of a listener: [services/demo-kafka-out-1, {spec: {ports: [{port: 1}]}}]
@@ -72,6 +72,25 @@ StorageClass: [storageclasses/standard, {allowVolumeExpansion: false}]
 
 pub(super) fn rows() -> BTreeMap<String, (String, Value)> {
     serde_yaml::from_str(ROWS).unwrap()
+}
+
+/// The rows whose objects hold or own the nodes of a pool, with the objects of that pool.
+pub(super) fn rows_of_pool(pool: &str) -> BTreeMap<String, (String, Value)> {
+    let shared = [
+        "KafkaCluster",
+        "Namespace",
+        "ConfigMap -brokers",
+        "PodDisruptionBudget",
+    ];
+    let mut rows = rows();
+    rows.retain(|name, (object, _)| {
+        let is_of_pool = object.trim_end_matches("-1").ends_with("demo-broker");
+        if is_of_pool {
+            *object = object.replace("demo-broker", &format!("demo-pool-{pool}"));
+        }
+        is_of_pool || shared.contains(&name.as_str())
+    });
+    rows
 }
 
 /// Causes an object that exists only for a while. Returns whether this is one.
@@ -120,6 +139,11 @@ fn listeners(port: u16) -> Value {
 
 /// The cluster, and a backup from before its ports, topics and users changed.
 pub(super) async fn cluster() -> (World, Objects) {
+    cluster_with(&Value::Null).await
+}
+
+/// The same with these `spec.pools`.
+pub(super) async fn cluster_with(pools: &Value) -> (World, Objects) {
     let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
     let (world, company) = (World { server, brokers }, Company::new());
     let server = &world.server;
@@ -152,7 +176,7 @@ pub(super) async fn cluster() -> (World, Objects) {
         "allowedNamespaces": { "topics": ["team"] },
         "topicDeletion": { "gracePeriodSeconds": 3600 },
     }));
-    world.change(json!({ "storage": { "class": "standard" } }));
+    world.change(json!({ "storage": { "class": "standard" }, "pools": pools }));
     world.settle().await;
     issue(&world, &company);
     world.settle().await;
@@ -186,6 +210,7 @@ pub(super) fn fork(world: &World) -> World {
     brokers.existing.lock().clone_from(&old.existing.lock());
     brokers.accounts.lock().clone_from(&old.accounts.lock());
     brokers.voters.lock().clone_from(&old.voters.lock());
+    brokers.nodes.lock().clone_from(&old.nodes.lock());
     brokers.known.lock().clone_from(&old.known.lock());
     brokers.tiers.lock().clone_from(&old.tiers.lock());
     let server = world.server.fork();

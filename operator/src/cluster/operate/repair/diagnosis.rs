@@ -15,7 +15,7 @@ use crate::{
         observe::{
             addresses::admin_address,
             objects::{Claim, nodes},
-            pods::{BrokerPod, UNSCHEDULABLE},
+            pods::BrokerPod,
         },
     },
 };
@@ -42,7 +42,7 @@ pub(super) async fn diagnose<B: Brokers>(
     if pod.running_since.is_none() && claim.is_some_and(|claim| claim.is_lost) {
         return Some(Damage::MissingVolume);
     }
-    if is_unschedulable(pod) {
+    if pod.is_unschedulable() {
         return match claim {
             Some(claim) => volume::diagnose(input, pod, claim).await,
             None => Some(Damage::MissingVolume),
@@ -64,12 +64,6 @@ pub(super) async fn diagnose<B: Brokers>(
 }
 
 const NO_SPACE: &str = "No space left";
-
-/// Whether the scheduler has found no node for this pod.
-pub(super) fn is_unschedulable(pod: &BrokerPod) -> bool {
-    let stuck = pod.stuck.as_ref();
-    stuck.is_some_and(|it| it.reason == UNSCHEDULABLE)
-}
 
 /// A full disk needs a larger volume, not an empty one.
 fn disk_damage(pod: &BrokerPod, said: &str) -> Damage {

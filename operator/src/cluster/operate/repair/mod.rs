@@ -24,7 +24,7 @@ use serde_json::json;
 
 use self::{
     damage::{Damage, renewal},
-    diagnosis::{diagnose, is_unschedulable},
+    diagnosis::diagnose,
     remedy::Remedy,
 };
 use crate::{
@@ -109,7 +109,11 @@ pub(crate) async fn repair<B: Brokers>(input: &StageInput<'_, B>) -> Result<Repo
 
 /// Only reports, because no broker can confirm that a step is safe before the cluster has started.
 async fn before_start<B: Brokers>(input: &StageInput<'_, B>) -> Report {
-    let pending = input.observed.pods.iter().filter(|it| is_unschedulable(it));
+    let pending = input
+        .observed
+        .pods
+        .iter()
+        .filter(|it| it.is_unschedulable());
     let obstacles = pending.map(|pod| async move {
         let claim = input.observed.claim(&pod.name)?;
         match diagnose(input, pod, Some(claim)).await? {
