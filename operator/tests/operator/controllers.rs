@@ -352,3 +352,25 @@ async fn new_controllers_have_lost_no_volume_while_no_broker_reports_the_voters(
     step(&world).await;
     world.assert_progress("Reconciling", "");
 }
+
+#[tokio::test]
+async fn a_pool_that_cannot_be_scheduled_shows_the_reason_of_the_scheduler() {
+    let zonal = json!({ "zones": ["a"], "pod": { "nodeSelector": { "disk": "fast" } } });
+    for role in ["controller", "broker"] {
+        for (mut pool, pod, cause) in [
+            (json!({}), "demo-pool-q-0", "cannot be scheduled"),
+            (zonal.clone(), "demo-pool-q-a-0", "fits spec.pools[q].pod"),
+        ] {
+            let world = about_to_move().await;
+            (pool["name"], pool["roles"], pool["replicas"]) = (json!("q"), json!([role]), json!(1));
+            world.change(json!({ "pools": [pool] }));
+            step(&world).await;
+            world.make_pod_unschedulable(&format!("{CORE}/pods/{pod}"));
+            for state in ["Reconciling", "Stalled"] {
+                world.settle().await;
+                world.assert_progress(state, &format!("{cause}: 3 Insufficient cpu"));
+                world.age_waits(3600);
+            }
+        }
+    }
+}

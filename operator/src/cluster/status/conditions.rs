@@ -211,8 +211,14 @@ fn progress(
         Some(activity) => activity.message.clone(),
         None => tally(pods, replicas, "are ready"),
     };
-    let obstacle = first_obstacle(&outcome.obstacles);
-    let unready = first_obstacle(reasons).map(|first| Obstacle {
+    let (mut obstacle, cause) = (first_obstacle(&outcome.obstacles), first_obstacle(reasons));
+    // A stage that waits for a pod does not know why the pod is late.
+    if let (Some(wait), Some(cause)) = (&mut obstacle, &cause)
+        && wait.passes
+    {
+        wait.message = format!("{}; {}", wait.message, cause.message);
+    }
+    let unready = cause.map(|first| Obstacle {
         reason: match activity {
             Some(activity) if first.passes => activity.reason,
             _ => first.reason,

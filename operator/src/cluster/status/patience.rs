@@ -60,8 +60,8 @@ const LIMITS: &[Limit] = &[
         reason: "PodUnschedulable",
         minutes: 15,
         meanwhile: Meanwhile::ShownAs("WaitingForNodes"),
-        remedy: "Add a node that fits, or change spec.resources or spec.pod. If the zone of the \
-                 pod is lost, change spec.zones",
+        remedy: "Add a node that fits, or change spec.resources or spec.pod, or these fields of \
+                 the pod's pool. If the zone of the pod is lost, change spec.zones",
     },
     Limit {
         reason: "VolumeNotProvisioned",

@@ -18,6 +18,7 @@ use crate::{
         Context,
         model::{
             obstacle::Obstacle,
+            pools::Pools,
             task::{Incident, Task},
         },
         observe::{
@@ -27,6 +28,7 @@ use crate::{
             pods::{BrokerPod, Stuck, UNSCHEDULABLE, all_serve},
         },
     },
+    crd::pool::MAIN,
     kubernetes::refusals::remedy,
 };
 
@@ -174,15 +176,21 @@ async fn of_zone<B>(
     input: &StatusInput<'_>,
     pod: &BrokerPod,
 ) -> Option<Obstacle> {
-    pod.stuck.as_ref().filter(|it| it.reason == UNSCHEDULABLE)?;
+    let stuck = pod.stuck.as_ref().filter(|it| it.reason == UNSCHEDULABLE)?;
     let (name, zone) = (&pod.name, pod.zone.as_ref()?);
-    let settings = input.cluster.spec.pod.clone().unwrap_or_default();
-    let lack = match zone_nodes(&context.client, &settings, zone).await {
+    let layout = input.observed.layout().unwrap_or_default();
+    let (pools, range) = (
+        Pools::of(&input.cluster.spec),
+        layout.range_of_pod(input.names, name),
+    );
+    let pool = pools.get_or_main(range.map_or(MAIN, |it| &it.pool));
+    let lack = match zone_nodes(&context.client, &pool.pod, zone).await {
         ZoneNodes::None => "has no node that fits spec.pod",
         ZoneNodes::Unavailable => "has only nodes that are cordoned or not ready",
         ZoneNodes::Usable | ZoneNodes::Unknown => return None,
     };
-    let message = format!("{name} cannot be scheduled: its zone {zone} {lack}");
+    let (lack, said) = (pool.localize(lack), &stuck.message);
+    let message = format!("{name} cannot be scheduled: its zone {zone} {lack}: {said}");
     Some(Obstacle::temporary("ZoneWithoutNodes", message))
 }
 
