@@ -11,6 +11,7 @@
 //! - [`status`]: writes the status of a resource
 //! - [`stored`]: resources that may not be readable
 //! - [`strict`]: reads parts of a specification that the API server has not checked
+//! - [`strimzi`]: whether a deletion may have been meant for a resource of Strimzi
 
 pub mod definition;
 pub mod difference;
@@ -23,3 +24,4 @@ pub mod secret;
 pub mod status;
 pub mod stored;
 pub mod strict;
+pub mod strimzi;

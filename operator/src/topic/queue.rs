@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
+    ops::Not,
     time::Duration,
 };
 
@@ -37,6 +38,9 @@ pub(super) struct Deletion {
     pub(super) namespace: String,
     uid: Option<String>,
     created: Option<Time>,
+    /// Whether Strimzi's KafkaTopic may have been meant.
+    #[serde(default, rename = "ambiguous", skip_serializing_if = "Not::not")]
+    pub(super) is_ambiguous: bool,
 }
 
 impl Deletion {
@@ -49,6 +53,7 @@ impl Deletion {
             namespace: declared.namespace().to_owned(),
             uid: metadata.uid.clone(),
             created: metadata.creation_timestamp.clone(),
+            is_ambiguous: false,
         })
     }
 
@@ -119,6 +124,18 @@ impl Queue {
     pub(super) fn interrupt(&mut self) {
         for observed in self.observed.values_mut() {
             observed.is_interrupted = true;
+        }
+    }
+
+    pub(super) fn has_observed(&self) -> bool {
+        !self.observed.is_empty()
+    }
+
+    /// Notes that Strimzi is installed. The observed deletions then need a confirmation, also if
+    /// Strimzi is removed next.
+    pub(super) fn mark_ambiguous(&mut self) {
+        for observed in self.observed.values_mut() {
+            observed.deletion.is_ambiguous = true;
         }
     }
 
@@ -220,7 +237,8 @@ impl Queue {
         for pending in self.pending.values_mut() {
             let end = pending.requested.0.checked_add(grace);
             pending.due.0 = pending.due.0.max(end.unwrap_or(Timestamp::MAX));
-            if limit.is_some_and(|it| it < count) && pending.confirmation != Confirmation::Given {
+            let is_doubtful = pending.deletion.is_ambiguous || limit.is_some_and(|it| it < count);
+            if is_doubtful && pending.confirmation != Confirmation::Given {
                 pending.confirmation = Confirmation::Required;
             }
         }
@@ -268,6 +286,7 @@ mod tests {
                     namespace: String::new(),
                     uid: None,
                     created: None,
+                    is_ambiguous: false,
                 };
                 queue.observe(deletion, begin + passed);
             }

@@ -18,7 +18,10 @@ use crate::{
         observe::objects::api,
     },
     crd::cluster::{DeletionPolicy, KafkaCluster},
-    kubernetes::manifest::{Kind, Manifest},
+    kubernetes::{
+        manifest::{Kind, Manifest},
+        strimzi,
+    },
 };
 
 /// The ConfigMap of one cluster.
@@ -65,7 +68,8 @@ impl Record {
         let origin = origin(cluster, &names);
         let mut manifest = Manifest::new(Kind::ConfigMap, &name, &origin, document);
         // The topics are on the brokers' volumes, so their owners are retained if the volumes are.
-        if cluster.spec.deletion_policy == DeletionPolicy::Retain {
+        let is_kept = is_shared(cluster) || stored.is_some();
+        if is_kept && strimzi::deletion_policy(client, cluster).await? == DeletionPolicy::Retain {
             manifest.document["metadata"]["ownerReferences"] = json!([]);
         }
         let owners = Owners::read(stored.as_ref());

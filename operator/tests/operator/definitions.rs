@@ -13,6 +13,9 @@ pub(crate) const CREATED: &str = "2025-06-01T00:00:00Z";
 
 /// The answer for a CRD or for discovery, until a test changes it.
 pub(crate) fn installed(path: &str) -> Option<Value> {
+    if path == "/apis" {
+        return Some(groups(&["kafka.odradek.io"]));
+    }
     if path.strip_prefix(GROUP) == Some("/v1alpha1") {
         return Some(discovery(""));
     }
@@ -25,6 +28,14 @@ pub(crate) fn installed(path: &str) -> Option<Value> {
 
 fn crd(plural: &str, field: &str, time: &str) -> Value {
     json!({ "metadata": { "name": format!("{plural}.kafka.odradek.io"), field: time } })
+}
+
+fn groups(names: &[&str]) -> Value {
+    let groups: Value = names
+        .iter()
+        .map(|it| json!({ "name": it, "versions": [] }))
+        .collect();
+    json!({ "metadata": { "name": "apis" }, "groups": groups })
 }
 
 fn discovery(terminating: &str) -> Value {
@@ -55,6 +66,14 @@ impl ApiServer {
             crd(plural, "creationTimestamp", "2026-01-01T00:00:00Z"),
         );
         self.put(GROUP, discovery(""));
+    }
+
+    pub(crate) fn install_strimzi(&self) {
+        self.put("", groups(&["kafka.odradek.io", "kafka.strimzi.io"]));
+    }
+
+    pub(crate) fn remove_strimzi(&self) {
+        self.delete("/apis");
     }
 
     /// Treats the operator as one without cluster-wide rights.

@@ -10,6 +10,9 @@ use tokio::time::sleep;
 use super::{
     operator,
     storage::{CLUSTER, VOLUMES},
+    topic_namespaces::OWNERS,
+    topic_world,
+    users::writer,
     world::World,
 };
 
@@ -34,7 +37,7 @@ fn has_event(world: &World, reason: &str) -> bool {
 }
 
 /// The whole operator sees an accident, and gets 50 ms: less than it waits before it reconciles.
-async fn watch(world: &World, accident: impl FnOnce()) {
+pub(crate) async fn watch(world: &World, accident: impl FnOnce()) {
     let context = Arc::new(operator(&world.server, &world.brokers));
     let scope = Scope::Namespace("default".to_owned());
     let story = async {
@@ -332,4 +335,43 @@ async fn pvcs_that_outlive_the_crd_lose_their_owner() {
     watch(&world, || ()).await;
     world.server.delete_cluster();
     assert_eq!(world.bound_volumes().len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn beside_strimzi_a_deleted_cluster_leaves_its_data_whatever_its_policy() {
+    let spec = json!({
+        "deletionPolicy": "Delete",
+        "allowedNamespaces": { "topics": ["shop"] },
+        "listeners": [{ "name": "apps", "port": 9092, "tls": true, "authentication": "scram" }],
+    });
+    let world = World::with_storage(spec.clone()).await;
+    let (server, volumes) = (&world.server, world.bound_volumes());
+    let ca = world.identity("demo-kafka-ca");
+    topic_world::put(server, "shop/orders", json!({}));
+    world.put_user("alice", &writer("scram"));
+    world.run_operator_in(&Scope::Cluster, 5).await;
+    server.install_strimzi();
+    assert!(world.settle().await.is_empty());
+    assert_eq!(world.reason("Warning"), "DeletionPolicyNotApplied");
+    world.run_operator_in(&Scope::Cluster, 5).await;
+
+    server.delete_cluster();
+    world.run_storage();
+    for kept in [
+        OWNERS,
+        "/api/v1/namespaces/default/secrets/demo-kafka-passwords",
+    ] {
+        assert!(server.get(kept).is_some(), "{kept}");
+    }
+    server.put_cluster(spec);
+    world.settle_storage().await;
+    world.assert_progress(READY, "");
+    assert_eq!(world.bound_volumes(), volumes);
+    assert_eq!(world.identity("demo-kafka-ca"), ca);
+
+    server.remove_strimzi();
+    assert!(world.settle().await.is_empty());
+    server.delete_cluster();
+    world.run_storage();
+    assert!(world.reclaim_policies().is_empty());
 }

@@ -20,8 +20,32 @@ use crate::{
         cluster::{DeletionPolicy, KafkaCluster},
         warnings::Warning,
     },
-    kubernetes::manifest::Kind,
+    kubernetes::{
+        manifest::Kind,
+        strimzi::{self, IGNORE_STRIMZI},
+    },
 };
+
+const NOT_APPLIED: &str = "DeletionPolicyNotApplied";
+
+/// The cluster with the policy that is in force, and a warning; `None` if the specified one is.
+pub async fn overridden(
+    client: &Client,
+    cluster: &KafkaCluster,
+) -> kube::Result<Option<(KafkaCluster, Warning)>> {
+    let policy = strimzi::deletion_policy(client, cluster).await?;
+    if policy == cluster.spec.deletion_policy {
+        return Ok(None);
+    }
+    let message = format!(
+        "the PVCs outlive this KafkaCluster while Strimzi's CRDs are installed, because kubectl \
+         delete kafka --all selects it too. To apply deletionPolicy: Delete anyway, annotate it \
+         with {IGNORE_STRIMZI}=true"
+    );
+    let mut cluster = cluster.clone();
+    cluster.spec.deletion_policy = policy;
+    Ok(Some((cluster, Warning::new(NOT_APPLIED, message))))
+}
 
 /// Sets the owners of the PVCs. Removes the PVCs that go with a deleted predecessor of this
 /// KafkaCluster from `observed`.
@@ -53,7 +77,7 @@ pub async fn keep(
              true, or delete the PVCs yourself after the KafkaCluster",
             error.action
         );
-        return Ok(Some(Warning::new("DeletionPolicyNotApplied", message)));
+        return Ok(Some(Warning::new(NOT_APPLIED, message)));
     }
     Ok(None)
 }

@@ -48,6 +48,7 @@ use crate::{
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
+        strimzi,
     },
     pki::renewal::Renewal,
     topic::owners::Owners,
@@ -240,7 +241,9 @@ impl<B: Brokers> Pass<'_, B> {
             None => {}
         }
         let mut document = Manifest::new(kind, name, &origin, document).document;
-        if self.cluster.spec.deletion_policy == DeletionPolicy::Retain {
+        let policy = strimzi::deletion_policy(&self.context.client, self.cluster).await;
+        let policy = policy.map_err(|error| UserError::of_request(object.clone(), error))?;
+        if policy == DeletionPolicy::Retain {
             document["metadata"]["ownerReferences"] = json!([]);
             // Argo CD would take an object without an owner for its own, and prune it.
             document["metadata"]["annotations"] = json!({
