@@ -230,6 +230,11 @@ spec:
                 description: Number of partitions.
                 format: int32
                 type: integer
+              recreatedAt:
+                description: When the operator found that the topic was deleted and created again. It is kept for a week.
+                format: date-time
+                maxLength: 40
+                type: string
               replicationFactor:
                 description: Replicas of each partition.
                 format: int32

@@ -192,6 +192,10 @@ pub struct KafkaTopicStatus {
     /// The restore of `spec.restore`, once it has begun.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<TopicRestoreStatus>,
+    /// When the operator found that the topic was deleted and created again. It is kept for a week.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40), extend("format" = "date-time"))]
+    pub recreated_at: Option<String>,
     /// When the present wait began. After ten minutes the topic is `Stalled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]

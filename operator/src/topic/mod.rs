@@ -10,7 +10,7 @@
 //! - `queue`, `checkpoint`, `deletion`: schedule, save and carry out the deletions of topics
 //! - `inventory`, `purges`: notice deleted topics, reduced retention and deleted records
 //! - [`state`]: the memory between two reconciliations
-//! - [`status`], `patience`, `refusal`, [`publish`]: the status of each resource
+//! - [`status`], `patience`, `recreation`, `refusal`, [`publish`]: the status of each resource
 //!
 //! Invariants: the operator changes topics only because of resources. It ignores topics without a
 //! resource. A resource with a mistake holds up no other one.
@@ -30,6 +30,7 @@ pub mod publish;
 mod purges;
 mod queue;
 mod record;
+mod recreation;
 mod refusal;
 pub mod resources;
 mod restore;

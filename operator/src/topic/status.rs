@@ -13,6 +13,7 @@ use super::{
     patience,
     plan::{Planned, replicas},
     queue::Queue,
+    recreation,
     refusal::REFUSED,
 };
 use crate::{
@@ -54,8 +55,13 @@ pub fn status(
     let warning = topic.and_then(|topic| no_spare_replica(declared, topic, existing));
     let losses = declared.restore_status().and_then(|it| it.losses.as_ref());
     let losses = losses.map(|it| Warning::new("RestoreIncomplete", it));
-    let finding = warnings::finding(&losses.into_iter().chain(warning).collect::<Vec<_>>());
-    let status = bare(declared, progress, Some(finding), now);
+    let recreated_at = recreation::time(declared, topic, now);
+    let recreated = recreated_at.as_deref().map(recreation::warning);
+    let all: Vec<_> = [recreated, losses, warning].into_iter().flatten().collect();
+    let status = KafkaTopicStatus {
+        recreated_at,
+        ..bare(declared, progress, Some(warnings::finding(&all)), now)
+    };
     match topic {
         Some(topic) => describe(topic, status),
         // One broker's metadata may lack a new topic. The id lets the resource know it again.
@@ -190,9 +196,14 @@ pub(super) fn deletions(cluster: &KafkaCluster, queue: &Queue) -> Finding {
         .pending()
         .filter(|it| it.needs_confirmation() == token.is_some());
     let topics: Vec<_> = shown.map(|it| it.deletion.topic.as_str()).collect();
+    let doubt = if queue.pending().any(|it| it.deletion.is_ambiguous) {
+        ", perhaps in place of Strimzi's, which kubectl calls kafkatopic.kafka.strimzi.io"
+    } else {
+        ""
+    };
     let facts = format!(
-        "{}: the KafkaTopics were deleted. Apply them again to keep the records. The ConfigMap {} \
-         lists all {} pending deletions",
+        "{}: the KafkaTopics were deleted{doubt}. Apply them again to keep the records. The \
+         ConfigMap {} lists all {} pending deletions",
         named(&topics),
         Names::new(&name, &namespace).topic_deletions(),
         queue.pending().count()

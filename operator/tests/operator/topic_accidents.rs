@@ -157,6 +157,42 @@ async fn a_slow_prune_waits_and_a_confirmation_covers_no_later_deletion() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_deletion_beside_strimzi_waits_for_a_confirmation_also_after_strimzi_is_gone() {
+    for policy in [Value::Null, json!({ "confirmAbove": 10 })] {
+        let mut world = cluster(policy, &["a", "shop/b", "c"]).await;
+        let id = world.status("a")["topicId"].clone();
+        world.server.install_strimzi();
+        world.delete("a");
+        world.delete("shop/b");
+        world.settle().await;
+        world.server.remove_strimzi();
+        world.restart();
+        assert_eq!(after(&mut world, 600).await, ["a", "b", "c"]);
+        assert!(
+            pending(&world)
+                .to_string()
+                .contains("in place of Strimzi's")
+        );
+        assert_eq!(world.apply("a", json!({})).await["topicId"], id);
+        world.server.patch(CLUSTER, confirmation(&world));
+        assert_eq!(after(&mut world, 0).await, ["a", "c"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_that_ignores_strimzi_deletes_topics_as_usual() {
+    let mut world = cluster(Value::Null, &["a"]).await;
+    world.server.install_strimzi();
+    let annotations = json!({ "kafka.odradek.io/ignore-strimzi": "true" });
+    world.server.patch(
+        CLUSTER,
+        json!({ "metadata": { "annotations": annotations } }),
+    );
+    world.delete("a");
+    assert!(after(&mut world, 0).await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_checkpoint_returns_and_an_old_or_copied_one_deletes_nothing() {
     let mut world = cluster(json!({}), &["a"]).await;
     world.delete("a");
@@ -237,6 +273,32 @@ async fn a_topic_that_a_client_deletes_is_announced_but_not_one_that_a_broker_li
     world.brokers.existing.lock().topics.extend(late);
     after(&mut world, 5).await;
     assert_eq!(named(&world, "TopicsDeletedExternally"), ["a", "b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kafkatopic_warns_for_a_week_that_its_topic_was_created_again() {
+    let mut world = cluster(Value::Null, &["a", "shop/b", "c", "d"]).await;
+    let warned = |world: &World| {
+        ["a", "shop/b", "c", "d"]
+            .map(|it| condition(&world.status(it), "Warning")["reason"] == "TopicRecreated")
+    };
+    world
+        .brokers
+        .existing
+        .lock()
+        .topics
+        .retain(|it, _| it == "d");
+    world.create_by_client("c", &[]).await;
+    for seconds in [0, 6 * 86_400] {
+        world.restart();
+        after(&mut world, seconds).await;
+        assert_eq!(warned(&world), [true, true, true, false]);
+    }
+    let mut events = world.server.events();
+    events.retain(|it| it["reason"] == "TopicRecreated" && it["regarding"]["namespace"] == "shop");
+    assert_eq!(events.len(), 1);
+    after(&mut world, 86_400).await;
+    assert_eq!(warned(&world), [false; 4]);
 }
 
 #[tokio::test(start_paused = true)]
