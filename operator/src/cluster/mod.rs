@@ -12,13 +12,18 @@
 //! 8. [`upkeep`]: rebalancing by load, and volume growth
 //! 9. [`status`]: the status for people and tools
 //!
+//! It calls them in three steps before it applies a plan: `gather` completes the observed state,
+//! `survey` asks the brokers and the nodes, and `decide` is a pure function of both.
+//!
 //! Invariant: `model`, `plan` and `build` are pure. Between two reconciliations, only credentials
 //! stay in memory. If nothing has changed, a reconciliation writes nothing, except secrets of
 //! listeners: brokers do not show them, and ignore an unchanged value.
 
 mod confine;
 mod context;
+mod decide;
 mod error;
+mod gather;
 mod input;
 pub mod model;
 pub mod observe;
@@ -28,6 +33,7 @@ pub mod quorum;
 mod reconcile;
 pub mod resources;
 pub mod status;
+mod survey;
 pub mod tls;
 pub mod upkeep;
 

@@ -5,35 +5,24 @@ use kube::runtime::controller::Action;
 use super::{
     Context, ReconcileError,
     confine::confined,
+    decide::{Decision, decide},
+    gather::{Gathered, gather},
     input::StageInput,
-    model::{
-        activity::Activity,
-        names::Names,
-        obstacle::Obstacle,
-        validate::{ValidCluster, validate},
-        zones::Layout,
-    },
+    model::{names::Names, obstacle::Obstacle},
     observe::{
-        bucket_secrets,
-        objects::{self, Observed},
+        objects,
         resource::{self, Parsed},
     },
-    operate::{
-        self,
-        replace::{self, gate},
-        scale,
-    },
-    protection::{self, Protection},
+    operate::{self, replace::gate},
+    protection::Protection,
     quorum,
     resources::{
         apply::apply,
-        checks, claim_metadata, copies, deletion_policy, disruption_budget, ephemeral, maintenance,
-        members, placement,
-        plan::{self, Plan},
-        recreate,
+        checks, copies, deletion_policy,
+        plan::{Plan, startup},
     },
     status::{conditions::StatusInput, outcome::Outcome, publish},
-    tls::{prepare, security::Security},
+    survey::survey,
     upkeep,
 };
 use crate::{brokers::Brokers, crd::cluster::KafkaCluster};
@@ -67,21 +56,19 @@ async fn stages<B: Brokers>(
     names: &Names,
 ) -> Result<Action, ReconcileError> {
     let client = &context.client;
+    let overridden = deletion_policy::overridden(client, resource).await;
+    let (overridden, of_override) = overridden.map_err(ReconcileError::read)?.unzip();
+    let resource = overridden.as_ref().unwrap_or(resource);
 
-    // These stages also run for a cluster that is paused or has a mistake.
-    let mut observed = objects::observe(client, names)
+    let observed = objects::observe(client, names)
         .await
         .map_err(ReconcileError::read)?;
     if let Some(copy) = copies::hold(client, names, resource, &observed).await? {
         return publish::held(context, resource, &observed.pods, &copy).await;
     }
-    let of_policy = deletion_policy::keep(client, names, resource, &mut observed).await?;
-    let recreating = recreate::resume(client, names, resource, &mut observed).await?;
-    let of_backup = protection::keep_secrets(context, resource, names, &mut observed).await?;
-    let security = prepare::prepare(context, resource, names, &mut observed).await?;
-    let context = &context.for_cluster(resource);
-    let protection = protection::step(context, resource, names, &mut observed).await?;
-    let observed = &observed;
+    let gathered = gather(context, resource, names, observed).await?;
+    let (observed, security) = (&gathered.observed, &gathered.security);
+    let (context, protection) = (&context.for_cluster(resource), &gathered.protection);
     let status = StatusInput {
         cluster: resource,
         names,
@@ -90,25 +77,19 @@ async fn stages<B: Brokers>(
     };
     let publish = |mut outcome: Outcome| {
         outcome.obstacles.splice(..0, protection.obstacles.clone());
-        publish::outcome(context, &status, &security, outcome)
+        publish::outcome(context, &status, security, outcome)
     };
-    if let Some(wait) = recreating {
-        return publish(Outcome::invalid(observed, wait)).await;
+    if let Some(wait) = &gathered.recreating {
+        return publish(Outcome::invalid(observed, wait.clone())).await;
     }
-    if resource.spec.paused {
-        gate::open(client, names, observed).await?;
-        return match protection.obstacles.first() {
-            Some(danger) => publish(Outcome::invalid(observed, danger.clone())).await,
-            None => publish::paused(context, &status, &security).await,
-        };
-    }
-
-    // Validate, and plan.
-    let (cluster, plan, awaited) = match decide(context, resource, observed, &security).await? {
-        Ok(decided) => decided,
-        Err(mistake) => {
+    let (cluster, plan, awaited) = match checked_decision(context, resource, &gathered).await? {
+        Ok(it) => (it.cluster, it.plan, it.awaited),
+        Err(halt) => {
             gate::open(client, names, observed).await?;
-            return publish(Outcome::invalid(observed, mistake)).await;
+            return match halt {
+                Halt::Paused => publish::paused(context, &status, security).await,
+                Halt::Blocked(obstacle) => publish(Outcome::invalid(observed, obstacle)).await,
+            };
         }
     };
 
@@ -120,12 +101,47 @@ async fn stages<B: Brokers>(
         cluster: &cluster,
         observed,
     };
-    let mut outcome = work_on_brokers(&input, &plan, &protection).await?;
+    let mut outcome = work_on_brokers(&input, &plan, protection).await?;
     let of_upkeep = outcome.upkeep.as_ref().map_or(&[][..], |it| &it.warnings);
-    let of_stages = [of_policy.as_slice(), of_backup.as_slice(), of_upkeep].concat();
+    let of_stages = [of_override.as_slice(), &gathered.warnings, of_upkeep].concat();
     outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
     (outcome.awaited, outcome.failed_write) = (awaited, written.err());
     publish(outcome).await
+}
+
+/// Why the brokers stay as they are.
+enum Halt {
+    Paused,
+    Blocked(Obstacle),
+}
+
+/// Surveys, decides, and lets the broker's program check the planned configuration. If no pod could
+/// start with the plan, only the PodDisruptionBudget is kept up to date.
+async fn checked_decision<B: Brokers>(
+    context: &Context<B>,
+    resource: &KafkaCluster,
+    gathered: &Gathered,
+) -> Result<Result<Decision, Halt>, ReconcileError> {
+    let observed = &gathered.observed;
+    if resource.spec.paused {
+        let danger = gathered.protection.obstacles.first().cloned();
+        return Ok(Err(danger.map_or(Halt::Paused, Halt::Blocked)));
+    }
+    let decision = match survey(context, resource, observed, &gathered.security).await? {
+        Ok(survey) => decide(gathered, survey, &(context.new_token)()),
+        Err(mistake) => return Ok(Err(Halt::Blocked(mistake))),
+    };
+    let (cluster, plan) = (&decision.cluster, &decision.plan);
+    let checked = match &decision.mistake {
+        Some(mistake) => Ok(Some(mistake.clone())),
+        None => checks::configuration(&context.brokers, plan, &startup(cluster, observed)).await,
+    };
+    let Some(mistake) = checked.map_err(ReconcileError::Check)? else {
+        return Ok(Ok(decision));
+    };
+    let budget = decision.plan.into_budget(observed);
+    apply(&context.client, &cluster.names, &budget).await?;
+    Ok(Err(Halt::Blocked(mistake)))
 }
 
 /// Runs the stages that change brokers, as far as deleted PVCs allow.
@@ -157,106 +173,4 @@ async fn work_on_brokers<B: Brokers>(
         features,
         ..outcome
     })
-}
-
-/// The valid specification, its writes, and the address or certificate that other writes wait for.
-/// After a mistake in the specification, only the PodDisruptionBudget is kept up to date.
-async fn decide<B: Brokers>(
-    context: &Context<B>,
-    resource: &KafkaCluster,
-    observed: &Observed,
-    security: &Security,
-) -> Result<Result<(ValidCluster, Plan, Option<Activity>), Obstacle>, ReconcileError> {
-    let (reduced, held_back) = quorum::support::hold_back(context, resource, observed)
-        .await
-        .unzip();
-    let resource = reduced.as_ref().unwrap_or(resource);
-    let mut cluster = match check(context, resource, observed, security) {
-        Ok(cluster) => cluster,
-        Err(mistake) => return Ok(Err(mistake)),
-    };
-    let of_secrets = read_bucket_secrets(context, &mut cluster).await?;
-    let mut cluster = maintenance::deferred(&cluster, observed, (context.now)()).unwrap_or(cluster);
-    let plan = plan_writes(context, resource, &mut cluster, observed).await?;
-    let (mut plan, awaited) = security.restrict(&cluster.names, observed, plan);
-    plan.obstacles.extend(held_back);
-    let checked = match of_secrets {
-        Some(mistake) => Ok(Some(mistake)),
-        None => {
-            checks::configuration(&context.brokers, &plan, &plan::startup(&cluster, observed)).await
-        }
-    };
-    if let Some(mistake) = checked.map_err(ReconcileError::Check)? {
-        let budget = plan.into_budget(observed);
-        apply(&context.client, &cluster.names, &budget).await?;
-        return Ok(Err(mistake));
-    }
-    Ok(Ok((cluster, plan, awaited)))
-}
-
-/// The specification, unless it has a mistake.
-fn check<B>(
-    context: &Context<B>,
-    resource: &KafkaCluster,
-    observed: &Observed,
-    security: &Security,
-) -> Result<ValidCluster, Obstacle> {
-    let mut cluster = validate(resource, &context.environment)?;
-    security.check()?;
-    checks::image(&cluster, observed, security.network.stage)?;
-    ephemeral::check(&cluster, observed)?;
-    checks::retained_volumes(&cluster, observed)?;
-    checks::late_restore(&cluster, observed)?;
-    cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
-    cluster.startup.set_network(security.network.clone());
-    Ok(cluster)
-}
-
-/// Completes the settings from the Secrets of the bucket. Returns the mistake in a Secret, if any.
-/// It stops all work on the brokers, because no new pod could start.
-async fn read_bucket_secrets<B>(
-    context: &Context<B>,
-    cluster: &mut ValidCluster,
-) -> Result<Option<Obstacle>, ReconcileError> {
-    let Some(bucket) = cluster.startup.bucket() else {
-        return Ok(None);
-    };
-    let checked = bucket_secrets::check(&context.client, &cluster.names, bucket).await;
-    let checked = checked.map_err(ReconcileError::read)?;
-    let noted = checked.map(|authorities| {
-        let expiry = authorities.as_ref().and_then(|it| it.first_expiry);
-        cluster.startup.chosen.bucket_authorities_expiry =
-            expiry.filter(|_| !cluster.windows.is_empty());
-        cluster
-            .startup
-            .set_bucket_authorities(authorities.map(|it| it.fingerprint));
-    });
-    Ok(noted.err())
-}
-
-/// Asks the brokers and the nodes what the objects depend on, completes `cluster` with it, and
-/// plans the objects. Brokers beyond the specification keep theirs until they are empty.
-async fn plan_writes<B: Brokers>(
-    context: &Context<B>,
-    resource: &KafkaCluster,
-    cluster: &mut ValidCluster,
-    observed: &Observed,
-) -> Result<Plan, ReconcileError> {
-    cluster.evictions = disruption_budget::evictions(context, &cluster.names, observed).await;
-    let placement = placement::decide(context, resource, cluster, observed)
-        .await
-        .map_err(ReconcileError::read)?;
-    let layout = replace::next_layout(&context.client, cluster, observed).await;
-    let layout = layout.unwrap_or_else(|| Layout::of_new(&cluster.pools, &placement.zones));
-    let present = observed.nodes_in_sets(&cluster.names, &layout);
-    cluster.roster = members::roster(cluster, observed, layout.clone(), present);
-    cluster.voters = quorum::survey(context, cluster, observed).await;
-    let (held, obstacle) = scale::hold(context, cluster, observed).await.unzip();
-    cluster.roster = members::roster(cluster, observed, layout, held.unwrap_or_default());
-    let mut plan = plan::plan(cluster, observed, &(context.new_token)());
-    placement.restrict(&mut plan);
-    plan.writes
-        .extend(claim_metadata::writes(cluster, observed));
-    plan.obstacles.extend(obstacle);
-    Ok(plan)
 }

@@ -81,6 +81,8 @@ const LAYERS: &[(&str, &[&str])] = &[
         "operator/src/cluster",
         &[
             "reconcile",
+            "decide",
+            "gather survey",
             "status",
             "upkeep",
             "operate",
