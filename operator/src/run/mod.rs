@@ -49,7 +49,7 @@ pub use self::scope::Scope;
 use self::{
     attempt::{Failed, attempt},
     scope::WatchScope,
-    store::Cache,
+    store::{Cache, ConstantBackoff},
     telemetry::Metrics,
 };
 use crate::{
@@ -123,6 +123,9 @@ async fn clusters<B: Brokers>(
         .reconcile_all_on(pulse::changes(Arc::clone(context), store.clone()))
         .reconcile_all_on(volumes::deletions(client.clone()))
         .with_config(config)
+        // The error of each watch pauses all of them. After a missing Role, the default pauses
+        // would add up to several minutes.
+        .trigger_backoff(ConstantBackoff)
         .watches(pods, objects(), cluster_of)
         .watches(scope.metadata::<StatefulSet>(client), objects(), cluster_of)
         .watches(scope.metadata::<Service>(client), objects(), cluster_of)
