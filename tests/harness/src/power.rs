@@ -65,6 +65,12 @@ impl Power {
                 let file = fs::File::options().write(true).open(&segment)?;
                 let (inode, size) = file.metadata().map(|it| (it.ino(), it.len()))?;
                 let unsynced = size.saturating_sub(*synced.get(&(inode, &*folder)).unwrap_or(&0));
+                // A segment of the metadata log has its full, synced size before it gets its name.
+                anyhow::ensure!(
+                    unsynced == 0 || !folder.ends_with("__quorum"),
+                    "no sync covers {} (inode {inode}, {size} bytes). The syncs:\n{notes}",
+                    segment.display()
+                );
                 let gone = unsynced.saturating_sub(written_back(&segment, unsynced));
                 file.set_len(size - gone)?;
                 lost += gone;
