@@ -32,7 +32,8 @@
 //! [`kubernetes`] (a cluster for tests), [`packing`] (reproducible archives), [`s3`] (an object
 //! store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
 //! `odradek-load`), [`workspace`] (paths, tools, release builds), [`markdown`] (tables),
-//! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker).
+//! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker), [`slow_calls`] (slow
+//! fsyncs, and slow or failing DNS).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.
@@ -73,6 +74,7 @@ mod peer;
 mod s3;
 mod security;
 mod sim;
+mod slow_calls;
 mod statistics;
 mod stress;
 mod tidy;

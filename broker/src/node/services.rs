@@ -9,8 +9,8 @@ use std::{
 use odradek_config::Config;
 use odradek_protocol::messages::peer_hello;
 use odradek_storage::{
-    file_cache::FileCache, log::LogContext, log_dir::LogDir, positions::PositionBudget,
-    producer_state::ProducerLimits,
+    file_cache::FileCache, journal::Journal, log::LogContext, log_dir::LogDir,
+    positions::PositionBudget, producer_state::ProducerLimits,
 };
 use prometheus_client::registry::Registry;
 
@@ -45,16 +45,19 @@ const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize) -> Logs {
     Logs {
         dir: Arc::clone(dir),
-        context: log_context(config, dir, files_max),
+        context: log_context(config, machine, dir, files_max),
         fetchers_max: crate::machine::descriptors::fetchers_max(files_max),
         producer_bytes_max: config.memory.producer_state,
         random: machine.random.clone(),
     }
 }
 
-fn log_context(config: &Config, dir: &LogDir, files_max: usize) -> LogContext {
+fn log_context(config: &Config, machine: &Machine, dir: &LogDir, files_max: usize) -> LogContext {
     let positions = PositionBudget::new(config.memory.batch_positions);
+    let (disk, health) = (Arc::clone(dir.disk()), Arc::clone(dir.health()));
+    let id = machine.random.uuid().as_u64_pair().1;
     LogContext {
+        journal: Journal::new(disk, dir.path(), health, config.storage.journal_bytes, id),
         files: FileCache::new(Arc::clone(dir.disk()), files_max),
         positions: Arc::new(positions.with_page_cache(config.memory.budget as u64 / 8)),
         producers: ProducerLimits {

@@ -87,7 +87,7 @@ fn of_compaction(replicas: &Replicas) -> [Gauge; 6] {
     ]
 }
 
-fn of_disk(replicas: &Replicas) -> [Gauge; 5] {
+fn of_disk(replicas: &Replicas) -> [Gauge; 7] {
     let space = replicas.space().report();
     [
         Gauge {
@@ -118,6 +118,16 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 5] {
             name: "odradek_storage_unflushed_bytes",
             help: "Bytes of records that are not flushed to the disk yet",
             value: replicas.unflushed_bytes(),
+        },
+        Gauge {
+            name: "odradek_storage_writeback_backlog_bytes",
+            help: "Bytes of records that wait for the disk. It grows while the disk is too slow",
+            value: replicas.services.unflushed.backlog(),
+        },
+        Gauge {
+            name: "odradek_storage_journal_bytes",
+            help: "Bytes of the journal whose partitions are not flushed yet",
+            value: replicas.logs.context.journal.used_bytes(),
         },
         Gauge {
             name: "kafka_log_logmanager_offlinelogdirectorycount",

@@ -25,6 +25,7 @@ impl Logs {
     pub(super) fn choose_formats(&self, image: &MetadataImage) {
         if DURABILITY <= image.metadata_version() {
             self.dir.health().use_checksums();
+            self.context.journal.enable();
         }
     }
 }

@@ -189,7 +189,7 @@ impl Manager {
         let marked = replicas.blocking(move |replicas| {
             let dir = &replicas.logs.dir;
             replicas.checkpoints.write_all(dir, &replicas.catalog)?;
-            if clean && dir.health().offline().is_none() {
+            if clean && dir.health().offline().is_none() && clear_journal(replicas) {
                 dir.mark_clean()?;
             }
             Ok::<_, LogDirError>(())
@@ -267,6 +267,16 @@ impl Manager {
     }
 }
 
+/// Gives back the journal's disk space. Returns whether that has worked. Blocks.
+fn clear_journal(replicas: &Replicas) -> bool {
+    let cleared = replicas.logs.context.journal.clear();
+    cleared
+        .inspect_err(
+            |error| tracing::error!(error = %ErrorChain(error), "cannot clear the journal"),
+        )
+        .is_ok()
+}
+
 fn report(replicas: &Replicas, recovery: Recovery, took: Duration) {
     let previous_stop = replicas.logs.dir.previous_stop();
     let partitions = replicas.online().len();
@@ -277,6 +287,7 @@ fn report(replicas: &Replicas, recovery: Recovery, took: Duration) {
         let Recovery {
             bytes_scanned,
             bytes_truncated,
+            bytes_from_journal,
             ..
         } = recovery;
         tracing::info!(
@@ -284,6 +295,7 @@ fn report(replicas: &Replicas, recovery: Recovery, took: Duration) {
             partitions,
             bytes_scanned,
             bytes_truncated,
+            bytes_from_journal,
             took_ms = took.as_millis() as u64,
             "logs recovered"
         );

@@ -45,9 +45,26 @@ struct Probe {
     panicking: AtomicBool,
     /// Syncs of segments fail while this is set.
     failing: AtomicBool,
+    /// Syncs of the journal wait while this is set.
+    journal_held: Mutex<bool>,
+    journal_released: Condvar,
+    journal_syncs: AtomicUsize,
+    /// The writeback of segments waits while this is set.
+    writeback_held: Mutex<bool>,
+    writeback_released: Condvar,
+    written_back: AtomicUsize,
 }
 
 impl Probe {
+    fn wait_while(&self, held: &Mutex<bool>, released: &Condvar) {
+        let mut held = held.lock();
+        while *held {
+            self.waiting.fetch_add(1, Ordering::SeqCst);
+            released.wait(&mut held);
+            self.waiting.fetch_sub(1, Ordering::SeqCst);
+        }
+    }
+
     fn wait_for_directories(&self) {
         let mut held = self.directories_held.lock();
         self.waiting.fetch_add(1, Ordering::SeqCst);
@@ -100,7 +117,7 @@ impl ProbedDisk {
         self.probe.panicking.store(panicking, Ordering::SeqCst);
     }
 
-    /// Makes syncs of segments fail.
+    /// Makes syncs and the writeback of segments fail.
     pub(crate) fn fail_syncs(&self) {
         self.probe.failing.store(true, Ordering::SeqCst);
     }
@@ -123,6 +140,28 @@ impl ProbedDisk {
         self.probe.writes_released.notify_all();
     }
 
+    /// How often the journal was synced.
+    pub(crate) fn journal_syncs(&self) -> usize {
+        self.probe.journal_syncs.load(Ordering::SeqCst)
+    }
+
+    /// Makes syncs of the journal wait, or lets them go on.
+    pub(crate) fn hold_journal(&self, held: bool) {
+        *self.probe.journal_held.lock() = held;
+        self.probe.journal_released.notify_all();
+    }
+
+    /// The bytes whose writeback was started.
+    pub(crate) fn written_back(&self) -> usize {
+        self.probe.written_back.load(Ordering::SeqCst)
+    }
+
+    /// Makes the writeback wait, or lets it go on.
+    pub(crate) fn hold_writeback(&self, held: bool) {
+        *self.probe.writeback_held.lock() = held;
+        self.probe.writeback_released.notify_all();
+    }
+
     /// Makes syncs of segments wait, or lets them go on.
     pub(crate) fn hold_syncs(&self, held: bool) {
         *self.probe.held.lock() = held;
@@ -135,6 +174,7 @@ struct ProbedFile {
     file: Arc<dyn DiskFile>,
     probe: Arc<Probe>,
     is_segment: bool,
+    is_journal: bool,
 }
 
 impl Drop for ProbedFile {
@@ -151,13 +191,10 @@ impl DiskFile for ProbedFile {
     fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> io::Result<()> {
         let panicking = self.is_segment && self.probe.panicking.load(Ordering::SeqCst);
         assert!(!panicking, "as the test wants");
-        let mut held = self.probe.writes_held.lock();
-        while self.is_segment && *held {
-            self.probe.waiting.fetch_add(1, Ordering::SeqCst);
-            self.probe.writes_released.wait(&mut held);
-            self.probe.waiting.fetch_sub(1, Ordering::SeqCst);
+        if self.is_segment {
+            let probe = &self.probe;
+            probe.wait_while(&probe.writes_held, &probe.writes_released);
         }
-        drop(held);
         self.file.write_all_at(parts, position)
     }
 
@@ -182,8 +219,28 @@ impl DiskFile for ProbedFile {
                 return Err(io::ErrorKind::Other.into());
             }
         }
+        if self.is_journal {
+            let probe = &self.probe;
+            probe.wait_while(&probe.journal_held, &probe.journal_released);
+            probe.journal_syncs.fetch_add(1, Ordering::SeqCst);
+        }
         self.probe.syncs.fetch_add(1, Ordering::SeqCst);
         self.file.sync_data()
+    }
+
+    fn start_writeback(&self, bytes: Range<u64>) {
+        let probe = &self.probe;
+        probe.wait_while(&probe.writeback_held, &probe.writeback_released);
+        probe
+            .written_back
+            .fetch_add(bytes.count(), Ordering::SeqCst);
+    }
+
+    fn await_writeback(&self, _: Range<u64>) -> io::Result<()> {
+        if self.probe.failing.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::Other.into());
+        }
+        Ok(())
     }
 
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
@@ -206,6 +263,7 @@ impl Disk for ProbedDisk {
             file,
             probe: Arc::clone(&self.probe),
             is_segment,
+            is_journal: path.ends_with(odradek_storage::journal::FILE_NAME),
         }))
     }
 

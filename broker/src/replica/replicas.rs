@@ -38,6 +38,7 @@ use super::{
         Partition, PartitionServices,
         cleaning::CleaningFailure,
         copy_limit::CopyLimits,
+        journal_syncs::JournalSyncs,
         record_deletion::{DeleteBelow, DeleteRecordsError},
         space::DiskSpace,
         unflushed::Unflushed,
@@ -93,7 +94,7 @@ impl Drop for Replicas {
     fn drop(&mut self) {
         drop(self.services.to_follow.take());
         drop(self.services.isr_due.take());
-        drop(self.services.unflushed.take_parked());
+        self.services.unflushed.forget_parked();
     }
 }
 
@@ -118,6 +119,8 @@ impl Replicas {
                 clock: clock.clone(),
                 metrics,
                 unflushed,
+                writeback: Arc::default(),
+                journal: Arc::new(JournalSyncs::new(Arc::clone(&logs.context.journal))),
                 space,
                 copy_limits: Arc::new(CopyLimits::new(&config.replication)),
                 busy: Arc::default(),

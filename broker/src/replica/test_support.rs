@@ -33,6 +33,7 @@ use odradek_storage::{
     append::AppendRequest,
     disk::Disk,
     file_cache::FileCache,
+    journal::Journal,
     log::LogContext,
     log_dir::{DirExpectation, LogDir},
     positions::PositionBudget,
@@ -117,7 +118,10 @@ impl TestBroker {
             new_directory_id: Uuid::new_v4(),
         };
         let dir = Arc::new(LogDir::open(shared, path, &expected)?);
+        let (files, health) = (Arc::clone(dir.disk()), Arc::clone(dir.health()));
+        let id = Uuid::new_v4().as_u64_pair().1;
         let context = LogContext {
+            journal: Journal::new(files, path, health, config.storage.journal_bytes, id),
             files: FileCache::new(Arc::clone(dir.disk()), FILES_MAX),
             positions: Arc::new(PositionBudget::new(1 << 20)),
             producers: ProducerLimits {

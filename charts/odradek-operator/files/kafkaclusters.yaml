@@ -394,6 +394,12 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              durableAcks:
+                description: |-
+                  Brokers fsync each record before they acknowledge it, so that it survives a power loss on
+                  all replicas. This sets `log.flush.interval.messages=1`, and a topic's `flush.messages`
+                  takes precedence. A change restarts no broker.
+                type: boolean
               image:
                 description: |-
                   The image of the brokers. Set it to upgrade them. Without it, a new cluster gets the image

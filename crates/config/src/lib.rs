@@ -217,6 +217,8 @@ pub struct Storage {
     pub flush_interval: Duration,
     /// `log.recovery.flush.bytes`.
     pub flush_bytes: u64,
+    /// `log.journal.bytes`.
+    pub journal_bytes: u64,
     /// `log.flush.start.offset.checkpoint.interval.ms`.
     pub log_start_checkpoint_interval: Duration,
     /// `replica.high.watermark.checkpoint.interval.ms`.

@@ -69,6 +69,7 @@ impl Storage {
             scrub_interval: settings.milliseconds("log.scrub.interval.ms"),
             scrub_bytes_per_second_max: settings.number("log.scrub.max.bytes.per.second"),
             flush_bytes: settings.number("log.recovery.flush.bytes"),
+            journal_bytes: settings.number("log.journal.bytes"),
             log_start_checkpoint_interval: settings
                 .milliseconds("log.flush.start.offset.checkpoint.interval.ms"),
             high_watermark_checkpoint_interval: settings

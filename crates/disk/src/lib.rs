@@ -156,6 +156,16 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Makes everything written so far, and the length, durable.
     fn sync_data(&self) -> io::Result<()>;
 
+    /// Hands a range of the file to the disk, without waiting for it. This only saves a later sync
+    /// time, so a file may ignore it.
+    fn start_writeback(&self, _bytes: Range<u64>) {}
+
+    /// Waits for the writeback of a range. That makes nothing durable, but a failure counts as that
+    /// of a sync.
+    fn await_writeback(&self, _bytes: Range<u64>) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Allocates disk blocks for a range of the file, without changing the file's length. It is not
     /// an error if the file system cannot do this, because preallocation only saves time.
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()>;

@@ -202,6 +202,14 @@ impl DiskFile for RealFile {
         self.0.sync_data()
     }
 
+    fn start_writeback(&self, bytes: Range<u64>) {
+        odradek_sys::writeback::start(self.0.as_fd(), bytes);
+    }
+
+    fn await_writeback(&self, bytes: Range<u64>) -> io::Result<()> {
+        odradek_sys::writeback::wait(self.0.as_fd(), bytes)
+    }
+
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
         let (position, len) = (bytes.start, bytes.end - bytes.start);
         loop {

@@ -16,7 +16,9 @@ use odradek_protocol::{
 };
 use smallvec::{SmallVec, smallvec};
 
-use crate::{config::LogConfig, error::AppendError, producer_state::Confirmation};
+use crate::{
+    config::LogConfig, error::AppendError, producer_state::Confirmation, writeback::DirtyRange,
+};
 
 /// The source of the appended records. It decides which broker assigns the offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,7 +101,10 @@ pub struct AppendOutcome {
     /// One result for each request, in the same order.
     pub results: AppendResults,
     /// `flush.messages` or `flush.ms` asks for a flush before any of these is acknowledged.
+    /// Otherwise the log may still [await the journal](crate::read::LogView::awaited_ticket).
     pub flush_required: bool,
+    /// The parts of the log that are ready for writeback.
+    pub dirty: Vec<DirtyRange>,
 }
 
 /// The results of a group. Most groups have one request.

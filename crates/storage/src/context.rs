@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::{
-    disk::Disk, file_cache::FileCache, log_dir::DirHealth, positions::PositionBudget,
-    producer_state::ProducerLimits,
+    disk::Disk, file_cache::FileCache, journal::Journal, log_dir::DirHealth,
+    positions::PositionBudget, producer_state::ProducerLimits,
 };
 
 /// The caches, limits and health that all logs of one log directory share.
@@ -18,6 +18,8 @@ pub struct LogContext {
     pub producers: ProducerLimits,
     /// Records a failed sync. After that, nothing more is written.
     pub health: Arc<DirHealth>,
+    /// Makes small appends durable.
+    pub journal: Arc<Journal>,
 }
 
 impl LogContext {

@@ -26,6 +26,7 @@ use crate::{
     },
     replay::transaction_marker,
     segment_writer::{PlacedBatch, WriteError},
+    writeback::DirtyRange,
 };
 
 impl Log {
@@ -38,8 +39,8 @@ impl Log {
         context: AppendContext,
     ) -> AppendOutcome {
         let end_before = self.state.log_end_offset();
-        let results = append_group(self, requests, context);
-        let unflushed = self.state.log_end_offset() - self.state.recovery_point();
+        let (results, dirty) = append_group(self, requests, context);
+        let unflushed = self.state.log_end_offset() - self.state.covered_end();
         let since_flush_ms = context.now_ms - self.state.last_flush_ms.load(Ordering::Relaxed);
         // A duplicate counts too: the original may have been appended by a process that died before
         // it could flush.
@@ -52,6 +53,7 @@ impl Log {
         AppendOutcome {
             results,
             flush_required,
+            dirty,
         }
     }
 }
@@ -60,9 +62,10 @@ fn append_group(
     log: &mut Log,
     requests: &[AppendRequest],
     context: AppendContext,
-) -> AppendResults {
+) -> (AppendResults, Vec<DirtyRange>) {
     if log.check_writable().is_err() {
-        return requests.iter().map(|_| Err(AppendError::Offline)).collect();
+        let results = requests.iter().map(|_| Err(AppendError::Offline));
+        return (results.collect(), Vec::new());
     }
     let run = Run::starting_at(log.state.log_end_offset(), 0);
     let mut group = Group {
@@ -70,6 +73,7 @@ fn append_group(
         context,
         run,
         results: SmallVec::new(),
+        dirty: Vec::new(),
         failed: None,
     };
     for request in requests {
@@ -82,7 +86,7 @@ fn append_group(
     }
     // A failure is in the results already.
     let _ = group.write_run();
-    group.results
+    (group.results, group.dirty)
 }
 
 struct Group<'a> {
@@ -90,6 +94,7 @@ struct Group<'a> {
     context: AppendContext,
     run: Run,
     results: AppendResults,
+    dirty: Vec<DirtyRange>,
     /// Set when a write has failed. The remaining requests of the group get this error.
     failed: Option<AppendError>,
 }
@@ -359,7 +364,9 @@ impl Group<'_> {
             }
             return Err(error);
         }
-        if run.has_gap_after(log.state.log_end_offset()) {
+        let has_gap = run.has_gap_after(log.state.log_end_offset());
+        log.journal(&run.batches, has_gap);
+        if has_gap {
             let gaps_end = &log.state.copied_gaps_end;
             gaps_end.store(run.next_offset, Ordering::Release);
         }
@@ -375,6 +382,8 @@ impl Group<'_> {
         }
         log.writer.index(&run.batches, position, &log.config);
         let segment = log.writer.segment();
+        self.dirty
+            .extend(DirtyRange::after(&log.state, segment, position));
         let bytes = u64::from(segment.size() - position);
         log.state
             .bytes_since_snapshot

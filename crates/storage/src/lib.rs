@@ -13,6 +13,7 @@
 //! - `aborted`: the transactions whose records consumers skip
 //! - `state`: the state that writer, readers and flusher share
 //! - [`flush`]: from the page cache to the disk; `synced`: whether each append went there
+//! - [`writeback`]: leaves a flush little to do; [`journal`]: one sync for the appends of many logs
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
 //! - [`cleaner`]: compaction, which keeps the last record of each key
@@ -41,6 +42,7 @@ pub mod flush;
 pub mod history;
 pub mod index;
 pub mod index_audit;
+pub mod journal;
 pub mod leader_epoch;
 pub mod log;
 pub mod log_dir;
@@ -54,6 +56,7 @@ pub mod restored;
 pub mod retention;
 pub mod scrub;
 pub mod timestamps;
+pub mod writeback;
 
 mod aborted;
 mod context;

@@ -16,7 +16,7 @@ use crate::{
     cleaner::LogCleaner,
     config::LogConfig,
     error::{IoError, LogError, OpenError},
-    flush::{LogFlusher, flush_for_writer},
+    flush::{LogFlusher, flush_for_writer, sync_to_unpin},
     log_dir::{self, PartitionDir},
     pending_deletion::PendingDeletion,
     purge_point::PurgePoint,
@@ -58,8 +58,6 @@ impl Log {
         may_be_short: bool,
     ) -> Result<(Self, Recovery), OpenError> {
         let (state, writer, mut recovery) = recovery::open(context, &options, may_be_short)?;
-        let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
-        *state.purge_point.write() = purge_point;
         state
             .bytes_since_snapshot
             .store(recovery.bytes_replayed, Ordering::Relaxed);
@@ -70,7 +68,10 @@ impl Log {
             config: options.config,
             writer,
         };
-        recovery.was_synced = log.find_synced_mark()?;
+        log.find_synced_mark(options.previous_stop, options.now_ms, &mut recovery)?;
+        let state = &log.state;
+        let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
+        *state.purge_point.write() = purge_point;
         if recovery.had_damaged_aborts {
             // Otherwise an idle log is read at each start. After a failure, a flush saves them.
             let _ = log.state.save_aborted(&mut log.state.flushing.lock());
@@ -172,6 +173,8 @@ impl Log {
         if offset <= log_start_offset {
             return Ok(false);
         }
+        // After a crash, a replay could not begin at a log start that is inside a batch.
+        self.state.outlive_journal(offset)?;
         self.state.set_local_start(offset);
         Ok(true)
     }
@@ -188,9 +191,16 @@ impl Log {
         Ok(end)
     }
 
-    /// Closes the log without touching its files. Waits for a running flush or compaction.
+    /// Closes the log without changing its files. Waits for a running flush or compaction.
     pub fn abandon(self) {
         self.state.end_cleaning();
+        if self.state.needs_journal_below(i64::MAX) {
+            // The journal will drop the entries of this log. Its folder may have been moved, so
+            // only the open files can be synced.
+            let segments = self.state.segments();
+            let pinned = segments.iter().filter(|it| it.is_pinned());
+            pinned.for_each(|it| sync_to_unpin(&self.state, it));
+        }
         self.state.flushing.lock().closed = true;
         for segment in self.state.segments().iter() {
             segment.release();

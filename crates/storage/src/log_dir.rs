@@ -9,6 +9,7 @@
 //!         replication-offset-checkpoint       high watermarks
 //!         log-start-offset-checkpoint         log starts moved inside a segment
 //!         cleaner-offset-checkpoint           how far logs are compacted
+//!         journal                             copies of acknowledged records that are not flushed
 //!         TOPIC-PARTITION/                    one log
 //!         TOPIC-PARTITION.UNIQUE-delete/      a deleted log, being removed
 //!         TOPIC-PARTITION.UNIQUE-stray/       a log the cluster does not know

@@ -60,6 +60,8 @@ pub struct Recovery {
     pub bytes_scanned: u64,
     /// Bytes of batches whose headers were read to rebuild the producer state.
     pub bytes_replayed: u64,
+    /// Bytes of batches that only the journal had.
+    pub bytes_from_journal: u64,
     /// Bytes of a torn tail that were cut off.
     pub bytes_truncated: u64,
     /// Segments whose index files were missing and were rebuilt.

@@ -376,6 +376,16 @@ impl Segment {
             .get_or_insert_with(|| self.log.pin_unsynced(handle));
     }
 
+    /// The file, if some of its bytes before `position` are not synced.
+    pub(crate) fn unsynced_handle(&self, position: u32) -> Option<Arc<dyn DiskFile>> {
+        let is_unsynced = self.synced_size.load(Ordering::Relaxed) < position;
+        let pinned = self.unsynced.lock();
+        pinned
+            .as_ref()
+            .filter(|_| is_unsynced)
+            .map(PinnedFile::handle)
+    }
+
     /// Whether unsynced writes keep the file open.
     pub(crate) fn is_pinned(&self) -> bool {
         self.unsynced.lock().is_some()

@@ -27,6 +27,7 @@ use crate::{
     context::LogContext,
     disk::Disk,
     error::{IoError, LogError},
+    journal::of_log::Journaled,
     leader_epoch::LeaderEpochCache,
     producer_state::{EndedTransaction, ProducerState},
     purge_point::PurgePoint,
@@ -92,6 +93,7 @@ pub(crate) struct LogState {
     pub(crate) dir_unsynced: AtomicBool,
     /// See [`synced`](crate::synced).
     pub(crate) is_marked_synced: AtomicBool,
+    pub(crate) journaled: Journaled,
 }
 
 /// The state that the `flushing` lock protects.
@@ -186,6 +188,7 @@ impl LogState {
             names_unsynced: AtomicBool::new(opened.names_unsynced),
             dir_unsynced: AtomicBool::new(opened.recovery_point == 0),
             is_marked_synced: AtomicBool::new(false),
+            journaled: Journaled::default(),
         })
     }
 

@@ -1,16 +1,20 @@
-//! The empty file `synced-acks`, which tells the next start that a power loss has cost this log no
-//! acknowledged record.
+//! The file `synced-acks`, which tells the next start that a power loss has cost this log no
+//! acknowledged record. It has the [`Mark`] that says which entries of the journal are this log's.
 //!
-//! **Invariant:** the file exists only while every append is synced before it is acknowledged. It
-//! is created after a full flush, and durably removed before the first append that is not synced.
+//! **Invariant:** the file exists only while every append is synced before it is acknowledged, in
+//! the log or in the journal. It is created, replaced and removed only after a full flush. It is
+//! durably removed before the first append that is not synced.
 
-use std::{io::ErrorKind, sync::atomic::Ordering};
+use std::{io::ErrorKind, path::PathBuf, sync::atomic::Ordering};
 
 use crate::{
-    disk::{OpenMode, exists},
-    error::{IoError, LogError},
+    disk::{read_file, replace_file},
+    error::{IoError, LogError, OpenError},
+    journal::Mark,
     log::Log,
+    log_dir::PreviousStop,
     read::LogView,
+    recovery::Recovery,
 };
 
 const FILE_NAME: &str = "synced-acks";
@@ -23,20 +27,51 @@ impl LogView {
 }
 
 impl Log {
-    /// Looks for the file when the log is opened. Returns whether the last process has left it.
-    pub(crate) fn find_synced_mark(&mut self) -> Result<bool, IoError> {
-        let path = self.state.dir().join(FILE_NAME);
-        let was_synced =
-            exists(self.state.disk(), &path).map_err(IoError::on("look for", &path))?;
-        self.state
-            .is_marked_synced
-            .store(was_synced, Ordering::Release);
-        if !self.config.syncs_each_append()
-            && let Err(LogError::Io(error)) = self.unmark_synced()
-        {
-            return Err(error);
+    /// Looks for the file when the log is opened, and replays the journal.
+    pub(crate) fn find_synced_mark(
+        &mut self,
+        previous_stop: PreviousStop,
+        now_ms: i64,
+        recovery: &mut Recovery,
+    ) -> Result<(), OpenError> {
+        let path = self.mark_path();
+        let mark = match read_file(self.state.disk(), &path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            read => Mark::decode(&read.map_err(IoError::on("read", &path))?),
+        };
+        let replayed = mark.map(|it| self.replay_journal(it, now_ms)).transpose()?;
+        let is_complete = replayed.is_some_and(|it| it.is_complete);
+        recovery.bytes_from_journal = replayed.map_or(0, |it| it.bytes);
+        // The disk may have written unflushed batches in any order.
+        recovery.has_cut_records &= recovery.bytes_from_journal < recovery.bytes_truncated;
+        recovery.was_synced = is_complete
+            || matches!(
+                previous_stop,
+                PreviousStop::Clean | PreviousStop::ProcessDied
+            );
+        if !recovery.was_synced {
+            tracing::warn!(
+                dir = %self.state.dir().display(),
+                "the journal or the file {FILE_NAME} is corrupt or missing: this replica may have \
+                 lost its last records"
+            );
         }
-        Ok(was_synced)
+        self.state.is_marked_synced.store(true, Ordering::Release);
+        let stays = is_complete && self.config.syncs_each_append();
+        self.state
+            .journaled
+            .has_mark
+            .store(stays, Ordering::Relaxed);
+        let settled = match previous_stop {
+            _ if !stays => self.unmark_synced(),
+            PreviousStop::Clean | PreviousStop::PageCacheLost => Ok(()),
+            // The last process may have died before it synced the file's name.
+            _ => self.state.sync_names(),
+        };
+        match settled {
+            Err(LogError::Io(error)) => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Creates the file, if the config syncs each append. Call this only for a replica that has all
@@ -47,12 +82,25 @@ impl Log {
         }
         self.check_writable()?;
         self.flush(now_ms)?;
-        let (state, path) = (&self.state, self.state.dir().join(FILE_NAME));
-        let created = state.disk().open(&path, OpenMode::Create);
-        created.map_err(IoError::on("create", &path))?;
-        state.is_marked_synced.store(true, Ordering::Release);
-        state.sync_own_name()?;
-        state.sync_names()
+        self.state.sync_own_name()?;
+        self.write_mark()
+    }
+
+    /// Makes the log's entries in the journal void, before a truncation. Otherwise a replay would
+    /// bring the removed records back.
+    pub(crate) fn renew_synced_mark(&mut self) -> Result<(), LogError> {
+        if !self.view().is_marked_synced() {
+            return Ok(());
+        }
+        if self.state.outlive_journal(i64::MAX)? {
+            self.state.forget_journaled();
+            match self.write_mark() {
+                // A full disk must not stop a truncation.
+                Err(error) if error.is_no_space() => {}
+                written => return written,
+            }
+        }
+        self.unmark_synced()
     }
 
     /// Removes the file. A failure takes the log directory offline.
@@ -60,7 +108,10 @@ impl Log {
         if !self.view().is_marked_synced() {
             return Ok(());
         }
-        let (state, path) = (&self.state, self.state.dir().join(FILE_NAME));
+        let (state, path) = (&self.state, self.mark_path());
+        // The batches are synced even if a full disk keeps the recovery point from moving.
+        state.outlive_journal(i64::MAX)?;
+        state.forget_journaled();
         match state.disk().remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(state.poison(IoError::on("remove", &path)(error)));
@@ -69,6 +120,21 @@ impl Log {
         }
         state.is_marked_synced.store(false, Ordering::Release);
         Ok(())
+    }
+
+    fn write_mark(&self) -> Result<(), LogError> {
+        let (state, path) = (&self.state, self.mark_path());
+        let mark = state.context.journal.mark()?;
+        replace_file(state.disk(), &path, &mark.encode()).map_err(IoError::on("write", &path))?;
+        // The file must be removed later even if its name cannot be synced now.
+        state.is_marked_synced.store(true, Ordering::Release);
+        state.sync_names()?;
+        state.journaled.has_mark.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn mark_path(&self) -> PathBuf {
+        self.state.dir().join(FILE_NAME)
     }
 }
 

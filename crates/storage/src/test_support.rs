@@ -26,6 +26,7 @@ use crate::{
     },
     error::{AppendError, OpenError},
     file_cache::FileCache,
+    journal::Journal,
     log::{Log, LogContext, OpenOptions},
     log_dir::{DirHealth, PreviousStop},
     positions::PositionBudget,
@@ -75,11 +76,14 @@ impl Place {
     }
 
     pub(crate) fn context(&self) -> LogContext {
+        let (disk, health) = (Arc::clone(&self.disk), Arc::<DirHealth>::default());
+        let id = fastrand::u64(..);
         LogContext {
+            journal: Journal::new(disk, self.root.path(), Arc::clone(&health), 1 << 20, id),
             files: FileCache::new(Arc::clone(&self.disk), 64),
             positions: Arc::new(PositionBudget::new(1 << 20)),
             producers: ProducerLimits::default(),
-            health: Arc::new(DirHealth::default()),
+            health,
         }
     }
 

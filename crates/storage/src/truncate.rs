@@ -57,6 +57,7 @@ impl Log {
         {
             return self.truncate_fully_and_start_at(Offset(offset), now_ms);
         }
+        self.renew_synced_mark()?;
         self.writer.write_indexes()?;
         let state = Arc::clone(&self.state);
         let _no_cleaning = state.exclude_cleaning();
@@ -100,6 +101,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), LogError> {
         self.check_writable()?;
+        self.renew_synced_mark()?;
         let Offset(offset) = offset;
         let state = Arc::clone(&self.state);
         let _no_cleaning = state.exclude_cleaning();

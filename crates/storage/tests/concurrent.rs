@@ -22,6 +22,7 @@ use odradek_storage::{
     config::LogConfig,
     disk::RealDisk,
     file_cache::FileCache,
+    journal::Journal,
     log::{Log, LogContext, OpenOptions},
     log_dir::{DirHealth, PreviousStop},
     positions::PositionBudget,
@@ -36,12 +37,14 @@ const GROUPS: usize = 3_000;
 #[test]
 fn readers_and_flushes_beside_a_writer_see_whole_batches_in_order() {
     let root = tempfile::tempdir().unwrap();
+    let health = Arc::<DirHealth>::default();
     let context = LogContext {
+        journal: Journal::new(Arc::new(RealDisk), root.path(), Arc::clone(&health), 0, 1),
         // Fewer open files than segments, so that files are closed and reopened.
         files: FileCache::new(Arc::new(RealDisk), 8),
         positions: Arc::new(PositionBudget::new(8 << 10)),
         producers: ProducerLimits::default(),
-        health: Arc::new(DirHealth::default()),
+        health,
     };
     let options = OpenOptions {
         dir: root.path().join("busy-0"),

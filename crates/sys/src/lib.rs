@@ -2,5 +2,7 @@
 //! project has `unsafe` code.
 //!
 //! - [`heap`]: returns freed memory to the system.
+//! - [`writeback`]: sends a part of a file to the disk early.
 
 pub mod heap;
+pub mod writeback;

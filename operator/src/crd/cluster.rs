@@ -1,4 +1,8 @@
 //! `KafkaCluster`: brokers with their volumes, and the Services that lead to them.
+#![allow(
+    clippy::struct_excessive_bools,
+    reason = "independent fields of the API"
+)]
 
 #![expect(
     unreachable_pub,
@@ -206,6 +210,11 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 128))]
     pub config: BTreeMap<String, Scalar>,
+    /// Brokers fsync each record before they acknowledge it, so that it survives a power loss on
+    /// all replicas. This sets `log.flush.interval.messages=1`, and a topic's `flush.messages`
+    /// takes precedence. A change restarts no broker.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub durable_acks: bool,
     /// Defaults for topics that do not set these values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_defaults: Option<TopicDefaults>,

@@ -48,3 +48,17 @@ async fn contradictions_and_impossible_values_are_refused() {
         world.assert_says("Stalled", "InvalidSpecification", expected);
     }
 }
+
+#[tokio::test]
+async fn durable_acks_come_and_go_without_a_restart() {
+    const KEY: &str = "log.flush.interval.messages";
+    let world = World::new(json!({})).await;
+    for (is_on, value) in [(true, 1), (false, i64::MAX)] {
+        world.change(json!({ "durableAcks": is_on }));
+        assert!(world.settle().await.is_empty());
+        assert_eq!(world.brokers.defaults.lock()[KEY], value.to_string());
+    }
+    world.change(json!({ "durableAcks": true, "config": { KEY: 100 } }));
+    world.settle().await;
+    assert_eq!(world.reason("Stalled"), "InvalidSpecification");
+}

@@ -141,8 +141,14 @@ async fn a_leader_whose_sync_fails_is_replaced_and_comes_back_without_help() {
     let load = Load::start(cluster.producer(), "synced");
     load.wait_for_more(20);
     let logs = NODES.map(|node| log_file(cluster.broker(node), "synced"));
-    cluster.broker_mut(1).expect_error("synced-0");
-    let Some(failing) = Trace::fail_syncs_of(cluster.broker(1), &logs[0]) else {
+    let journal = cluster.broker(1).log_dir().join("journal");
+    wait::until("the journal is in use", || {
+        (0.0 < metric(cluster.broker(1), "odradek_storage_journal_bytes")).then_some(())
+    });
+    cluster
+        .broker_mut(1)
+        .expect_error("cannot sync the journal");
+    let Some(failing) = Trace::fail_syncs_of(cluster.broker(1), &journal) else {
         return;
     };
     wait_for_metric(
@@ -166,7 +172,8 @@ async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica
     let mut cluster = Cluster::start();
     create(&cluster, "synced", &[1]).await;
     create(&cluster, "unsynced", &NODES).await;
-    let flush = "configs --alter --topic synced --add-config flush.messages=1";
+    // This syncs the partition's own file, and not the journal.
+    let flush = "configs --alter --topic synced --add-config flush.ms=0";
     assert_eq!(said_by(&cluster.broker(1).bootstrap(), flush, "").0, 0);
     let id = cluster.topic("synced").await.id;
     let produce = |broker: &Broker| {

@@ -33,12 +33,13 @@ const OF_PARTITION: [&str; 10] = [
 /// Only a compacted partition has this file.
 const PURGE_POINT: &str = "purge-point-checkpoint";
 /// The files that a broker can do without.
-const DERIVED: [&str; 10] = [
+const DERIVED: [&str; 11] = [
     ".lock",
     ".kafka_cleanshutdown",
     ".boot-identity",
     "broker-epoch",
     "synced-acks",
+    "journal",
     "recovery-point-offset-checkpoint",
     "replication-offset-checkpoint",
     "log-start-offset-checkpoint",

@@ -67,6 +67,11 @@ impl Site {
 
     /// The kernel has written back the logs of the topics that begin with `kept`.
     async fn cut(&mut self, nodes: &[i32], kept: Option<&str>) {
+        self.switch_off(nodes, kept);
+        self.switch_on(nodes).await;
+    }
+
+    fn switch_off(&mut self, nodes: &[i32], kept: Option<&str>) {
         for &node in nodes {
             self.cluster
                 .broker(node)
@@ -82,6 +87,9 @@ impl Site {
             });
             cut.unwrap();
         }
+    }
+
+    async fn switch_on(&mut self, nodes: &[i32]) {
         self.boot(nodes);
         let count = nodes.len();
         self.cluster.wait_for("t", |it| it.isr.len() == count).await;
@@ -107,6 +115,19 @@ impl Site {
             &values(prefix, count),
         )
         .await;
+    }
+
+    /// Writes until only the journals have synced the last records. Returns the number of records.
+    async fn write_to_journals(&self) -> usize {
+        let is_used = |it| 0.0 < metric(it, "odradek_storage_journal_bytes");
+        for count in 1..1000 {
+            let are_used = self.cluster.brokers.iter().all(is_used);
+            self.write("synced", 1).await;
+            if are_used {
+                return count;
+            }
+        }
+        panic!("the journals are not in use");
     }
 
     fn reports_of_t(&self) -> Vec<Value> {
@@ -242,6 +263,27 @@ async fn a_transaction_that_its_partition_has_lost_does_not_hang() {
     let seen = transactions_around_a_cut(&mut site, Some("__transaction_state")).await;
     assert_eq!(seen, ["after-0"]);
     assert_eq!(site.settled_report()["first_offset"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sound_journals_cover_a_missing_one_and_the_loss_of_all_is_reported() {
+    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let journal = |site: &Site, node| site.cluster.broker(node).log_dir().join("journal");
+    let count = site.write_to_journals().await;
+    site.switch_off(&NODES, None);
+    fs::remove_file(journal(&site, 1)).unwrap();
+    site.switch_on(&NODES).await;
+    assert_eq!(committed(&site.cluster, "t").len(), count);
+    assert!(site.reports_of_t().is_empty());
+
+    site.write_to_journals().await;
+    site.switch_off(&NODES, None);
+    fs::remove_file(journal(&site, 1)).unwrap();
+    fs::write(journal(&site, 2), "no header").unwrap();
+    let third = fs::File::options().write(true).open(journal(&site, 3));
+    third.unwrap().set_len(8192).unwrap();
+    site.switch_on(&NODES).await;
+    assert!(count as u64 <= site.settled_report()["first_offset"].as_u64().unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -374,6 +374,7 @@ const OWN_KEYS: &[&str] = &[
     "follower.replication.throttled.rate",
     "group.consumer.regex.refresh.interval.ms",
     "leader.replication.throttled.rate",
+    "log.journal.bytes",
     "log.read.verify.enable",
     "log.recovery.flush.bytes",
     "log.recovery.flush.interval.ms",

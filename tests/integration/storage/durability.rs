@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// `fdatasync` calls on `.log` files while `work` runs; `None` if tracing is not permitted.
+/// `fdatasync` calls on segments and on the journal while `work` runs; `None` if tracing is not permitted.
 fn syncs_during(broker: &Broker, work: impl FnOnce()) -> Option<usize> {
     let trace = Trace::begin(broker, "fdatasync,fsync")?;
     work();
@@ -28,7 +28,8 @@ fn syncs_during(broker: &Broker, work: impl FnOnce()) -> Option<usize> {
     Some(
         lines
             .iter()
-            .filter(|line| line.contains("sync(") && line.contains(".log>"))
+            .filter(|line| line.contains("sync("))
+            .filter(|line| line.contains(".log>") || line.contains("/journal>"))
             .count(),
     )
 }
@@ -54,8 +55,10 @@ async fn flush_messages_syncs_before_each_acknowledgement_and_the_default_never(
         return;
     };
     assert_eq!(syncs, 0);
-    assert_eq!(syncs_during(&broker, || send(careful)), Some(30));
     assert_eq!(syncs_during(&broker, || send(third)), Some(10));
+    // The journal also syncs when it grows.
+    let syncs = syncs_during(&broker, || send(careful)).unwrap();
+    assert!((30..60).contains(&syncs), "{syncs}");
 }
 
 /// Requests that arrive during a sync wait for the next sync, which serves all of them. So if all
@@ -112,13 +115,16 @@ fn readiness(broker: &Broker) -> (u16, String) {
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_failed_sync_reads_go_on_and_the_next_start_does_not_trust_the_page_cache() {
     let mut broker = Broker::start();
-    let id = topic(&broker, "careful", &[("flush.messages", "1")]).await;
+    // This syncs the partition's own file, and not the journal.
+    let id = topic(&broker, "careful", &[("flush.ms", "0")]).await;
     let mut wire = Wire::connect(&broker);
     produce(&mut wire, id, 0, batch_of(1, 100)).unwrap();
     let Some(failing) = Trace::fail(&broker, "fdatasync") else {
         return;
     };
     broker.expect_error("cannot flush before an acknowledgement partition=careful-0");
+    // The deadline of flush.ms passes too.
+    broker.allow_error("cannot flush a partition in the background partition=careful-0");
     let refusal = produce(&mut wire, id, 0, batch_of(1, 100)).unwrap_err();
     failing.end();
     assert_eq!(refusal.error_code, ErrorCode::KafkaStorageError);

@@ -33,6 +33,7 @@ type job struct {
 	bytesMax   int
 	batchBytes int
 	rate       int
+	pace       int
 	partitions int
 	replicas   int
 	quota      int
@@ -57,6 +58,7 @@ func run(arguments []string) error {
 	flags.IntVar(&j.bytesMax, "bytes", 1e9, "batches: stop early after so many bytes of values")
 	flags.IntVar(&j.batchBytes, "batch-bytes", 1e6, "the largest batch")
 	flags.IntVar(&j.rate, "rate", 1000, "steady: records a second")
+	flags.IntVar(&j.pace, "pace", 0, "sustained: bytes a second, or 0 for full speed")
 	flags.BoolVar(&j.lz4, "lz4", false, "write compressed text instead of random bytes")
 	authority := flags.String("ca", "", "connect with TLS, and trust this PEM file")
 	flags.IntVar(&j.partitions, "partitions", 6, "the partitions of the topic")

@@ -13,7 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Writes to a new topic at full speed. Retention deletes records, so the check only counts them.
+// A paced load sends this many records at once.
+const pacedRecords = 256
+
+// Writes to a new topic, at full speed or a pace.
+// Retention deletes records, so the check only counts them.
 func (j *job) sustained() error {
 	ledger, err := j.openLedger()
 	if err != nil {
@@ -27,7 +31,12 @@ func (j *job) sustained() error {
 	delays := make([]time.Duration, max(1, j.bytesMax/valueBytes))
 	prepare := func() (figures, error) { return figures{}, ledger.connect(producer) }
 	write := func() (figures, error) {
+		start := time.Now()
 		for index := range delays {
+			if j.pace > 0 && index%pacedRecords == 0 {
+				due := time.Duration(float64(index*valueBytes) / float64(j.pace) * float64(time.Second))
+				time.Sleep(time.Until(start.Add(due)))
+			}
 			begin := time.Now()
 			producer.Produce(context.Background(), ledger.next(), func(r *kgo.Record, err error) {
 				delays[index] = time.Since(begin)

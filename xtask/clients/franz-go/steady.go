@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -58,21 +59,27 @@ func (j *job) steady() error {
 	}
 	check := func() (figures, error) {
 		err := <-result
-		return figures{
-			"p50_ms":          delayMs(acknowledged, due, 50),
-			"p99_ms":          delayMs(acknowledged, due, 99),
-			"consumer_p50_ms": delayMs(consumed, due, 50),
-		}, err
+		report := figures{
+			"p50_ms":          delayMs(acknowledged, due, 500),
+			"p99_ms":          delayMs(acknowledged, due, 990),
+			"p999_ms":         delayMs(acknowledged, due, 999),
+			"consumer_p50_ms": delayMs(consumed, due, 500),
+		}
+		for index, at := range acknowledged {
+			second := fmt.Sprintf("second_%d_ms", index/j.rate)
+			report[second] = max(report[second], at.Sub(due(index)).Seconds()*1000)
+		}
+		return report, err
 	}
 	return j.steps(prepare, write, check)
 }
 
-// A percentile of the delays between the planned and the given times.
-func delayMs(times []time.Time, due func(int) time.Time, percent int) float64 {
+// A quantile of the delays between the planned and the given times.
+func delayMs(times []time.Time, due func(int) time.Time, permille int) float64 {
 	delays := make([]time.Duration, len(times))
 	for index, at := range times {
 		delays[index] = at.Sub(due(index))
 	}
 	slices.Sort(delays)
-	return delays[(len(delays)*percent+99)/100-1].Seconds() * 1000
+	return delays[(len(delays)*permille+999)/1000-1].Seconds() * 1000
 }

@@ -61,7 +61,9 @@ pub(super) fn run(
     seconds: f64,
 ) -> anyhow::Result<Measured> {
     match row {
-        Row::SingleRecords | Row::WideRecords => single_records(testbed, row, title, seconds),
+        Row::SingleRecords | Row::WideRecords | Row::Synced => {
+            single_records(testbed, row, title, seconds)
+        }
         Row::Idle => idle(testbed, seconds),
         _ => batches(testbed, row, title, seconds),
     }

@@ -4,7 +4,8 @@
 //! - [`rows`]: the list of measurements.
 //! - [`round`], [`loads`]: the order of the rounds, and their rows.
 //! - [`testbed`]: three brokers and their client.
-//! - [`sustained`], [`cold_reader`]: the rows that reach the disk.
+//! - [`sustained`], [`bystander`], [`synced`], [`cold_reader`]: the rows that reach the disk;
+//!   [`slow_disk`]: a disk of limited bandwidth.
 //! - [`usage`], [`limit`], [`machine`]: the processor time of brokers, of a minimal program, and of
 //!   all processes.
 //! - [`balance`]: the planner that balances by load.
@@ -29,6 +30,7 @@
 
 mod balance;
 mod bucket;
+mod bystander;
 mod charts;
 mod cold_reader;
 mod groups;
@@ -41,7 +43,9 @@ mod report;
 mod results;
 mod round;
 mod rows;
+mod slow_disk;
 mod sustained;
+mod synced;
 mod testbed;
 mod usage;
 
@@ -84,7 +88,7 @@ pub(crate) struct Arguments {
     /// Measure another Odradek instead of Apache Kafka: a commit, or the path of a built broker.
     #[arg(long, value_name = "COMMIT|FILE", conflicts_with = "save")]
     against: Option<String>,
-    /// Also measure this commit, in the row `large-batches` and on three brokers with TLS.
+    /// Also measure this commit, in the rows of producers without a failover.
     #[arg(long, value_name = "COMMIT", conflicts_with = "against")]
     baseline: Option<String>,
     /// The optimised broker of the baseline, if it is built already.

@@ -37,6 +37,8 @@ pub(super) enum Table {
     Products,
     /// The state of the machine during the rows. Its figures are not compared.
     Conditions,
+    /// The values of a figure are the seconds of the first round, for a plot.
+    Timelines,
 }
 
 /// The load from other processes. It shows how reliable a row is, and is not compared.
@@ -51,6 +53,8 @@ pub(super) const SHORT_OF_CPU_PERCENT: f64 = 80.0;
 pub(super) const DISK_READS: &str = "read from disk, MB/s";
 /// Shows that retention has worked.
 pub(super) const RETAINED: &str = "retained, GB";
+/// See [`Table::Timelines`].
+pub(super) const TIMELINE: &str = "slowest acknowledgement of each second, ms";
 /// The subject of figures without a broker.
 pub(super) const MACHINE: &str = "machine";
 /// An earlier commit that is measured beside both products, and has a table of its own.
@@ -64,6 +68,7 @@ impl Table {
     /// The table for a figure of three brokers.
     pub(super) fn of(name: &str, subject: &str) -> Self {
         match (name, subject) {
+            (TIMELINE, _) => Self::Timelines,
             (OTHERS | COMPILER | BUSY | DISK_READS | RETAINED, _) | (_, MACHINE) => {
                 Self::Conditions
             }
@@ -89,7 +94,9 @@ impl Figures {
         subject: &'static str,
         value: f64,
     ) {
-        println!("    {name}: {}", short(value));
+        if table != Table::Timelines {
+            println!("    {name}: {}", short(value));
+        }
         let known = self
             .figures
             .iter()

@@ -18,12 +18,13 @@ use super::{
     limit::{LIMIT, TLS_LIMIT},
     loads::{
         CONTROLLER_KILL, CPU_PER_GB, CPU_SHARE, FREEZE, LARGE_BATCHES, LATENCY, LEADER_KILL,
-        MEGABYTES_PER_SECOND, MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, START, WIDE_BATCHES,
+        MEGABYTES_PER_SECOND, MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, START, TAIL_LATENCY,
+        WIDE_BATCHES,
     },
     report::{
         COMPILER, Figures, MACHINE, OTHERS, SHORT_OF_CPU_PERCENT, THROUGHPUT, Table, short, spread,
     },
-    sustained,
+    sustained, synced,
 };
 use crate::{markdown, peer, statistics::median, workspace};
 
@@ -113,9 +114,17 @@ impl Results {
     /// Empty without a baseline.
     pub(super) fn baseline_table(&self) -> String {
         let table = |commit| {
-            self.figures
-                .baseline_table(commit, &[CPU_PER_GB, CPU_SHARE])
-                + "\n"
+            self.figures.baseline_table(
+                commit,
+                &[
+                    CPU_PER_GB,
+                    CPU_SHARE,
+                    TAIL_LATENCY,
+                    sustained::RATE,
+                    sustained::TAIL,
+                    synced::MOST,
+                ],
+            ) + "\n"
         };
         self.baseline.as_deref().map(table).unwrap_or_default()
     }
@@ -158,6 +167,9 @@ impl Results {
         );
         let failures = figures.failures().iter();
         page.extend(failures.map(|it| format!("- **Failed in one round:** {it}.\n")));
+        if charts::timeline(figures).is_some() {
+            page += "\n![Latency over time, beside a heavy producer](images/timeline.svg)\n";
+        }
         page
     }
 

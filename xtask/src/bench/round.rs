@@ -1,8 +1,8 @@
 //! The order of the measurements on three brokers.
 //!
 //! For the loads, each subject keeps one cluster through all rounds, so that Java warms up only
-//! once. The clusters take turns in each row, and the others are idle meanwhile. The sustained load
-//! and each failover get a new cluster, which runs alone.
+//! once. The clusters take turns in each row, and the others are idle meanwhile. The loads that
+//! fill the disk, and each failover, get a new cluster, which runs alone.
 //!
 //! **Invariant:** a measurement that fails is noted, and the run goes on. Each result is stored
 //! before the next measurement begins.
@@ -16,16 +16,19 @@ use std::{
 use odradek_harness::server::Program;
 
 use super::{
-    Bench, cold_reader,
+    Bench, bystander, cold_reader,
     limit::{self, LIMIT, TLS_LIMIT},
     loads::{self, CPU_PER_GB, MEGABYTES_PER_SECOND, Measured, under},
-    report::{BASELINE, MACHINE, OTHER_COMMIT, Table},
+    report::{BASELINE, MACHINE, OTHER_COMMIT, TIMELINE, Table},
     results::Results,
     rows::{Row, warm_bytes},
-    sustained,
+    slow_disk::SlowDisk,
+    sustained, synced,
     testbed::{Setup, Testbed},
 };
-use crate::{credentials::Credentials, memory_limit::MemoryLimit, peer::Peer};
+use crate::{
+    credentials::Credentials, memory_limit::MemoryLimit, peer::Peer, slow_calls::SlowCalls,
+};
 
 /// Rows that share a cluster, each with its title and its share of the warm-up. Java compiles code
 /// after many calls, so small requests get most of the time.
@@ -51,8 +54,18 @@ const FAILOVERS: [(Row, &str); 4] = [
     (Row::Freeze, loads::FREEZE),
     (Row::ManyPartitions, "10 000 idle partitions"),
 ];
-const BASELINE_ROWS: [Row; 4] = [
+const BYSTANDERS: [(Row, &str); 2] = [
+    (Row::Bystander, bystander::TITLE),
+    (Row::WideBystander, bystander::WIDE_TITLE),
+];
+const BASELINE_ROWS: &[Row] = &[
     Row::LargeBatches,
+    Row::SingleRecords,
+    Row::Sustained,
+    Row::Throttled,
+    Row::Bystander,
+    Row::WideBystander,
+    Row::Synced,
     Row::TlsBatches,
     Row::WideBatches,
     Row::WideRecords,
@@ -91,10 +104,19 @@ impl Rounds<'_> {
                 );
             }
         }
-        if self.rows.contains(&Row::Sustained) {
-            self.run_sustained();
+        if self.rows.contains(&Row::Synced) {
+            let folder = &self.bench.folder;
+            let build = || SlowCalls::build(folder, synced::SYNC_MS);
+            if let Some(slow_calls) = self.attempt("slow syncs", build) {
+                self.run_stage(
+                    &[(Row::Synced, synced::TITLE, 0.5)],
+                    &synced::setup(&slow_calls),
+                );
+            }
         }
+        self.run_sustained();
         for round in 1..=self.count {
+            self.run_bystanders(round);
             for (row, title) in FAILOVERS {
                 self.run_failover(row, title);
             }
@@ -186,25 +208,76 @@ impl Rounds<'_> {
         Some(limit)
     }
 
-    /// This row takes minutes, so it has one round.
+    /// These rows take minutes, so they have one round.
     fn run_sustained(&mut self) {
-        let (bench, client) = (self.bench, self.client);
+        let bench = self.bench;
+        let has = |row| self.rows.contains(&row);
+        let (has_fast, has_throttled) = (has(Row::Sustained), has(Row::Throttled));
+        if !has_fast && !has_throttled {
+            return;
+        }
         let megabytes = self.results.sustained_mb;
         let limit = || MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port);
         if let Err(error) = limit() {
             return println!("without the sustained load, which needs cgroups: {error:#}");
         }
-        self.record(MACHINE, sustained::DD, || {
-            sustained::dd(&bench.folder, &limit()?, megabytes)
-        });
-        for (subject, program) in self.subjects_of(Row::Sustained) {
-            self.record(subject, sustained::TITLE, || {
-                let limit = limit()?;
-                let setup = sustained::setup(&limit, megabytes);
+        if has_fast {
+            self.record(MACHINE, sustained::DD, || {
+                sustained::dd(&bench.folder, &limit()?, megabytes)
+            });
+            self.sustain(Row::Sustained, sustained::TITLE, megabytes, None);
+        }
+        if has_throttled {
+            match SlowDisk::create(&bench.folder.join("slow-disk"), megabytes + 2000) {
+                Ok(disk) => {
+                    let folder = Some(&*disk.folder);
+                    self.sustain(Row::Throttled, sustained::THROTTLED, megabytes / 2, folder);
+                }
+                Err(error) => println!("without a throttled disk: {error:#}"),
+            }
+        }
+    }
+
+    fn sustain(&mut self, row: Row, title: &'static str, megabytes: u64, disk: Option<&Path>) {
+        let (bench, client) = (self.bench, self.client);
+        for (subject, program) in self.subjects_of(row) {
+            self.record(subject, title, || {
+                let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
+                let setup = Setup {
+                    disk,
+                    ..sustained::setup(&limit, megabytes)
+                };
                 let measured = Testbed::start(bench, client, subject, &program, 0, &setup)
-                    .and_then(|mut testbed| testbed.run(|it| sustained::run(it, megabytes)));
+                    .and_then(|mut it| it.run(|it| sustained::run(it, title, megabytes)));
                 limit.check_oom_kills().and(measured)
             });
+        }
+    }
+
+    fn run_bystanders(&mut self, round: u32) {
+        let (bench, client) = (self.bench, self.client);
+        // Long enough for the flush interval, and for the kernel's own writeback.
+        let seconds = 11.0 * f64::from(self.results.seconds);
+        for (row, title) in BYSTANDERS {
+            if !self.rows.contains(&row) {
+                continue;
+            }
+            let Some(pace) =
+                self.attempt("the disk's bandwidth", || bystander::pace(&bench.folder))
+            else {
+                continue;
+            };
+            for (subject, program) in self.subjects_of(row) {
+                self.record(subject, title, || {
+                    warm_bytes((pace * seconds) as u64)?;
+                    let setup = bystander::setup();
+                    let mut testbed = Testbed::start(bench, client, subject, &program, 0, &setup)?;
+                    let mut measured =
+                        testbed.run(|it| bystander::run(it, (row, title), pace, seconds))?;
+                    measured.retain(|it| round == 1 || it.1 != TIMELINE);
+                    Ok(measured)
+                });
+            }
         }
     }
 
@@ -301,6 +374,7 @@ fn measure(
     let measured = match row {
         Row::ColdReader | Row::PacedReader => cold_reader::run(testbed, row, title, 2.0 * once),
         Row::SingleRecords | Row::WideRecords => loads::run(testbed, row, title, 2.0 * once),
+        Row::Synced => synced::run(testbed, once),
         Row::Idle => loads::run(testbed, row, title, once),
         _ => warm_memory(seconds).and_then(|()| loads::run(testbed, row, title, once)),
     };

@@ -43,6 +43,14 @@ pub(super) enum Row {
     PacedReader,
     /// A long write under a memory limit and retention, beside `dd`.
     Sustained,
+    /// Half of that, on a disk of 125 MB/s.
+    Throttled,
+    /// 200 single records a second, beside a producer that takes 60 % of the disk's bandwidth.
+    Bystander,
+    /// The same, and that producer has 600 partitions.
+    WideBystander,
+    /// 3 000 records a second for 600 partitions with `flush.messages=1`, and syncs of 5 ms.
+    Synced,
 }
 
 /// Builds the load of franz-go, and returns its path.

@@ -20,6 +20,7 @@ use super::{
 use crate::memory_limit::{BROKERS, MemoryLimit};
 
 pub(super) const TITLE: &str = "sustained";
+pub(super) const THROTTLED: &str = "sustained, on a disk of 125 MB/s";
 pub(super) const DD: &str = "dd";
 pub(super) const RATE: &str = "all replicas, MB/s";
 pub(super) const TAIL: &str = "acknowledgement p99.9, ms";
@@ -36,7 +37,6 @@ pub(super) fn setup(limit: &MemoryLimit, megabytes: u64) -> Setup<'_> {
     let segment_bytes = (megabytes * 1_000_000 / 18 / 10).clamp(2 << 20, 1 << 30);
     Setup {
         name: TITLE,
-        credentials: None,
         limit: Some(limit),
         settings: vec![
             format!("log.segment.bytes={segment_bytes}"),
@@ -44,10 +44,15 @@ pub(super) fn setup(limit: &MemoryLimit, megabytes: u64) -> Setup<'_> {
             "log.retention.check.interval.ms=1000".to_owned(),
             "log.segment.delete.delay.ms=1000".to_owned(),
         ],
+        ..Setup::default()
     }
 }
 
-pub(super) fn run(testbed: &mut Testbed, megabytes: u64) -> anyhow::Result<Measured> {
+pub(super) fn run(
+    testbed: &mut Testbed,
+    title: &'static str,
+    megabytes: u64,
+) -> anyhow::Result<Measured> {
     testbed.create_topic(Row::Sustained)?;
     let mut command = testbed.command("sustained", Row::Sustained, DURATION_MAX.as_secs_f64());
     let (mut load, _) =
@@ -69,7 +74,7 @@ pub(super) fn run(testbed: &mut Testbed, megabytes: u64) -> anyhow::Result<Measu
         (RETAINED, retained as f64 / 1e9),
         (BUSY, writing.busy_percent()),
     ];
-    Ok(under(TITLE, figures))
+    Ok(under(title, figures))
 }
 
 /// One `dd` takes the place of each broker.

@@ -37,6 +37,10 @@ pub(super) struct Setup<'a> {
     /// For TLS with clients, between brokers and between controllers.
     pub(super) credentials: Option<&'a Credentials>,
     pub(super) limit: Option<&'a MemoryLimit>,
+    /// The words before each broker's command, after those of `limit`.
+    pub(super) wrapper: Vec<String>,
+    /// The folder for the cluster's own folder, if it must be on another disk.
+    pub(super) disk: Option<&'a Path>,
     pub(super) settings: Vec<String>,
 }
 
@@ -60,18 +64,22 @@ impl Testbed {
         place: u16,
         setup: &Setup<'_>,
     ) -> anyhow::Result<Self> {
-        let wrappers = setup
-            .limit
-            .map(|limit| BROKERS.map(|id| (id, limit.wrapper(id))));
+        let wrappers = BROKERS.map(|id| {
+            let of_limit = setup.limit.map(|it| it.wrapper(id)).unwrap_or_default();
+            (id, [of_limit, setup.wrapper.clone()].concat())
+        });
         let launch = Launch {
             has_tls: setup.credentials.is_some(),
             host: None,
-            wrappers: wrappers.into_iter().flatten().collect(),
+            wrappers: wrappers.into_iter().filter(|it| !it.1.is_empty()).collect(),
         };
         let tls = setup.credentials.map(|it| it.settings("broker"));
         let settings = tls.iter().flatten().chain(&setup.settings);
         let settings: Vec<_> = settings.map(String::as_str).collect();
-        let folder = bench.empty_folder(&format!("{FOLDER}/{}-{subject}", setup.name))?;
+        let folder = match setup.disk {
+            Some(disk) => disk.join(subject),
+            None => bench.empty_folder(&format!("{FOLDER}/{}-{subject}", setup.name))?,
+        };
         let port = bench.port + place * PORTS;
         rustix::fs::sync();
         Ok(Self {
@@ -117,7 +125,10 @@ impl Testbed {
                 "-spread",
                 "-batch-bytes=16384",
             ],
-            Row::WideRecords => &["-topic=Wide", "-partitions=600", "-spread", "-rate=3000"],
+            Row::WideBystander => &["-partitions=600"],
+            Row::WideRecords | Row::Synced => {
+                &["-topic=Wide", "-partitions=600", "-spread", "-rate=3000"]
+            }
             Row::ColdReader | Row::PacedReader => &["-topic=SingleRecords"],
             Row::ControllerKill => &["-controller"],
             Row::Freeze => &["-controller", "-timeout=500ms"],

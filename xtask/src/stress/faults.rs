@@ -11,12 +11,8 @@ use std::{
 use clap::ValueEnum;
 use odradek_harness::cluster::{Listener, network};
 
-use super::{
-    BROKERS,
-    clients::Job,
-    monitor::Monitor,
-    slow_calls::{Dns, SlowCalls},
-};
+use super::{BROKERS, clients::Job, monitor::Monitor};
+use crate::slow_calls::{Dns, SlowCalls};
 
 /// A restart would hide a leak, so one broker runs from the start to the end.
 pub(super) const NEVER_KILLED: i32 = 1;

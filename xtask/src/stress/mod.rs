@@ -8,13 +8,11 @@
 //! - [`monitor`]: all waits; it checks the brokers and the clients meanwhile.
 //! - [`verdict`]: the pure decisions about stalls, memory and overload.
 //! - [`clients`]: the process with the clients, which also compares the records.
-//! - [`slow_calls`]: slow fsyncs, and slow or failing DNS.
 
 mod clients;
 mod faults;
 mod monitor;
 mod overload;
-mod slow_calls;
 mod verdict;
 
 use std::time::{Duration, Instant};
@@ -31,11 +29,11 @@ use self::{
     clients::{Clients, Job},
     faults::{Fault, Injector, NEVER_KILLED},
     monitor::Monitor,
-    slow_calls::SlowCalls,
 };
 use crate::{
     credentials::Credentials,
     memory_limit::{BROKERS, MemoryLimit},
+    slow_calls::{self, SlowCalls},
     workspace,
 };
 

@@ -11,7 +11,7 @@ use crate::workspace;
 /// The packages of ours that each package may use. Its tests may use more.
 const CRATES: &[(&str, &[&str])] = &[
     ("odradek-protocol", &[]),
-    ("odradek-disk", &[]),
+    ("odradek-disk", &["odradek-sys"]),
     ("odradek-admin-api", &[]),
     ("odradek-features", &[]),
     ("odradek-sys", &[]),

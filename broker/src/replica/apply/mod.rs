@@ -91,6 +91,8 @@ struct State {
     kept: Vec<(Place, String)>,
     /// Whether the start left logs offline, so that the directory is not marked as recovered.
     is_recovering: bool,
+    /// Whether the operator knows that the journal waits for an offline log.
+    has_warned_of_journal: bool,
 }
 
 /// Work that is left to do on the disk.
@@ -243,6 +245,7 @@ impl Applier {
         self.keep(work.damaged).await;
         self.delete(work.ended).await;
         let recovery = self.open(work.arriving, stored).await;
+        self.resume_journal().await;
         self.configure(&image, &work.reconfigured).await;
         self.acted.advance(image.applied_index);
         self.finish_recovery().await;
@@ -431,6 +434,7 @@ impl Applier {
             if let Ok(recovery) = opened.await {
                 total.bytes_scanned += recovery.bytes_scanned;
                 total.bytes_replayed += recovery.bytes_replayed;
+                total.bytes_from_journal += recovery.bytes_from_journal;
                 total.bytes_truncated += recovery.bytes_truncated;
                 total.indexes_rebuilt += recovery.indexes_rebuilt;
             }

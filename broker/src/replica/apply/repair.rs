@@ -1,6 +1,9 @@
 //! Opens offline logs again, and takes open logs offline if they have become unusable.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    mem,
+    sync::{Arc, atomic::Ordering},
+};
 
 use odradek_metadata::MetadataImage;
 use odradek_protocol::TopicPartition;
@@ -48,6 +51,29 @@ impl Applier {
         if let Some(Err(error)) = marked.await {
             let error = ErrorChain(&error);
             tracing::warn!(%error, "cannot mark the recovery as done: the next start repeats it");
+        }
+    }
+
+    /// Lets the journal take entries, unless an offline log still has to replay its old ones.
+    pub(super) async fn resume_journal(&self) {
+        if self.replicas.logs.context.journal.has_resumed() {
+            return;
+        }
+        let resumed = self.replicas.blocking(|replicas| {
+            let offline = replicas.offline().into_iter();
+            let offline: Vec<_> = offline.map(|(name, _)| name.to_string()).collect();
+            replicas.logs.context.journal.resume(&offline)
+        });
+        let reason = match resumed.await {
+            None | Some(Ok(true)) => return,
+            Some(Ok(false)) => "it has records of an offline partition".to_owned(),
+            Some(Err(error)) => ErrorChain(&error).to_string(),
+        };
+        if !mem::replace(&mut self.state.lock().has_warned_of_journal, true) {
+            tracing::warn!(
+                reason,
+                "the journal is not in use, so topics with flush.messages=1 are slower"
+            );
         }
     }
 

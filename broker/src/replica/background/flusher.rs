@@ -2,7 +2,8 @@
 //! after a crash has little to read. It begins earlier when too many bytes or files are unflushed.
 //!
 //! Partitions are flushed in parallel, the largest first. The flusher sleeps while nothing is
-//! appended: [`Unflushed`](crate::replica::partition::unflushed) wakes it at the next append.
+//! appended: [`Unflushed`](crate::replica::partition::unflushed) wakes it at the next append. A
+//! round over all partitions also frees the journal.
 //!
 //! After a failed flush the log engine takes the log directory offline, and the flusher does not
 //! try again.
@@ -10,7 +11,8 @@
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use tokio::time::{Instant, sleep, sleep_until};
+use odradek_storage::error::LogError;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -31,6 +33,12 @@ const CHECKPOINT_BYTES: u64 = 64 << 20;
 /// belong to a flush that a writer runs.
 const ROUND_PAUSE: Duration = Duration::from_millis(2);
 
+/// A round begins with this many flushes at a time. After the writeback they are usually short.
+const RUNNING_MIN: usize = 4;
+
+/// A round runs one more flush at a time whenever it has lasted this much longer.
+const WIDEN_EVERY: Duration = Duration::from_millis(50);
+
 /// Flushes until `shutdown`. The manager flushes the rest when it stops.
 pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
     tokio::join!(
@@ -41,27 +49,45 @@ pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &Cancell
 
 async fn run_rounds(replicas: &Replicas, shutdown: &CancellationToken) {
     let (unflushed, config) = (&replicas.services.unflushed, &replicas.config.storage);
-    let mut deadline = None;
+    let (files, journal) = (&replicas.logs.context.files, &replicas.logs.context.journal);
+    let (mut deadline, mut is_due) = (None, false);
     loop {
         tokio::select! {
             biased; // Constant load must not postpone the interval.
             () = shutdown.cancelled() => return,
             () = at(deadline) => {
-                deadline = None;
+                (deadline, is_due) = (None, true);
                 unflushed.listen_again();
-                flush_largest(replicas, 0, shutdown).await;
             }
             () = unflushed.wait_for(Wake::FlushLater) => {
                 deadline.get_or_insert_with(|| Instant::now() + config.flush_interval);
             }
             () = unflushed.wait_for(Wake::FlushNow) => {}
-            () = sleep(ROUND_PAUSE), if unflushed.are_many() => {}
+            () = sleep(ROUND_PAUSE), if is_due || unflushed.are_many() => {}
         }
-        if replicas.logs.context.files.needs_flush() {
-            flush_largest(replicas, 0, shutdown).await;
-        } else if unflushed.are_many() {
+        let may_flush = !unflushed.is_disk_behind();
+        if files.needs_flush() || journal.needs_checkpoint() || is_due && may_flush {
+            is_due = false;
+            flush_all(replicas, shutdown).await;
+        } else if unflushed.are_many() && may_flush {
             flush_largest(replicas, config.flush_bytes / 4, shutdown).await;
         }
+    }
+}
+
+/// Flushes all partitions with new records, and frees their entries in the journal.
+async fn flush_all(replicas: &Replicas, shutdown: &CancellationToken) {
+    let journal = Arc::clone(&replicas.logs.context.journal);
+    let checkpoint = journal.begin_checkpoint();
+    flush_largest(replicas, 0, shutdown).await;
+    let Some(checkpoint) = checkpoint.filter(|_| !shutdown.is_cancelled()) else {
+        return;
+    };
+    let finish = move || journal.finish_checkpoint(checkpoint);
+    match replicas.services.pool.submit_as(Work::Flush, finish).await {
+        // The failure of the log directory was logged when it happened.
+        Ok(Ok(_) | Err(LogError::Offline)) | Err(_) => {}
+        Ok(Err(error)) => tracing::error!(error = %ErrorChain(&error), "cannot free the journal"),
     }
 }
 
@@ -93,7 +119,17 @@ async fn flush_largest(replicas: &Replicas, spared_bytes: u64, shutdown: &Cancel
     let mut dirty: Vec<_> = dirty.map(|it| (it.bytes_to_flush(), it)).collect();
     dirty.sort_by_key(|(bytes, _)| Reverse(*bytes));
     let mut left: u64 = dirty.iter().map(|(bytes, _)| bytes).sum();
-    let running_max = replicas.services.pool.threads_max(Work::Flush);
+    let (began, threads) = (
+        Instant::now(),
+        replicas.services.pool.threads_max(Work::Flush),
+    );
+    let running_max = || {
+        if unflushed.is_flush_urgent() || replicas.logs.context.files.needs_flush() {
+            return threads;
+        }
+        let more = began.elapsed().as_millis() / WIDEN_EVERY.as_millis();
+        threads.min(RUNNING_MIN + more as usize)
+    };
     let (mut running, mut checkpointed) = (FuturesUnordered::new(), unflushed.flushed());
     for (bytes, partition) in dirty {
         if left < spared_bytes || shutdown.is_cancelled() {
@@ -101,8 +137,8 @@ async fn flush_largest(replicas: &Replicas, spared_bytes: u64, shutdown: &Cancel
         }
         left -= bytes;
         running.push(flush(replicas, partition));
-        if running.len() == running_max {
-            running.next().await;
+        while running_max() <= running.len() {
+            let _ = timeout(WIDEN_EVERY, running.next()).await;
             ask_for_checkpoint(replicas, &mut checkpointed);
         }
     }

@@ -129,10 +129,9 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
         }
     }
     let bytes = unflushed.bytes();
-    assert!(
-        (2 * FLUSH_BYTES..2 * FLUSH_BYTES + 1100).contains(&bytes),
-        "{bytes}"
-    );
+    // The only busy topic leaves a fifth of the room to others.
+    let bound = 2 * FLUSH_BYTES * 4 / 5;
+    assert!((bound..bound + 1100).contains(&bytes), "{bytes}");
     let more = (0..100).map(|number| {
         let partition = broker.partition("t", number % 2);
         enqueue(&partition, records(&[&value]))

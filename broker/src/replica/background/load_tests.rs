@@ -168,3 +168,46 @@ async fn only_idle_producers_of_large_states_are_evicted() {
     assert!(is_duplicate(0, 0, 1).await);
     assert!(is_duplicate(1, 0, 0).await);
 }
+
+#[tokio::test]
+async fn appends_reach_the_disk_without_a_sync_and_a_failure_there_is_not_forgotten() {
+    let broker = started("", 1).await;
+    let (value, health) = ("x".repeat(1_000_000), broker.replicas().log_dir().health());
+    for _ in 0..20 {
+        append(&broker, 0, &value).await;
+    }
+    until(|| 15_000_000 < broker.disk.written_back()).await;
+    assert_eq!(broker.disk.segment_syncs(), 0);
+
+    odradek_logged_errors::allow("cannot write a segment to the disk");
+    broker.disk.fail_syncs();
+    for _ in 0..10 {
+        let _ = enqueue(&broker.partition("t", 0), records(&[&value])).await;
+    }
+    until(|| health.offline().is_some()).await;
+    broker.disk.let_syncs_recover();
+    assert!(broker.partition("t", 0).flush_in_background().is_err());
+}
+
+#[tokio::test]
+async fn a_slow_disk_holds_back_the_busy_topic_and_not_the_quiet_one() {
+    let mut broker = started("log.recovery.flush.bytes=4000000", 1).await;
+    broker.create("quiet", 1, &[]).await;
+    broker.disk.hold_writeback(true);
+    let value = "x".repeat(100_000);
+    let unflushed = &broker.replicas().services.unflushed;
+    let parked = loop {
+        let mut reply = enqueue(&broker.partition("t", 0), records(&[&value]));
+        tokio::select! {
+            _ = &mut reply => {}
+            () = until(|| unflushed.parked() == 1) => break reply,
+        }
+    };
+    assert!(unflushed.bytes() < 4_000_000);
+    let quiet = enqueue(&broker.partition("quiet", 0), records(&["x"]));
+    quiet.await.unwrap().unwrap();
+    // The writeback alone lets it go on.
+    broker.disk.hold_writeback(false);
+    parked.await.unwrap().unwrap();
+    assert_eq!(broker.disk.segment_syncs(), 0);
+}

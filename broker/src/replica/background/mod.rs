@@ -2,6 +2,7 @@
 //!
 //! - [`flusher`]: limits how much a start after a crash has to read.
 //! - [`checkpointer`]: writes the checkpoint files.
+//! - [`journal_seals`]: notes in an idle journal that its last frame is synced.
 //! - [`producer_eviction`]: limits the memory of the producer state.
 //! - [`housekeeping`]: applies retention, and removes the files that wait for their deletion.
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
@@ -13,6 +14,7 @@ mod checkpointer;
 pub(super) mod cleaner;
 pub(super) mod flusher;
 pub(super) mod housekeeping;
+mod journal_seals;
 mod metering;
 mod producer_eviction;
 mod space_watch;
@@ -30,6 +32,7 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
         flusher::run(replicas, shutdown),
         checkpointer::run(replicas, shutdown),
         shutdown.run_until_cancelled(producer_eviction::run(replicas)),
+        shutdown.run_until_cancelled(journal_seals::run(replicas)),
         shutdown.run_until_cancelled(metering::run(replicas)),
         housekeeping::run(replicas, shutdown),
         space_watch::run(replicas, shutdown),

@@ -31,8 +31,8 @@ async fn watch(replicas: &Arc<Replicas>) {
         sleep(lag_max / LOOKS).await;
         let (partitions, now) = (replicas.online(), Instant::now());
         // Waiting appends do not prove that the disk hangs: the disk may only be slow. A slow disk
-        // still finishes flushes.
-        let flushed_now = replicas.services.unflushed.flushed();
+        // still makes progress.
+        let flushed_now = replicas.services.unflushed.progress();
         if flushed < flushed_now {
             (flushed, flushed_at) = (flushed_now, now);
         }

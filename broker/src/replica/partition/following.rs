@@ -32,8 +32,11 @@ use tokio::time::Instant;
 
 use super::{
     Partition, busy::BUSY_FOR_MS, guarded_log::GuardedLog, space::DiskNearlyFull,
-    worklist::Worklist,
+    worklist::Worklist, writer::Answers,
 };
+
+/// A replica that is far behind fetches at most this often while its topic's producers wait.
+const SLOW_DISK_PAUSE: Duration = Duration::from_millis(250);
 
 /// Why a follower's log was not changed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -96,13 +99,14 @@ impl Partition {
         self.state(ReplicaState::lag)
     }
 
-    /// How long the throttle delays the next fetch, if this replica is far behind.
+    /// How long the throttle or a slow disk delays the next fetch, if this replica is far behind.
     pub(crate) fn pause_of_receiving(&self) -> Duration {
-        if self.limited.lock().received {
-            self.services.copy_limits.received.pause(Instant::now())
-        } else {
-            Duration::ZERO
-        }
+        let throttle = &self.services.copy_limits.received;
+        let throttled = self.limited.lock().received;
+        let throttled = throttled.then(|| throttle.pause(Instant::now()));
+        let waits_for_disk = self.services.unflushed.holds_back(&self.topic_share);
+        let pause = throttled.max(waits_for_disk.then_some(SLOW_DISK_PAUSE));
+        pause.unwrap_or_default()
     }
 
     /// Counts received bytes for the throttle.
@@ -125,7 +129,7 @@ impl Partition {
 
     /// Appends the records of a fetch in `epoch`, if any, and takes over the leader's offsets.
     /// Returns the log end for the next fetch. If the topic asks for a flush before
-    /// acknowledgements, everything below this offset is on the disk.
+    /// acknowledgements, everything below this offset is on the disk or waits for the journal.
     pub(crate) fn append_fetched(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -150,7 +154,7 @@ impl Partition {
         if matches!(advanced, Ok(true)) {
             self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
-            self.services.unflushed.add(0);
+            self.services.unflushed.note_change();
         }
         appended?;
         advanced?;
@@ -190,8 +194,12 @@ impl Partition {
             now_ms,
         };
         let requests = [AppendRequest::new(records)];
-        let outcome = log.append_group(&requests, context);
-        self.note_appended(&requests, &outcome.results);
+        let mut outcome = log.append_group(&requests, context);
+        self.note_appended(&requests, &mut outcome);
+        if self.note_unsynced() {
+            self.wait_for_journal(Answers::new());
+            self.services.sync_journal();
+        }
         // Flush even if a batch has failed, because the next fetch reports every batch that is in
         // the log to the leader.
         if outcome.flush_required && !self.flush_before_answering(log, now_ms) {

@@ -14,7 +14,10 @@ impl Partition {
     /// The time of the writer's last progress; `None` while the writer has no work.
     pub(crate) fn stuck_since(&self) -> Option<Instant> {
         let queues = [&self.queue, &self.priority_queue];
-        queues.iter().filter_map(|it| it.stuck_since()).min()
+        let journal = self.view.awaited_ticket();
+        let journal = journal.and_then(|_| self.services.journal.busy_since());
+        let appends = queues.iter().filter_map(|it| it.stuck_since());
+        appends.chain(journal).min()
     }
 
     /// Sets the replication throttles that apply to this partition.

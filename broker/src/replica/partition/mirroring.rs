@@ -66,7 +66,7 @@ impl Partition {
     /// Whether the next fetch from the source should wait for the followers, or for a flush.
     pub(crate) fn is_congested(&self) -> bool {
         let uncommitted = self.view.estimate_bytes(self.high_watermark(), i64::MAX);
-        UNCOMMITTED_BYTES_MAX < uncommitted || self.services.unflushed.are_too_many()
+        UNCOMMITTED_BYTES_MAX < uncommitted || self.services.unflushed.holds_back(&self.topic_share)
     }
 
     /// Applies the source's response to a fetch from `at`. Returns the log end. Blocks.
@@ -99,7 +99,7 @@ impl Partition {
         {
             self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
-            self.services.unflushed.add(0);
+            self.services.unflushed.note_change();
             self.watchers.notify();
         }
         appended?;

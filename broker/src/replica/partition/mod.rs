@@ -16,6 +16,7 @@
 //! - [`tiering`]: the records in the bucket; [`meter`]: the recent traffic of clients.
 //! - [`watcher`]: notifies fetches when the partition changes.
 //! - [`unflushed`], [`space`]: the unflushed bytes of all partitions, and the free disk space.
+//! - [`writeback`]: sends appended bytes to the disk early; [`journal_syncs`]: the shared syncs.
 //! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
 //! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
@@ -38,6 +39,7 @@ mod effects;
 pub(super) mod examination;
 pub(super) mod following;
 mod guarded_log;
+pub(super) mod journal_syncs;
 mod leading;
 pub(super) mod losses;
 mod meter;
@@ -55,6 +57,7 @@ pub(super) mod unflushed;
 mod upkeep;
 pub(super) mod watcher;
 pub(super) mod worklist;
+pub(super) mod writeback;
 pub(super) mod writer;
 
 use std::{
@@ -101,7 +104,7 @@ use rereads::Rereads;
 use shared_state::SharedState;
 use space::{AppendFor, DiskSpace};
 use stored::StoredOffsets;
-use unflushed::Unflushed;
+use unflushed::{TopicShare, Unflushed};
 use watcher::{Watcher, WatcherKey, Watchers};
 use worklist::Worklist;
 use writer::{Class, Drains};
@@ -132,6 +135,10 @@ pub(crate) struct PartitionServices {
     pub(crate) metrics: Arc<Metrics>,
     /// Counts unflushed bytes, and wakes the background flusher.
     pub(crate) unflushed: Arc<Unflushed<Partition>>,
+    /// The appended bytes that the disk has not got yet.
+    pub(crate) writeback: Arc<writeback::Writeback>,
+    /// The partitions that wait for a sync of the journal.
+    pub(crate) journal: Arc<journal_syncs::JournalSyncs>,
     /// Refuses appends when the disk is nearly full.
     pub(crate) space: Arc<DiskSpace>,
     /// How fast replicas that are far behind are copied.
@@ -182,6 +189,8 @@ pub(crate) struct Partition {
     cleaning: PartitionCleaning,
     /// Bytes that were added to [`Unflushed`], and that no flush has begun to write.
     unflushed_bytes: AtomicU64,
+    /// The unflushed bytes of the whole topic.
+    topic_share: TopicShare,
     /// The time of the last append, in milliseconds since 1970.
     appended_ms: AtomicI64,
     /// Whether the background flusher knows the deadline that `flush.ms` sets.
@@ -225,6 +234,7 @@ impl Partition {
         let topic = (Arc::clone(&identity.topic), identity.topic_id);
         let partition = Arc::new_cyclic(|this| Self {
             traffic: services.metrics.topics.counters(topic),
+            topic_share: services.unflushed.share_of(identity.topic_id),
             meter: Meter::new(state.leading().is_some(), now),
             identity,
             append_for,
@@ -403,9 +413,12 @@ impl Partition {
     /// The current offsets for the checkpoint files.
     pub(super) fn offsets_to_store(&self) -> StoredOffsets {
         let cut = self.state(ReplicaState::checkpoint_limit);
+        // A follower may hear of a commit before its own copy is synced.
+        let high_watermark = self.high_watermark();
+        let synced_end = self.view.awaits_journal_from().unwrap_or(i64::MAX);
         StoredOffsets {
             recovery_point: self.view.recovery_point().min(cut),
-            high_watermark: self.high_watermark().min(cut),
+            high_watermark: high_watermark.min(synced_end).min(cut),
             log_start: self.decided_start().min(cut),
             cleaned_to: self.cleaning.cleaned_to().min(cut),
         }

@@ -4,20 +4,27 @@
 //! [flusher](crate::replica::background::flusher) sleeps while nothing is appended, and the first
 //! append wakes it.
 //!
-//! **Bound:** when `log.recovery.flush.bytes` are unflushed, the flusher starts at once, and
-//! appends continue. When twice as many are unflushed, because the disk is too slow, appends wait:
-//! their partition is *parked* and not drained. The queue of the partition then grows until the
+//! **Bound:** when `log.recovery.flush.bytes` are unflushed, the flusher starts, and appends
+//! continue. Appends wait while this sum is twice as high:
+//!
+//! - the unflushed bytes;
+//! - once more, those that still wait for their [writeback](super::writeback). So a disk that is too
+//!   slow admits new bytes with each step that it writes, at about half its speed;
+//! - a quarter of the topic's own unflushed bytes. So the busiest topic waits first, and leaves room
+//!   for the others.
+//!
+//! The partition of a waiting append is *parked* and not drained. Its queue then grows until the
 //! memory limit for requests slows down the clients. No thread waits, so the flush always finds a
 //! thread. Running appends are completed, so the bound is exceeded by at most one group of appends
-//! for each disk thread. Only clients wait: followers, markers and coordinators are counted, and
-//! so take their room from the clients.
+//! for each disk thread. In-sync followers, markers and coordinators never wait. They are counted,
+//! and so take their room from the clients.
 //!
 //! `P` is the type of a partition. This module only stores partitions, and calls none of their
 //! functions.
 
 use std::{
     cmp::Reverse,
-    collections::BinaryHeap,
+    collections::{BTreeMap, BinaryHeap},
     mem,
     sync::{
         Arc, Weak,
@@ -28,6 +35,16 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
+use uuid::Uuid;
+
+use super::writeback::STEP_BYTES;
+
+/// Parked partitions go on when there are about this many bytes of room for each.
+const PARKED_BYTES: u64 = 16 << 10;
+
+/// The unflushed bytes of one topic. Clones share them.
+#[derive(Debug, Clone)]
+pub(super) struct TopicShare(Arc<AtomicU64>);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -36,6 +53,12 @@ pub(crate) struct Unflushed<P> {
     bytes: AtomicU64,
     /// Bytes that were flushed since the start.
     flushed: AtomicU64,
+    /// Bytes that wait for their writeback.
+    backlog: AtomicU64,
+    /// Bytes whose writeback was started since the start.
+    written_back: AtomicU64,
+    /// See [`TopicShare`].
+    shares: Mutex<BTreeMap<Uuid, Weak<AtomicU64>>>,
     /// The flusher starts at once when this many bytes are unflushed.
     bytes_max: u64,
     /// Whether the flusher is awake already, so that appends need not wake it.
@@ -43,7 +66,7 @@ pub(crate) struct Unflushed<P> {
     /// Partitions with `flush.ms`, the earliest deadline first.
     due: Mutex<BinaryHeap<Reverse<Due<P>>>>,
     /// Partitions whose appends wait until fewer bytes are unflushed.
-    parked: Mutex<Vec<Arc<P>>>,
+    parked: Mutex<Vec<(Arc<P>, TopicShare)>>,
     /// One for each [`Wake`].
     bells: [Notify; 6],
 }
@@ -75,6 +98,9 @@ impl<P> Unflushed<P> {
         Self {
             bytes: AtomicU64::new(0),
             flushed: AtomicU64::new(0),
+            backlog: AtomicU64::new(0),
+            written_back: AtomicU64::new(0),
+            shares: Mutex::default(),
             bytes_max,
             is_noted: AtomicBool::new(false),
             due: Mutex::default(),
@@ -83,14 +109,33 @@ impl<P> Unflushed<P> {
         }
     }
 
-    /// Adds `bytes` that were appended. Call it with 0 if only an offset for a checkpoint file has
-    /// changed.
-    pub(super) fn add(&self, bytes: u64) {
+    /// The counter that all partitions of a topic share.
+    pub(super) fn share_of(&self, topic_id: Uuid) -> TopicShare {
+        let mut shares = self.shares.lock();
+        if let Some(share) = shares.get(&topic_id).and_then(Weak::upgrade) {
+            return TopicShare(share);
+        }
+        if shares.len().is_power_of_two() {
+            shares.retain(|_, it| 0 < it.strong_count());
+        }
+        let share = Arc::default();
+        shares.insert(topic_id, Arc::downgrade(&share));
+        TopicShare(share)
+    }
+
+    /// Adds `bytes` that were appended to a topic.
+    pub(super) fn add(&self, bytes: u64, topic: &TopicShare) {
+        topic.0.fetch_add(bytes, Ordering::AcqRel);
         let before = self.bytes.fetch_add(bytes, Ordering::AcqRel);
         let crossed = before < self.bytes_max && self.bytes_max <= before.saturating_add(bytes);
         if crossed {
             self.wake(Wake::FlushNow);
         }
+        self.note_change();
+    }
+
+    /// A log or an offset for a checkpoint file has changed.
+    pub(super) fn note_change(&self) {
         if !self.is_noted.swap(true, Ordering::AcqRel) {
             for reason in [Wake::FlushLater, Wake::HighWatermarks, Wake::LogStarts] {
                 self.wake(reason);
@@ -101,35 +146,70 @@ impl<P> Unflushed<P> {
     /// Subtracts `bytes` that were flushed, or that will never be flushed. Returns the parked
     /// partitions whose appends may continue.
     #[must_use]
-    pub(super) fn subtract(&self, bytes: u64) -> Vec<Arc<P>> {
+    pub(super) fn subtract(&self, bytes: u64, topic: &TopicShare) -> Vec<Arc<P>> {
+        topic.0.fetch_sub(bytes, Ordering::AcqRel);
         self.bytes.fetch_sub(bytes, Ordering::AcqRel);
         self.flushed.fetch_add(bytes, Ordering::Relaxed);
+        self.unpark()
+    }
+
+    /// Adds `bytes` that wait for their writeback.
+    pub(super) fn add_backlog(&self, bytes: u64) {
+        self.backlog.fetch_add(bytes, Ordering::AcqRel);
+    }
+
+    /// Like [`subtract`](Self::subtract), for bytes whose writeback has started.
+    #[must_use]
+    pub(super) fn subtract_backlog(&self, bytes: u64) -> Vec<Arc<P>> {
+        self.backlog.fetch_sub(bytes, Ordering::AcqRel);
+        self.written_back.fetch_add(bytes, Ordering::Relaxed);
+        self.unpark()
+    }
+
+    /// Whether enough bytes wait for a step of the writeback.
+    pub(super) fn has_backlog(&self) -> bool {
+        STEP_BYTES.min(self.bytes_max / 16) < self.backlog()
+    }
+
+    fn unpark(&self) -> Vec<Arc<P>> {
+        let mut parked = self.parked.lock();
         // With little room, thousands of partitions would wake only to be parked again.
-        if self.bytes_max.saturating_mul(2) - self.bytes_max / 16 <= self.bytes() {
-            return Vec::new();
-        }
-        self.take_parked()
+        let wanted = STEP_BYTES + parked.len() as u64 * PARKED_BYTES;
+        let wanted = wanted.min(self.bytes_max / 16);
+        let free = parked.extract_if(.., |(_, topic)| wanted < self.room_for(topic));
+        free.map(|(partition, _)| partition).collect()
     }
 
-    /// Takes all parked partitions.
-    pub(in crate::replica) fn take_parked(&self) -> Vec<Arc<P>> {
-        mem::take(&mut *self.parked.lock())
+    /// Drops all parked partitions.
+    pub(in crate::replica) fn forget_parked(&self) {
+        let parked = mem::take(&mut *self.parked.lock());
+        drop(parked);
     }
 
-    /// Returns whether appends must wait. If so, a later [`subtract`](Self::subtract) returns
-    /// `partition`.
-    pub(super) fn park(&self, partition: &Arc<P>) -> bool {
-        if !self.are_too_many() {
+    /// Returns whether the appends to a topic must wait. If so, a later
+    /// [`subtract`](Self::subtract) returns `partition`.
+    pub(super) fn park(&self, partition: &Arc<P>, topic: &TopicShare) -> bool {
+        if !self.holds_back(topic) {
             return false;
         }
         let mut parked = self.parked.lock();
         // Checked again under the lock, because a flush may just have released the parked
         // partitions.
-        let waits = self.are_too_many();
+        let waits = self.holds_back(topic);
         if waits {
-            parked.push(Arc::clone(partition));
+            parked.push((Arc::clone(partition), topic.clone()));
         }
         waits
+    }
+
+    /// Whether the producers of a topic must wait for the disk.
+    pub(super) fn holds_back(&self, topic: &TopicShare) -> bool {
+        self.room_for(topic) == 0
+    }
+
+    fn room_for(&self, topic: &TopicShare) -> u64 {
+        let taken = self.bytes() + self.backlog() + topic.0.load(Ordering::Acquire) / 4;
+        self.bytes_max.saturating_mul(2).saturating_sub(taken)
     }
 
     /// Schedules a flush of `partition` within `flush_ms`.
@@ -152,9 +232,30 @@ impl<P> Unflushed<P> {
     }
 
     /// Bytes that were flushed since the start, plus bytes that will never be flushed (for example
-    /// of deleted logs). The number grows as long as the disk works.
+    /// of deleted logs).
     pub(crate) fn flushed(&self) -> u64 {
         self.flushed.load(Ordering::Relaxed)
+    }
+
+    /// A number that grows as long as the disk works.
+    pub(crate) fn progress(&self) -> u64 {
+        self.flushed() + self.written_back.load(Ordering::Relaxed)
+    }
+
+    /// Bytes that wait for their writeback.
+    pub(crate) fn backlog(&self) -> u64 {
+        self.backlog.load(Ordering::Acquire)
+    }
+
+    /// Whether a flush had better wait for the writeback. It would fill the disk's queue with the
+    /// whole backlog.
+    pub(crate) fn is_disk_behind(&self) -> bool {
+        self.bytes_max / 16 < self.backlog() && !self.is_flush_urgent()
+    }
+
+    /// Whether appends are about to wait for a flush.
+    pub(crate) fn is_flush_urgent(&self) -> bool {
+        self.bytes_max.saturating_add(self.bytes_max / 2) <= self.bytes()
     }
 
     /// Whether there are so many unflushed bytes that the flusher must start at once.
@@ -194,10 +295,6 @@ impl<P> Unflushed<P> {
     pub(crate) fn parked(&self) -> usize {
         self.parked.lock().len()
     }
-
-    pub(super) fn are_too_many(&self) -> bool {
-        self.bytes_max.saturating_mul(2) <= self.bytes()
-    }
 }
 
 impl<P> PartialEq for Due<P> {
@@ -231,15 +328,44 @@ mod tests {
             let mut rung = std::pin::pin!(unflushed.bells[reason as usize].notified());
             rung.as_mut().enable()
         };
-        unflushed.add(1);
+        let topic = unflushed.share_of(Uuid::nil());
+        unflushed.add(1, &topic);
         assert!(rings(Wake::FlushLater));
         for _ in 0..100 {
-            unflushed.add(1);
+            unflushed.add(1, &topic);
         }
         assert!(!rings(Wake::FlushLater), "the flusher knows already");
-        unflushed.add(1000);
+        unflushed.add(1000, &topic);
         assert!(rings(Wake::FlushNow), "too much is unflushed");
-        unflushed.add(1000);
+        unflushed.add(1000, &topic);
         assert!(!rings(Wake::FlushNow));
+    }
+
+    #[test]
+    fn a_slow_disk_slows_the_busy_topic_step_by_step_and_never_the_quiet_one() {
+        let (unflushed, partition) = (Unflushed::new(1 << 30), Arc::new(()));
+        let [busy, quiet] = [1, 2].map(|id| unflushed.share_of(Uuid::from_u128(id)));
+        let (mut is_parked, mut steps_parked, mut flushes) = (false, 0, 0);
+        // In each step the disk writes one unit. The producer would send any number.
+        for _ in 0..2000 {
+            while !is_parked {
+                is_parked = unflushed.park(&partition, &busy);
+                if !is_parked {
+                    unflushed.add(STEP_BYTES, &busy);
+                    unflushed.add_backlog(STEP_BYTES);
+                    steps_parked = 0;
+                }
+            }
+            steps_parked += 1;
+            assert!(steps_parked <= 4 && !unflushed.holds_back(&quiet));
+            is_parked = unflushed.subtract_backlog(STEP_BYTES).is_empty();
+            if unflushed.are_many() && !unflushed.is_disk_behind() {
+                assert!(unflushed.backlog() < 256 << 20, "the flush floods the disk");
+                let written = unflushed.bytes() - unflushed.backlog();
+                is_parked &= unflushed.subtract(written, &busy).is_empty();
+                flushes += 1;
+            }
+        }
+        assert!(4 <= flushes);
     }
 }

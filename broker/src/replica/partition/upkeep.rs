@@ -5,12 +5,15 @@
 //! takes the log's lock, so new appends wait in the queue. A background flush does not take this
 //! lock, and retention gives it back before it syncs.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    mem,
+    sync::{Arc, atomic::Ordering},
+};
 
 use odradek_protocol::Offset;
 use odradek_replication::ReplicaState;
 use odradek_storage::{
-    append::{AppendRequest, Appended},
+    append::{AppendOutcome, AppendRequest},
     config::LogConfig,
     error::{AppendError as LogAppendError, LogError},
     retention::{ExpiredSegments, PendingDeletion},
@@ -50,16 +53,16 @@ impl Partition {
     /// Whether an append may have to wait for a flush, or for other work on the log. Only a hint.
     pub(crate) fn append_may_wait(&self) -> bool {
         let config = self.cleaning.config();
-        config.flush_messages < i64::MAX || config.flush_ms < i64::MAX || self.log.is_locked()
+        let may_flush = config.flush_messages < i64::MAX || config.flush_ms < i64::MAX;
+        may_flush && !self.view.uses_journal() || self.log.is_locked()
     }
 
-    /// Counts the unflushed bytes, and notes if the disk was full.
-    pub(super) fn note_appended(
-        &self,
-        requests: &[AppendRequest],
-        results: &[Result<Appended, LogAppendError>],
-    ) {
-        let mut bytes = 0;
+    /// Counts the unflushed bytes, hands them to the writeback, and notes if the disk was full.
+    pub(super) fn note_appended(&self, requests: &[AppendRequest], outcome: &mut AppendOutcome) {
+        if !outcome.dirty.is_empty() && !outcome.flush_required {
+            self.services.write_back(mem::take(&mut outcome.dirty));
+        }
+        let (results, mut bytes) = (&outcome.results, 0);
         for (request, result) in requests.iter().zip(results) {
             match result {
                 Ok(appended) if !appended.duplicate => bytes += request.records.len() as u64,
@@ -87,7 +90,7 @@ impl Partition {
             self.services.busy.note(partition, now_ms);
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.
-        self.services.unflushed.add(bytes);
+        self.services.unflushed.add(bytes, &self.topic_share);
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
         if self.view.is_short_of_files() {
             self.services.unflushed.wake(Wake::FlushNow);
@@ -111,7 +114,7 @@ impl Partition {
     }
 
     fn are_flushed(&self, bytes: u64) {
-        for waiting in self.services.unflushed.subtract(bytes) {
+        for waiting in self.services.unflushed.subtract(bytes, &self.topic_share) {
             waiting.schedule_drain(Class::Client);
         }
     }
@@ -178,7 +181,7 @@ impl Partition {
         };
         if start < self.local_start() {
             // The new log start must be written to a checkpoint file.
-            self.services.unflushed.add(0);
+            self.services.unflushed.note_change();
             self.watchers.notify();
         }
         expired.map_or(Ok(None), ExpiredSegments::delete)

@@ -7,7 +7,8 @@
 //! one flush (group commit).
 //!
 //! The partitions of one request share a job ([`Drains`]). It writes to all of them before it wakes
-//! any task, so a follower gets their records in one response.
+//! any task, so a follower gets their records in one response. If the journal has taken a group,
+//! the drain goes on, and [`journal_syncs`](super::journal_syncs) answers.
 
 use std::{
     mem,
@@ -57,7 +58,7 @@ pub(super) enum Class {
 type Partitions = SmallVec<[Arc<Partition>; 4]>;
 
 /// The results of a group, which its requests have not got yet.
-type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
+pub(super) type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
 
 impl Drains {
     /// Takes over the duty to drain `partition`.
@@ -114,6 +115,7 @@ fn drain(mut partitions: Partitions, class: Class) {
         }
         let in_time = written.len().saturating_sub(1).max(1);
         schedule_in_parts(waiting.as_slice(), in_time, class);
+        let mut awaits_journal = None;
         for (partition, high_watermark, answers) in written {
             // A fetch that follows the acknowledgement must find the records.
             if partition.high_watermark() == high_watermark {
@@ -121,13 +123,21 @@ fn drain(mut partitions: Partitions, class: Class) {
             } else {
                 partition.watchers.notify();
             }
-            for (reply, result) in answers {
-                // The client may be gone. Its records stay in the log.
-                let _ = reply.send(result);
+            if partition.state(ReplicaState::awaits_sync) {
+                partition.wait_for_journal(answers);
+                awaits_journal = Some(Arc::clone(&partition));
+            } else {
+                for (reply, result) in answers {
+                    // The client may be gone. Its records stay in the log.
+                    let _ = reply.send(result);
+                }
             }
             if !partition.queue_of(class).is_done() {
                 partitions.push(partition);
             }
+        }
+        if let Some(partition) = awaits_journal {
+            partition.services.sync_journal();
         }
         if is_late && in_time < partitions.len() {
             return schedule_in_parts(&partitions, in_time, class);
@@ -163,7 +173,8 @@ impl Partition {
             if queue.take_call() {
                 self.begin_epoch();
             }
-            let parked = class == Class::Client && self.services.unflushed.park(self);
+            let parked =
+                class == Class::Client && self.services.unflushed.park(self, &self.topic_share);
             (!parked).then(|| self.append(queue.take_group()))
         };
         catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|_| {
@@ -277,8 +288,9 @@ impl Partition {
             leader_epoch: epoch,
             now_ms,
         };
-        let outcome = log.append_group(requests, context);
-        self.note_appended(requests, &outcome.results);
+        let mut outcome = log.append_group(requests, context);
+        self.note_appended(requests, &mut outcome);
+        self.note_unsynced();
         if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
@@ -297,6 +309,8 @@ impl Partition {
     /// Flushes the new records. After a failure the content of the disk is unknown: the directory
     /// goes offline, and nothing more is committed.
     pub(super) fn flush_before_answering(&self, log: &mut GuardedLog, now_ms: i64) -> bool {
+        // The journal may lack only the room for these records.
+        self.services.sync_journal();
         let Err(error) = self.counted_flush(|| log.flush(now_ms)) else {
             return true;
         };

@@ -83,6 +83,15 @@ pub(super) async fn run(
             continue;
         }
         let request = task.request();
+        if let Some(ticket) = task.session.awaited_ticket()
+            && !replicas.services.journal.until_synced(ticket).await
+        {
+            // The log directory has failed.
+            task.session.restart();
+            task.session.give_up_outdated();
+            sleep(task.config().fetch_pause_max).await;
+            continue;
+        }
         match task.ask(request).await {
             Ok(response) => task.take_over(response).await,
             Err(error) => task.lost(&error).await,

@@ -21,6 +21,7 @@ use odradek_protocol::{
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic},
 };
 use odradek_replication::state::follow::Following;
+use odradek_storage::journal::Ticket;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -64,6 +65,8 @@ pub(super) struct FetchSession {
     forgotten: BTreeSet<Key>,
     /// The time of the next fetch for partitions that had errors or are throttled.
     paused: BTreeMap<Key, Instant>,
+    /// See [`Self::awaited_ticket`].
+    awaited: Option<Ticket>,
 }
 
 impl Followed {
@@ -200,6 +203,12 @@ impl FetchSession {
         }
     }
 
+    /// The entries of the journal that must be synced before the last request is sent. The leader
+    /// takes its log ends as acknowledgements.
+    pub(super) const fn awaited_ticket(&self) -> Option<Ticket> {
+        self.awaited
+    }
+
     /// Builds the next request, with the current log ends.
     pub(super) fn request(&mut self, now: Instant, partition_bytes_max: i32) -> FetchRequest {
         let due = self.paused.iter().filter(|(_, retry_at)| **retry_at <= now);
@@ -209,6 +218,7 @@ impl FetchSession {
             self.changed.insert(key);
         }
         let mut topics: Vec<FetchTopic> = Vec::new();
+        self.awaited = None;
         for key in std::mem::take(&mut self.changed) {
             // The request names the partition, so it need not be forgotten.
             self.forgotten.remove(&key);
@@ -216,6 +226,7 @@ impl FetchSession {
                 continue;
             };
             let asked = ask(followed, partition_bytes_max);
+            self.awaited = self.awaited.max(followed.partition.view().awaited_ticket());
             followed.told = (asked.log_start_offset, asked.fetch_offset);
             followed.told_epoch = 0 <= asked.last_fetched_epoch;
             match topics.last_mut().filter(|topic| topic.topic_id == key.0) {

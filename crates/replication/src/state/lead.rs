@@ -113,6 +113,20 @@ impl ReplicaState {
         self.commit();
     }
 
+    /// The records from this offset on must be synced before they are acknowledged, and are not yet.
+    /// Followers may copy them meanwhile. Report this before their append, and in any role.
+    pub fn awaits_sync_from(&mut self, offset: Option<i64>) {
+        self.unsynced_from = offset;
+        if self.commit() {
+            self.effects.push(Effect::WakeReaders);
+        }
+    }
+
+    /// Whether some records [wait for a sync](Self::awaits_sync_from).
+    pub const fn awaits_sync(&self) -> bool {
+        self.unsynced_from.is_some()
+    }
+
     /// Whether an append of `epoch` that ends at `end` is committed; `None` if this replica will
     /// never know.
     pub fn has_committed(&self, epoch: LeaderEpoch, end: i64) -> Option<bool> {

@@ -21,6 +21,7 @@
 //!   back.
 //! - A follower's high watermark is the leader's, but at most the follower's log end. Only a
 //!   truncation lowers it.
+//! - A leader commits no record that waits for a sync on its own disk.
 //! - A replica never leads while its log lacks or contradicts records of the bucket.
 
 pub mod follow;
@@ -86,6 +87,8 @@ pub struct ReplicaState {
     has_asked_others: bool,
     /// The log end, without unfinished appends.
     log_end: i64,
+    /// See [`Self::awaits_sync_from`].
+    unsynced_from: Option<i64>,
     /// The high watermark of the log that this replica copies, as last heard in this epoch.
     source_high_watermark: i64,
     truncations: permits::Truncations,
@@ -202,6 +205,7 @@ impl ReplicaState {
             has_asked_others: false,
             last_copy: last_copy::LastCopy::default(),
             log_end: log.end(),
+            unsynced_from: None,
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),
             tiered_copy: tiered_copy::TieredCopy::default(),
@@ -466,7 +470,8 @@ impl ReplicaState {
     fn commit(&mut self) -> bool {
         let before = self.high_watermark;
         if let (Some(leader), None) = (self.leading(), self.failure) {
-            self.high_watermark = leader.high_watermark(self.uncommitted());
+            let end = self.log_end.min(self.unsynced_from.unwrap_or(i64::MAX));
+            self.high_watermark = leader.high_watermark(self.high_watermark..end);
         }
         assert!(
             self.high_watermark <= self.log_end,

@@ -136,6 +136,15 @@ impl DiskFile for GuardedFile {
         self.guard.judge(&self.path, self.file.sync_data())
     }
 
+    fn start_writeback(&self, bytes: Range<u64>) {
+        self.file.start_writeback(bytes);
+    }
+
+    fn await_writeback(&self, bytes: Range<u64>) -> io::Result<()> {
+        self.guard
+            .judge(&self.path, self.file.await_writeback(bytes))
+    }
+
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
         self.file.preallocate(bytes)
     }

@@ -46,6 +46,10 @@ pub(crate) fn recovers(disk: &MemoryDisk, world: &World) -> Result<Host, Problem
         .map_err(|error| format!("{error:?}"))?;
     for (topic, log) in &mut host.logs {
         let known = &world.logs[&world.topics[topic]];
+        ensure(
+            host.recoveries[topic].was_synced || !known.is_marked,
+            || format!("{topic} suspects a loss"),
+        )?;
         check_indexes(disk, topic)
             .and_then(|()| check_log(topic, log, known, &recovery_points))
             .map_err(|problem| format!("{topic}: {problem}"))?;

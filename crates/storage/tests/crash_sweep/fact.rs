@@ -32,6 +32,8 @@ pub(crate) enum LogFact {
     /// The metadata does not have the topic any more.
     Deleted,
     Appended(StoredBatch),
+    /// The log tells each start that it has lost no acknowledged record.
+    Marked,
     /// Everything below is durable.
     Durable {
         end_offset: i64,

@@ -147,8 +147,7 @@ impl Run {
             possible: self.world.possible.clone(),
             end_min,
             start_min: 0,
-            start_max: self.world.start_max,
-            cleaned_to: self.world.cleaned_to,
+            ..self.world
         };
         World {
             topics: self.topics.clone(),

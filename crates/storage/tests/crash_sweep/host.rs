@@ -10,11 +10,13 @@ use odradek_storage::config::LogConfig;
 use odradek_storage::disk::Disk;
 use odradek_storage::disk::memory::MemoryDisk;
 use odradek_storage::file_cache::FileCache;
+use odradek_storage::journal::Journal;
 use odradek_storage::leader_epoch::LeaderEpochCache;
 use odradek_storage::log::{Log, LogContext, OpenOptions};
 use odradek_storage::log_dir::{DirExpectation, LogDir, PartitionDir};
 use odradek_storage::positions::PositionBudget;
 use odradek_storage::producer_state::ProducerLimits;
+use odradek_storage::recovery::Recovery;
 use uuid::Uuid;
 
 /// The id of each existing topic by name, as in the broker's metadata.
@@ -45,12 +47,23 @@ pub(crate) fn config() -> LogConfig {
 /// The topic whose log is compacted.
 pub(crate) const COMPACTED: &str = "state";
 
+/// The topics whose names begin with this have `flush.messages=1`.
+pub(crate) const SYNCED: &str = "paid";
+
+/// Three chunks, which take appends of less than 4 KiB.
+const JOURNAL_BYTES: u64 = 48 << 10;
+
 /// The configuration of a topic.
 pub(crate) fn config_of(topic: &str) -> LogConfig {
     let cleanup_compact = topic == COMPACTED;
     LogConfig {
         cleanup_compact,
         cleanup_delete: !cleanup_compact,
+        flush_messages: if topic.starts_with(SYNCED) {
+            1
+        } else {
+            i64::MAX
+        },
         ..config()
     }
 }
@@ -81,8 +94,9 @@ pub(crate) fn topic_id(
 #[derive(Debug)]
 pub(crate) struct Host {
     pub(crate) dir: LogDir,
-    context: LogContext,
+    pub(crate) context: LogContext,
     pub(crate) logs: BTreeMap<String, Log>,
+    pub(crate) recoveries: BTreeMap<String, Recovery>,
     log_starts: Offsets,
     pub(crate) now_ms: i64,
 }
@@ -91,7 +105,11 @@ impl Host {
     /// Opens every topic that exists, tidies up, and declares the directory recovered.
     pub(crate) fn open(dir: LogDir, topics: &Topics, now_ms: i64) -> Result<Self, Problem> {
         let disk = Arc::clone(dir.disk());
+        let (health, id) = (Arc::clone(dir.health()), now_ms as u64);
+        let journal = Journal::new(Arc::clone(&disk), dir.path(), health, JOURNAL_BYTES, id);
+        journal.enable();
         let context = LogContext {
+            journal,
             files: FileCache::new(disk, 100),
             positions: Arc::new(PositionBudget::new(1 << 20)),
             producers: ProducerLimits::default(),
@@ -106,6 +124,7 @@ impl Host {
             dir,
             context,
             logs: BTreeMap::new(),
+            recoveries: BTreeMap::new(),
             log_starts,
             now_ms,
         };
@@ -113,6 +132,8 @@ impl Host {
         for (topic, id) in topics {
             host.open_log(topic, *id, &recovery_points)?;
         }
+        let resumed = host.context.journal.resume(&[]);
+        resumed.map_err(|error| format!("resume the journal: {error:?}"))?;
         host.checkpoint()?;
         host.dir
             .mark_recovered()
@@ -185,7 +206,7 @@ impl Host {
         // This log could rebuild its epochs, but a tiered one could not.
         LeaderEpochCache::load(&**self.dir.disk(), &path)
             .map_err(|error| format!("load the epochs of {topic}: {error:?}"))?;
-        let (log, _recovery) = Log::open(&self.context, options)
+        let (log, recovery) = Log::open(&self.context, options)
             .map_err(|error| format!("open the log of {topic}: {error:?}"))?;
         if known.is_none() {
             PartitionMetadata { topic_id: id }
@@ -193,6 +214,7 @@ impl Host {
                 .map_err(|error| format!("write partition metadata: {error:?}"))?;
         }
         self.logs.insert(topic.to_owned(), log);
+        self.recoveries.insert(topic.to_owned(), recovery);
         Ok(())
     }
 
@@ -284,6 +306,8 @@ impl Host {
             points.insert(partition.clone(), point);
             self.log_starts.insert(partition, start);
         }
+        let cleared = self.context.journal.clear();
+        cleared.map_err(|error| format!("clear the journal: {error:?}"))?;
         let stop = || {
             self.dir
                 .write_checkpoint(Checkpoint::RecoveryPoint, &points)?;

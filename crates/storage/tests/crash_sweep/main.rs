@@ -2,7 +2,7 @@
 //! simulates a crash at every point, in every way that POSIX allows, and recovers.
 //!
 //! - [`host`]: the log engine put together as the broker does it
-//! - [`workload`]: the scripts of operations
+//! - [`workload`], [`journal`]: the scripts of operations
 //! - [`run`], [`fact`]: runs a script, and records the promises of the log engine
 //! - [`world`]: the expected state after a crash at some point
 //! - [`check`], [`check_compacted`]: recovers and compares
@@ -20,6 +20,7 @@ mod clean_faults;
 mod fact;
 mod faults;
 mod host;
+mod journal;
 mod run;
 mod sweep;
 mod workload;

@@ -20,7 +20,7 @@ use odradek_storage::retention::PendingDeletion;
 use uuid::Uuid;
 
 use crate::fact::{Fact, LogFact, StoredBatch, Timed};
-use crate::host::{Host, Topics, config, log_dir_path, open_dir};
+use crate::host::{Host, Topics, config_of, log_dir_path, open_dir};
 use crate::workload::Workload;
 use crate::world::{Crash, World};
 
@@ -204,6 +204,49 @@ impl Run {
             base_offset = stored.end_offset;
             self.log_fact(topic, began, LogFact::Appended(stored));
         }
+        if outcome.flush_required {
+            self.flush(topic);
+        }
+    }
+
+    pub(crate) fn mark_synced(&mut self, topic: &str) {
+        let (began, now_ms) = (self.disk.event_count(), self.now_ms);
+        self.log(topic).mark_synced(now_ms).unwrap();
+        self.log_fact(topic, began, LogFact::Marked);
+    }
+
+    /// Syncs the journal once, and acknowledges the records of the synced topics.
+    pub(crate) fn sync_journal(&mut self) {
+        let began = self.disk.event_count();
+        self.host().context.journal.sync().unwrap();
+        for topic in self.topics.clone().into_keys() {
+            let log = self.log(&topic);
+            if log.config().syncs_each_append() {
+                assert_eq!(log.view().awaited_ticket(), None);
+                let end_offset = log.view().log_end_offset();
+                self.log_fact(&topic, began, LogFact::Durable { end_offset });
+            }
+        }
+    }
+
+    /// Appends a small batch, which must go to the journal.
+    pub(crate) fn append_to_journal(&mut self, topic: &str, size: usize) {
+        self.append(topic, &[(1, 2, size / 2)]);
+        assert!(self.log(topic).view().awaited_ticket().is_some());
+    }
+
+    /// Lets the journal take its room.
+    pub(crate) fn warm_up(&mut self, topic: &str) {
+        self.append(topic, &[(1, 1, 20)]);
+        while self.host().context.journal.has_work() {
+            self.sync_journal();
+        }
+    }
+
+    pub(crate) fn checkpoint_journal(&mut self) {
+        let journal = &self.host().context.journal;
+        let checkpoint = journal.begin_checkpoint().unwrap();
+        assert!(journal.finish_checkpoint(checkpoint).unwrap());
     }
 
     /// One batch of each producer, of a few hundred bytes.
@@ -252,7 +295,7 @@ impl Run {
         let log = self.log(topic);
         log.update_config(LogConfig {
             retention_bytes: Some(bytes),
-            ..config()
+            ..config_of(topic)
         });
         let high_watermark = log.view().log_end_offset();
         let deletion = log

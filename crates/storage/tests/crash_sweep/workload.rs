@@ -43,6 +43,14 @@ impl Workload {
                 "process death in compaction",
                 Self::process_death_in_compaction(),
             ),
+            ("journal laps", Self::journal_laps()),
+            ("journal and truncation", Self::journal_and_truncation()),
+            ("journal and deletions", Self::journal_and_deletions()),
+            ("journal replay", Self::journal_replay()),
+            (
+                "journal and process death",
+                Self::journal_and_process_death(),
+            ),
         ]
     }
 

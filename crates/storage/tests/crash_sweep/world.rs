@@ -27,6 +27,8 @@ pub(crate) struct LogWorld {
     pub(crate) start_max: i64,
     /// A record is gone if a later record below this offset has the same key.
     pub(crate) cleaned_to: i64,
+    /// The log must know that it was synced.
+    pub(crate) is_marked: bool,
 }
 
 /// The expected state of all logs, and of the directory.
@@ -78,6 +80,7 @@ impl World {
                     log.end_min = batch.end_offset;
                 }
             }
+            LogFact::Marked => log.is_marked |= done,
             LogFact::Durable { end_offset } if done => log.end_min = log.end_min.max(*end_offset),
             LogFact::Cleaned { cleaned_to } if done => log.cleaned_to = *cleaned_to,
             LogFact::MayStartAt { offset } => log.start_max = *offset,

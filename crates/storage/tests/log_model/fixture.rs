@@ -11,6 +11,7 @@ use odradek_storage::{
     config::LogConfig,
     disk::RealDisk,
     file_cache::FileCache,
+    journal::Journal,
     log::{Log, LogContext, OpenOptions},
     log_dir::{DirHealth, PreviousStop},
     positions::PositionBudget,
@@ -56,14 +57,16 @@ impl TestLog {
 }
 
 fn open(options: &OpenOptions) -> Log {
+    let (health, dir) = (Arc::<DirHealth>::default(), options.dir.parent().unwrap());
     let context = LogContext {
+        journal: Journal::new(Arc::new(RealDisk), dir, Arc::clone(&health), 0, 1),
         files: FileCache::new(Arc::new(RealDisk), 64),
         positions: Arc::new(PositionBudget::new(1 << 20)),
         producers: ProducerLimits {
             expiration_ms: i64::MAX,
             ..ProducerLimits::default()
         },
-        health: Arc::new(DirHealth::default()),
+        health,
     };
     Log::open(&context, options.clone()).unwrap().0
 }

@@ -79,6 +79,9 @@ impl PoolSettings {
     }
 }
 
+/// The broker config that `spec.durableAcks` sets to 1.
+pub(super) const FLUSH_MESSAGES: &str = "log.flush.interval.messages";
+
 /// The fields of the specification that brokers read at their start.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -146,6 +149,9 @@ impl Startup {
     pub fn wanted(spec: &KafkaClusterSpec, operator_image: &str) -> Self {
         let mut config = spec.config.clone();
         config.retain(|key, _| !topic_numbers::is_key(key));
+        if spec.durable_acks {
+            config.insert(FLUSH_MESSAGES.to_owned(), Scalar::Number(1));
+        }
         let pools = Pools::of(spec);
         let (brokers, others) = (pools.brokers(), pools.all().filter(|it| it.name != MAIN));
         Self {

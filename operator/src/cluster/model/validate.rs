@@ -14,7 +14,7 @@ use super::{
     names::Names,
     network::Network,
     obstacle::Obstacle,
-    pod_revision::Startup,
+    pod_revision::{FLUSH_MESSAGES, Startup},
     pool_checks,
     pools::{MAIN, Pool, Pools},
     quantities, reserved_keys,
@@ -113,6 +113,12 @@ pub fn validate(
     let pools = Pools::of(spec);
     pool_checks::check(&names, &pools).map_err(invalid)?;
     reserved_keys::check(&spec.config).map_err(invalid)?;
+    let flush_messages = spec.config.get(FLUSH_MESSAGES);
+    if spec.durable_acks && flush_messages.is_some_and(|it| it.to_string().trim() != "1") {
+        return Err(invalid(format!(
+            "spec.config.{FLUSH_MESSAGES} contradicts spec.durableAcks: remove one of them"
+        )));
+    }
     let startup = Startup::wanted(spec, &environment.image);
     let (mut pool_additions, mut warnings) = (BTreeMap::new(), Vec::new());
     for pool in pools.all() {

@@ -303,7 +303,15 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Long(1, i64::MAX),
         Some("1073741824"),
         "Odradek only: the background flush starts early when all partitions together have this \
-         many unflushed bytes. At twice this number, appends wait for the flush.",
+         many unflushed bytes. Toward twice this number, producers slow down to the speed of the \
+         disk, those of the busiest topics first.",
+    ),
+    key(
+        "log.journal.bytes",
+        Kind::Long(0, 16 << 30),
+        Some("268435456"),
+        "Odradek only: the largest size of the journal, through which all partitions with \
+         flush.messages=1 share one fsync. With 0, each partition syncs its own file.",
     ),
     key(
         "log.flush.start.offset.checkpoint.interval.ms",

@@ -15,25 +15,25 @@ use crate::workspace;
 const LIBRARY: &str = "slow_calls.so";
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Dns {
+pub(crate) enum Dns {
     Healthy,
     Slow,
     Failing,
 }
 
-pub(super) struct SlowCalls {
+pub(crate) struct SlowCalls {
     library: PathBuf,
     dns_file: PathBuf,
 }
 
 impl SlowCalls {
-    pub(super) fn build(folder: &Path, fsync_ms: u16) -> anyhow::Result<Self> {
+    pub(crate) fn build(folder: &Path, fsync_ms: u16) -> anyhow::Result<Self> {
         let built = Self {
             library: folder.join(LIBRARY),
             dns_file: folder.join("dns"),
         };
         let mut command = Command::new("cc");
-        command.arg(workspace::root().join("xtask/src/stress/slow_calls.c"));
+        command.arg(workspace::root().join("xtask/src/slow_calls.c"));
         command.args([
             "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-ldl", "-o",
         ]);
@@ -46,7 +46,7 @@ impl SlowCalls {
     }
 
     /// The words before a command that make it load the library.
-    pub(super) fn wrapper(&self) -> Vec<String> {
+    pub(crate) fn wrapper(&self) -> Vec<String> {
         vec![
             "env".to_owned(),
             format!("LD_PRELOAD={}", self.library.display()),
@@ -55,7 +55,7 @@ impl SlowCalls {
     }
 
     /// Applies to the next lookup of every broker.
-    pub(super) fn set_dns(&self, dns: Dns) -> anyhow::Result<()> {
+    pub(crate) fn set_dns(&self, dns: Dns) -> anyhow::Result<()> {
         let state = match dns {
             Dns::Healthy => "healthy",
             Dns::Slow => "slow",
@@ -66,7 +66,7 @@ impl SlowCalls {
 }
 
 /// A broker without the library would pass without having had the faults.
-pub(super) fn check_loaded(pid: u32) -> anyhow::Result<()> {
+pub(crate) fn check_loaded(pid: u32) -> anyhow::Result<()> {
     ensure!(
         fs::read_to_string(format!("/proc/{pid}/maps"))?.contains(LIBRARY),
         "the broker has not loaded {LIBRARY}: LD_PRELOAD needs a dynamically linked program, \

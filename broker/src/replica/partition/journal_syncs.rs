@@ -1,0 +1,167 @@
+//! Syncs the journal, one sync at a time, and then lets the partitions go on that waited for it.
+//!
+//! No thread and no log waits meanwhile. Followers copy the records during the leader's sync, and
+//! the appends that arrive during one sync share the next.
+//!
+//! **Invariant:** until its entry is synced, a record is not acknowledged, not committed by this
+//! replica, and not reported in a fetch of this replica.
+
+use std::sync::{Arc, Weak};
+
+use odradek_replication::Failure;
+use odradek_storage::{
+    error::AppendError as LogAppendError,
+    journal::{Journal, Ticket},
+};
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::Instant};
+
+use super::{Partition, PartitionServices, unflushed::Wake, writer::Answers};
+use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(crate) struct JournalSyncs {
+    journal: Arc<Journal>,
+    state: Mutex<State>,
+    /// Changes when waiting partitions have gone on. `false` once a sync has failed.
+    is_working: watch::Sender<bool>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    waiting: Vec<Waiting>,
+    /// When the job for the next sync was scheduled, if there is one.
+    busy_since: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    /// `None` if the entries are synced already.
+    ticket: Option<Ticket>,
+    partition: Weak<Partition>,
+    answers: Answers,
+}
+
+impl JournalSyncs {
+    pub(crate) fn new(journal: Arc<Journal>) -> Self {
+        Self {
+            journal,
+            state: Mutex::default(),
+            is_working: watch::Sender::new(true),
+        }
+    }
+
+    /// Resolves when these entries are synced, or with `false` when they never will be.
+    pub(crate) async fn until_synced(&self, ticket: Ticket) -> bool {
+        let is_decided = |is_working: &bool| !is_working || self.journal.has_synced(ticket);
+        // Never fails: `self` has the sender.
+        let _ = self.activity().wait_for(is_decided).await;
+        self.journal.has_synced(ticket)
+    }
+
+    /// Changes after each sync of entries.
+    pub(crate) fn activity(&self) -> watch::Receiver<bool> {
+        self.is_working.subscribe()
+    }
+
+    pub(super) fn busy_since(&self) -> Option<Instant> {
+        self.state.lock().busy_since
+    }
+
+    /// Lets the partitions go on whose entries are synced. After a failure, the others fail.
+    fn release(&self, has_failed: bool) {
+        let is_synced = |it: &Waiting| it.ticket.is_none_or(|it| self.journal.has_synced(it));
+        let decided: Vec<_> = {
+            let waiting = &mut self.state.lock().waiting;
+            waiting
+                .extract_if(.., |it| has_failed || is_synced(it))
+                .collect()
+        };
+        if !decided.is_empty() || has_failed {
+            self.is_working.send_modify(|it| *it &= !has_failed);
+        }
+        for waiting in decided {
+            if let Some(partition) = waiting.partition.upgrade() {
+                partition.go_on(is_synced(&waiting), waiting.answers);
+            }
+        }
+    }
+}
+
+impl PartitionServices {
+    /// Schedules a sync of the journal, if it has work and none is scheduled.
+    pub(crate) fn sync_journal(&self) {
+        let syncs = &self.journal;
+        let mut state = syncs.state.lock();
+        if state.busy_since.is_none() && (!state.waiting.is_empty() || syncs.journal.has_work()) {
+            state.busy_since = Some(Instant::now());
+            drop(state);
+            let services = self.clone();
+            self.pool
+                .spawn_as(Work::Priority, move || services.sync_journal_once());
+        }
+    }
+
+    fn sync_journal_once(&self) {
+        let (syncs, began) = (&self.journal, Instant::now());
+        syncs.release(false);
+        let has_work = syncs.journal.has_work();
+        let synced = syncs.journal.sync();
+        match &synced {
+            Ok(()) if has_work => self.metrics.log_flushed(began.elapsed()),
+            Err(error) if has_work => {
+                tracing::error!(error = %ErrorChain(error), "cannot sync the journal");
+            }
+            _ => {}
+        }
+        syncs.release(synced.is_err());
+        if syncs.journal.needs_checkpoint() {
+            self.unflushed.wake(Wake::FlushNow);
+        }
+        syncs.state.lock().busy_since = None;
+        self.sync_journal();
+    }
+}
+
+impl Partition {
+    /// Call this after an append, before the state learns the log end. Returns whether the caller
+    /// must then [wait for the journal](Self::wait_for_journal).
+    pub(super) fn note_unsynced(&self) -> bool {
+        let waits = self.view.awaited_ticket().is_some();
+        if waits {
+            self.update(|it| it.awaits_sync_from(self.view.awaits_journal_from()));
+        }
+        waits
+    }
+
+    /// Commits and answers when the present entries are synced. The caller must then call
+    /// [`sync_journal`](PartitionServices::sync_journal).
+    pub(super) fn wait_for_journal(&self, answers: Answers) {
+        self.services.journal.state.lock().waiting.push(Waiting {
+            ticket: self.view.awaited_ticket(),
+            partition: Weak::clone(&self.this),
+            answers,
+        });
+    }
+
+    fn go_on(&self, is_synced: bool, answers: Answers) {
+        if is_synced {
+            self.update(|it| it.awaits_sync_from(self.view.awaits_journal_from()));
+        } else {
+            self.update(|it| it.failed(Failure::Write));
+        }
+        for (reply, result) in answers {
+            // The client may be gone. Its records stay in the log.
+            let _ = reply.send(match result {
+                Ok(_) if !is_synced => Err(LogAppendError::Offline.into()),
+                Ok(it) if self.leads_in() != Some(it.epoch) => Err(self.why_not_leader()),
+                result => result,
+            });
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "journal_tests.rs"]
+mod tests;

@@ -1,0 +1,162 @@
+//! Partitions with `flush.messages=1`, which share the syncs of the journal.
+
+#![allow(clippy::unwrap_used)]
+
+use std::{io::ErrorKind, sync::Arc};
+
+use futures_util::{FutureExt, future::join_all};
+use odradek_protocol::records::BatchBuilder;
+use odradek_replication::leader::RequiredAcks;
+use odradek_storage::{append::AppendRequest, disk::memory::crash::Kept};
+
+use crate::replica::{
+    AppendError,
+    partition::writer::Drains,
+    test_support::{
+        ProbedDisk, TestBroker, append, copy_as_committed, enqueue, idempotent_records, records,
+        until,
+    },
+};
+
+/// Each partition of the topic `t` has one record, and the journal has room.
+async fn started(config: &str, partitions: i32) -> TestBroker {
+    let mut broker = TestBroker::with_config(config).await;
+    broker.replicas().logs.context.journal.enable();
+    let synced = [("flush.messages", "1")];
+    broker.create("warm-up", 1, &synced).await;
+    broker.create("t", partitions, &synced).await;
+    let all = broker.replicas().online();
+    until(|| all.iter().all(|it| it.view().is_marked_synced())).await;
+    append(&broker, "warm-up", 0, "x").await;
+    let syncs = &broker.replicas().services.journal;
+    let is_idle = || syncs.busy_since().is_none() && !syncs.journal.has_work();
+    until(is_idle).await;
+    for index in 0..partitions {
+        append(&broker, "t", index, "first").await;
+    }
+    until(is_idle).await;
+    broker
+}
+
+#[tokio::test]
+async fn a_request_for_many_partitions_costs_few_syncs_and_survives_a_power_loss() {
+    let broker = started("", 40).await;
+    let before = broker.disk.syncs();
+    // A slow machine splits the request into several jobs.
+    broker.disk.hold_journal(true);
+    let (mut drains, mut replies) = (Drains::default(), Vec::new());
+    for index in 0..40 {
+        let (partition, request) = (broker.partition("t", index), records(&["second"]));
+        let request = AppendRequest::new(request);
+        replies.push(partition.enqueue_append_with(request, RequiredAcks::All, &mut drains));
+    }
+    drop(drains);
+    until(|| (0..40).all(|it| broker.partition("t", it).view().log_end_offset() == 2)).await;
+    broker.disk.hold_journal(false);
+    for reply in join_all(replies).await {
+        reply.unwrap().unwrap();
+    }
+    assert!(broker.disk.syncs() - before <= 2);
+
+    let left = broker.disk.memory.crash_point();
+    let disk = ProbedDisk::over(left.after_power_loss(|_| Kept::Nothing));
+    let next = TestBroker::start(disk, Arc::clone(&broker.image), "").await;
+    for index in 0..40 {
+        let partition = next.partition("t", index);
+        assert_eq!(partition.high_watermark(), 2);
+        assert!(partition.state(odradek_replication::ReplicaState::is_synced));
+    }
+}
+
+#[tokio::test]
+async fn nothing_is_acknowledged_or_committed_before_the_sync_and_nobody_else_waits() {
+    let mut broker = started("", 1).await;
+    broker.create("plain", 1, &[]).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_journal(true);
+    let mut original = enqueue(&partition, idempotent_records(7, 0, "a"));
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    let mut duplicate = enqueue(&partition, idempotent_records(7, 0, "a"));
+    until(|| partition.services.journal.state.lock().waiting.len() == 2).await;
+    append(&broker, "plain", 0, "x").await;
+    assert!(original.try_recv().is_err() && duplicate.try_recv().is_err());
+    assert_eq!(partition.high_watermark(), 1);
+    assert!(partition.stuck_since().is_some());
+    broker.disk.hold_journal(false);
+    assert!(duplicate.await.unwrap().unwrap().appended.duplicate);
+    original.await.unwrap().unwrap();
+    assert_eq!(partition.high_watermark(), 2);
+}
+
+#[tokio::test]
+async fn a_deposed_leader_acknowledges_nothing_and_a_new_one_commits_only_synced_records() {
+    let mut broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_journal(true);
+    let reply = enqueue(&partition, records(&["a"]));
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    broker.elect("t", 0, 2, &[1, 2]);
+    let ticket = partition.view().awaited_ticket().unwrap();
+    let syncs = &partition.services.journal;
+    assert_eq!(syncs.until_synced(ticket).now_or_never(), None);
+    broker.elect("t", 0, 1, &[1]);
+    assert_eq!(partition.high_watermark(), 1);
+    broker.disk.hold_journal(false);
+    assert!(matches!(reply.await.unwrap(), Err(AppendError::NotLeader)));
+    assert!(syncs.until_synced(ticket).await);
+    assert_eq!(partition.high_watermark(), 2);
+}
+
+#[tokio::test]
+async fn a_follower_checkpoints_no_high_watermark_beyond_its_synced_records() {
+    let mut broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.elect("t", 0, 2, &[1, 2]);
+    broker.disk.hold_journal(true);
+    let mut batch = BatchBuilder::new().record(1, None, None).build();
+    batch.assign(1, 0);
+    copy_as_committed(&partition, batch.to_bytes());
+    let stored = || partition.offsets_to_store().high_watermark;
+    assert_eq!((partition.high_watermark(), stored()), (2, 1));
+    broker.disk.hold_journal(false);
+    until(|| stored() == 2).await;
+}
+
+#[tokio::test]
+async fn a_failed_sync_refuses_its_appends_and_commits_nothing() {
+    let broker = started("", 1).await;
+    odradek_logged_errors::allow("cannot sync the journal");
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_journal(true);
+    let reply = enqueue(&partition, records(&["a"]));
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    broker.disk.memory.fail(0, ErrorKind::Other);
+    broker.disk.hold_journal(false);
+    assert!(reply.await.unwrap().is_err());
+    let ticket = partition.view().awaited_ticket().unwrap();
+    assert!(!partition.services.journal.until_synced(ticket).await);
+    assert_eq!(partition.high_watermark(), 1);
+}
+
+#[tokio::test]
+async fn the_flusher_frees_a_full_journal_that_an_idle_partition_pins() {
+    let config = "log.journal.bytes=65536\nlog.recovery.flush.interval.ms=3600000";
+    let broker = started(config, 2).await;
+    let _running = broker.run();
+    let idle = broker.partition("t", 0);
+    for _ in 0..40 {
+        append(&broker, "t", 1, "x").await;
+    }
+    until(|| !idle.needs_flush() && !idle.services.journal.journal.needs_checkpoint()).await;
+}
+
+#[tokio::test]
+async fn an_idle_journal_is_sealed() {
+    let broker = started("", 1).await;
+    let _running = broker.run();
+    let activity = &broker.replicas().services.journal.is_working;
+    until(|| activity.receiver_count() == 1).await;
+    let syncs = broker.disk.journal_syncs();
+    append(&broker, "t", 0, "x").await;
+    until(|| syncs + 2 <= broker.disk.journal_syncs()).await;
+}

@@ -1,0 +1,213 @@
+//! The bytes of the journal, and of a log's mark. Pure.
+//!
+//! Headers, frames and marks begin with a magic number and a CRC-32C of the rest. All numbers are
+//! big-endian.
+
+use std::ops::Range;
+
+/// Frames and headers begin at multiples of this, so no write touches a page that is synced.
+pub(super) const BLOCK_BYTES: u64 = 4096;
+
+/// The first two blocks have one header each.
+pub(super) const FRAMES_START: u64 = 2 * BLOCK_BYTES;
+
+/// The bytes of a frame before its entries.
+pub(super) const FRAME_HEAD_BYTES: usize = 8 + 4 * 8;
+
+const HEADER_MAGIC: [u8; 4] = *b"ODJH";
+const FRAME_MAGIC: [u8; 4] = *b"ODJF";
+const MARK_MAGIC: [u8; 4] = *b"ODJM";
+
+/// Says which frames the file must have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Header {
+    /// A random number. It tells frames from records that look like one.
+    pub(super) id: u64,
+    /// Counts the headers. They take turns in two blocks, so a torn write leaves the last one.
+    pub(super) version: u64,
+    /// Frames below this sequence number may have been lost.
+    pub(super) intact_from: u64,
+    /// The records of the frames below this sequence number are synced in their logs.
+    pub(super) tail: u64,
+    /// The file is at least this long.
+    pub(super) len: u64,
+}
+
+impl Header {
+    pub(super) const fn position(&self) -> u64 {
+        self.version % 2 * BLOCK_BYTES
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut block = vec![0; BLOCK_BYTES as usize];
+        let numbers = [self.id, self.version, self.intact_from, self.tail, self.len];
+        seal(&mut block, HEADER_MAGIC, numbers, 0);
+        block
+    }
+
+    pub(super) fn decode(block: &[u8]) -> Option<Self> {
+        let ([id, version, intact_from, tail, len], _) = unseal(block, HEADER_MAGIC, |_| 0)?;
+        Some(Self {
+            id,
+            version,
+            intact_from,
+            tail,
+            len,
+        })
+    }
+}
+
+/// The place of a frame in the journal's history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct FrameHead {
+    /// See [`Header::id`].
+    pub(super) id: u64,
+    pub(super) sequence: u64,
+    /// The frames below this sequence number were synced before this one was written.
+    pub(super) synced_below: u64,
+}
+
+impl FrameHead {
+    /// Completes a frame that has room for its head, and pads it to whole blocks.
+    pub(super) fn encode(&self, frame: &mut Vec<u8>) {
+        let len = frame.len() - FRAME_HEAD_BYTES;
+        let numbers = [self.id, self.sequence, self.synced_below, len as u64];
+        seal(frame, FRAME_MAGIC, numbers, len);
+        frame.resize(frame.len().next_multiple_of(BLOCK_BYTES as usize), 0);
+    }
+
+    /// The frame at the start of `bytes`, with its entries.
+    pub(super) fn decode(bytes: &[u8]) -> Option<(Self, &[u8])> {
+        let ([id, sequence, synced_below, _], entries) = unseal(bytes, FRAME_MAGIC, |it| it[3])?;
+        let head = Self {
+            id,
+            sequence,
+            synced_below,
+        };
+        Some((head, entries))
+    }
+}
+
+/// The batches of one append. They follow this in their frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct EntryHead<'a> {
+    /// The name of the log's folder, which has at most 255 bytes.
+    pub(super) log: &'a [u8],
+    pub(super) end_offset: i64,
+    pub(super) batch_bytes: u32,
+}
+
+impl<'a> EntryHead<'a> {
+    /// The bytes of the whole entry.
+    pub(super) const fn entry_bytes(&self) -> usize {
+        1 + self.log.len() + 8 + 4 + self.batch_bytes as usize
+    }
+
+    pub(super) fn encode(&self, frame: &mut Vec<u8>) {
+        frame.push(self.log.len() as u8);
+        frame.extend(self.log);
+        frame.extend(self.end_offset.to_be_bytes());
+        frame.extend(self.batch_bytes.to_be_bytes());
+    }
+
+    /// Each entry, with the place of its batches in `entries`.
+    pub(super) fn all_in(entries: &'a [u8]) -> impl Iterator<Item = (Self, Range<usize>)> {
+        let mut at = 0;
+        std::iter::from_fn(move || {
+            let (name_len, rest) = entries.get(at..)?.split_first()?;
+            let (log, rest) = rest.split_at_checked(usize::from(*name_len))?;
+            let (end_offset, rest) = rest.split_first_chunk()?;
+            let head = Self {
+                log,
+                end_offset: i64::from_be_bytes(*end_offset),
+                batch_bytes: u32::from_be_bytes(*rest.first_chunk()?),
+            };
+            at += head.entry_bytes();
+            (at <= entries.len()).then(|| (head, at - head.batch_bytes as usize..at))
+        })
+    }
+}
+
+/// Says which entries belong to a log. Earlier ones have records that were truncated, or records of
+/// another log with the same name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Mark {
+    /// See [`Header::id`].
+    pub(super) id: u64,
+    /// The first frame that counts.
+    pub(super) sequence: u64,
+}
+
+impl Mark {
+    pub(crate) fn encode(self) -> [u8; 24] {
+        let mut bytes = [0; 24];
+        seal(&mut bytes, MARK_MAGIC, [self.id, self.sequence], 0);
+        bytes
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let ([id, sequence], _) = unseal(bytes, MARK_MAGIC, |_| 0)?;
+        Some(Self { id, sequence })
+    }
+}
+
+/// Writes the magic number, the checksum and the numbers in front of a payload.
+fn seal<const N: usize>(bytes: &mut [u8], magic: [u8; 4], numbers: [u64; N], payload_len: usize) {
+    let (head, covered) = bytes.split_at_mut(8);
+    let (covered, _) = covered.split_at_mut(8 * N + payload_len);
+    for (place, number) in covered.chunks_exact_mut(8).zip(numbers) {
+        place.copy_from_slice(&number.to_be_bytes());
+    }
+    head.copy_from_slice([magic, crc32c::crc32c(covered).to_be_bytes()].as_flattened());
+}
+
+/// The numbers and the payload, if the magic number and the checksum are right.
+fn unseal<const N: usize>(
+    bytes: &[u8],
+    magic: [u8; 4],
+    payload_len: fn([u64; N]) -> u64,
+) -> Option<([u64; N], &[u8])> {
+    let (crc, rest) = bytes.strip_prefix(&magic)?.split_first_chunk()?;
+    let numbers = rest.as_chunks().0.first_chunk()?.map(u64::from_be_bytes);
+    let payload_len = usize::try_from(payload_len(numbers)).ok()?;
+    let covered = rest.get(..payload_len.checked_add(8 * N)?)?;
+    let is_right = crc32c::crc32c(covered) == u32::from_be_bytes(*crc);
+    is_right.then_some((numbers, covered.get(8 * N..)?))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frame_with_any_changed_byte_is_no_frame() {
+        let head = FrameHead {
+            id: 7,
+            sequence: 9,
+            synced_below: 8,
+        };
+        let entry = EntryHead {
+            log: b"t-0",
+            end_offset: 5,
+            batch_bytes: 2,
+        };
+        let mut frame = vec![0; FRAME_HEAD_BYTES];
+        for batches in [b"ab", b"cd"] {
+            entry.encode(&mut frame);
+            frame.extend(batches);
+        }
+        let len = frame.len();
+        head.encode(&mut frame);
+        let (found, entries) = FrameHead::decode(&frame).unwrap();
+        let all = EntryHead::all_in(entries).map(|(head, place)| (head, &entries[place]));
+        let expected = vec![(entry, &b"ab"[..]), (entry, &b"cd"[..])];
+        assert_eq!((found, all.collect()), (head, expected));
+        for at in 0..len {
+            let mut changed = frame.clone();
+            changed[at] ^= 0x80;
+            assert_eq!(FrameHead::decode(&changed), None, "byte {at}");
+            assert_eq!(FrameHead::decode(&frame[..at]), None, "{at} bytes");
+        }
+    }
+}

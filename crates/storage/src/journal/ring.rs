@@ -1,0 +1,177 @@
+//! Gives each frame its place in the file, and keeps the frames that are not written yet. Pure.
+//!
+//! The file consists of chunks. Frames fill one chunk after the other, in any order, because
+//! recovery sorts them by their sequence numbers.
+//!
+//! **Invariant:** an entry is accepted only together with a place that exists on the disk. So a
+//! full disk never fails a write of frames.
+
+use std::{collections::VecDeque, mem, ops::Range};
+
+use super::format::{BLOCK_BYTES, FRAME_HEAD_BYTES};
+
+/// The frames that wait in memory fill at most about this many chunks.
+const QUEUED_CHUNKS_MAX: u64 = 8;
+
+/// A frame that is not written yet.
+#[derive(Debug)]
+pub(super) struct Frame {
+    pub(super) position: u64,
+    pub(super) sequence: u64,
+    /// Room for the head, and then the entries.
+    pub(super) bytes: Vec<u8>,
+}
+
+/// See the module's documentation.
+#[derive(Debug, Default)]
+pub(super) struct Ring {
+    chunk_bytes: u64,
+    /// The positions of the chunks without a needed frame.
+    free: Vec<u64>,
+    /// The positions of the other chunks, the oldest first, each with its last sequence number.
+    used: VecDeque<(u64, u64)>,
+    /// The part of the newest chunk after its closed frames.
+    room: Range<u64>,
+    /// The frame that still takes entries.
+    open: Option<Frame>,
+    closed: Vec<Frame>,
+    next_sequence: u64,
+}
+
+impl Ring {
+    /// A ring without chunks.
+    pub(super) fn new(chunk_bytes: u64, next_sequence: u64) -> Self {
+        Self {
+            chunk_bytes,
+            next_sequence,
+            ..Self::default()
+        }
+    }
+
+    /// Adds the chunks of a new part of the file.
+    pub(super) fn grow(&mut self, positions: Range<u64>) {
+        self.free
+            .extend(positions.step_by(self.chunk_bytes as usize));
+    }
+
+    /// The numbers of used and of free chunks.
+    pub(super) fn chunks(&self) -> (u64, u64) {
+        (self.used.len() as u64, self.free.len() as u64)
+    }
+
+    /// The frame to which the caller may add this many bytes, if there is room.
+    pub(super) fn frame_for(&mut self, bytes: usize) -> Option<&mut Frame> {
+        let fits = |room: &Range<u64>, len: usize| (len + bytes) as u64 <= room.end - room.start;
+        let open = self.open.as_ref();
+        if open.is_some_and(|it| fits(&self.room, it.bytes.len())) {
+            return self.open.as_mut();
+        }
+        let sequence = self.close();
+        let queued: usize = self.closed.iter().map(|it| it.bytes.len()).sum();
+        if QUEUED_CHUNKS_MAX * self.chunk_bytes <= queued as u64
+            || !fits(&(0..self.chunk_bytes), FRAME_HEAD_BYTES)
+        {
+            return None;
+        }
+        if !fits(&self.room, FRAME_HEAD_BYTES) {
+            let chunk = self.free.pop()?;
+            self.used.push_back((chunk, sequence));
+            self.room = chunk..chunk + self.chunk_bytes;
+        }
+        self.used.back_mut()?.1 = sequence;
+        self.next_sequence += 1;
+        Some(self.open.insert(Frame {
+            position: self.room.start,
+            sequence,
+            bytes: vec![0; FRAME_HEAD_BYTES],
+        }))
+    }
+
+    /// Ends the open frame. Returns the sequence number of the frame for the next entry.
+    pub(super) fn close(&mut self) -> u64 {
+        if let Some(frame) = self.open.take() {
+            self.room.start += (frame.bytes.len() as u64).next_multiple_of(BLOCK_BYTES);
+            self.closed.push(frame);
+        }
+        self.next_sequence
+    }
+
+    pub(super) fn has_frames(&self) -> bool {
+        self.open.is_some() || !self.closed.is_empty()
+    }
+
+    /// Takes all frames that are not written yet.
+    pub(super) fn take(&mut self) -> Vec<Frame> {
+        self.close();
+        mem::take(&mut self.closed)
+    }
+
+    /// Frees the chunks whose frames are all below `tail`.
+    pub(super) fn release(&mut self, tail: u64) {
+        while let Some((chunk, _)) = self.used.pop_front_if(|it| it.1 < tail) {
+            self.free.push(chunk);
+        }
+        if self.used.is_empty() {
+            self.room = 0..0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    #[test]
+    fn no_frame_overwrites_a_needed_one_or_leaves_the_file() {
+        const CHUNK: u64 = 4 * BLOCK_BYTES;
+        let mut random = fastrand::Rng::with_seed(1);
+        let (mut ring, mut len, mut tail) = (Ring::new(CHUNK, 5), 0, 5);
+        let (mut blocks, mut next, mut refused) = (BTreeMap::new(), 5, 0);
+        for _ in 0..20_000 {
+            match random.u32(..20) {
+                0 if len < 6 * CHUNK => {
+                    ring.grow(len..len + CHUNK);
+                    len += CHUNK;
+                }
+                1 => {
+                    tail = random.u64(tail..=next);
+                    ring.release(tail);
+                }
+                2 => _ = ring.close(),
+                3..8 => {
+                    for frame in ring.take() {
+                        assert_eq!(frame.sequence, next);
+                        next += 1;
+                        let end = frame.position + frame.bytes.len() as u64;
+                        assert!(end <= len && frame.position.is_multiple_of(BLOCK_BYTES));
+                        for block in frame.position / BLOCK_BYTES..end.div_ceil(BLOCK_BYTES) {
+                            let old = blocks.insert(block, frame.sequence);
+                            assert!(old < Some(tail), "frame {old:?} is needed");
+                        }
+                    }
+                }
+                _ => {
+                    let bytes = random.usize(..6000);
+                    match ring.frame_for(bytes) {
+                        Some(frame) => frame.bytes.extend(vec![0; bytes]),
+                        None => refused += 1,
+                    }
+                }
+            }
+        }
+        assert!(1000 < next && 100 < refused, "{next}, {refused}");
+    }
+
+    #[test]
+    fn a_disk_that_hangs_does_not_fill_the_memory() {
+        let mut ring = Ring::new(BLOCK_BYTES, 0);
+        ring.grow(0..100 * BLOCK_BYTES);
+        while let Some(frame) = ring.frame_for(1000) {
+            frame.bytes.extend([0; 1000]);
+        }
+        assert!(ring.take().len() as u64 <= QUEUED_CHUNKS_MAX + 1);
+        assert!(ring.frame_for(1000).is_some());
+    }
+}

@@ -1,0 +1,103 @@
+//! Reads the journal of the last process, and decides whether it is complete.
+//!
+//! A power loss can tear or drop only the frames of the last sync. Each frame says which earlier
+//! ones were synced, so a frame that is missing below that number was lost in another way.
+
+use std::{collections::BTreeMap, io, ops::Range};
+
+use super::{
+    CHUNK_BYTES_MAX,
+    format::{BLOCK_BYTES, EntryHead, FRAME_HEAD_BYTES, FRAMES_START, FrameHead, Header},
+};
+use crate::disk::DiskFile;
+
+/// The place of one append's batches in the file.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    pub(super) sequence: u64,
+    pub(super) positions: Range<u64>,
+    pub(crate) end_offset: i64,
+}
+
+/// The content of a journal.
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    /// By the name of their log's folder, the oldest first.
+    pub(super) entries: BTreeMap<Vec<u8>, Vec<Entry>>,
+    /// The highest sequence number in the file.
+    pub(super) last_sequence: u64,
+    /// Why synced frames may be missing.
+    pub(super) damage: Option<&'static str>,
+}
+
+/// The newer of the valid headers.
+pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
+    let mut bytes = vec![0; FRAMES_START as usize];
+    file.read_at(&mut bytes, 0)?;
+    let blocks = bytes.chunks(BLOCK_BYTES as usize);
+    Ok(blocks
+        .filter_map(Header::decode)
+        .max_by_key(|it| it.version))
+}
+
+/// Reads the whole file.
+pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> {
+    let (mut found, len) = (Found::default(), file.len()?);
+    let (mut sequences, mut synced_below) = (Vec::new(), header.tail);
+    for_each_frame(file, len, &mut |position, head, entries| {
+        if head.id != header.id || head.sequence < header.tail {
+            return;
+        }
+        sequences.push(head.sequence);
+        synced_below = synced_below.max(head.synced_below);
+        let start = position + FRAME_HEAD_BYTES as u64;
+        for (entry, place) in EntryHead::all_in(entries) {
+            let of_log = found.entries.entry(entry.log.to_vec()).or_default();
+            of_log.push(Entry {
+                sequence: head.sequence,
+                positions: start + place.start as u64..start + place.end as u64,
+                end_offset: entry.end_offset,
+            });
+        }
+    })?;
+    sequences.sort_unstable();
+    let in_a_row = sequences.iter().zip(header.tail..);
+    let first_missing = header.tail + in_a_row.take_while(|(it, due)| *it == due).count() as u64;
+    found.last_sequence = sequences.last().copied().unwrap_or(header.tail);
+    if len < header.len {
+        found.damage = Some("the file is cut short");
+    } else if first_missing < synced_below {
+        found.damage = Some("a synced frame is corrupt");
+    }
+    for entries in found.entries.values_mut() {
+        entries.retain(|it| it.sequence < first_missing || found.damage.is_some());
+        entries.sort_by_key(|it| it.sequence);
+    }
+    found.entries.retain(|_, it| !it.is_empty());
+    Ok(found)
+}
+
+/// Visits each valid frame, with its position and its entries.
+fn for_each_frame(
+    file: &dyn DiskFile,
+    len: u64,
+    visit: &mut dyn FnMut(u64, FrameHead, &[u8]),
+) -> io::Result<()> {
+    let (mut buffer, mut position) = (Vec::new(), FRAMES_START);
+    while position < len {
+        // A frame that begins in the first half of the buffer ends within it.
+        let start = position;
+        buffer.resize((len - start).min(2 * CHUNK_BYTES_MAX) as usize, 0);
+        file.read_exact_at(&mut buffer, start)?;
+        while position < len.min(start + CHUNK_BYTES_MAX) {
+            let bytes = buffer.get((position - start) as usize..);
+            let mut frame_bytes = 1;
+            if let Some((head, entries)) = bytes.and_then(FrameHead::decode) {
+                visit(position, head, entries);
+                frame_bytes = (FRAME_HEAD_BYTES + entries.len()) as u64;
+            }
+            position += frame_bytes.next_multiple_of(BLOCK_BYTES);
+        }
+    }
+    Ok(())
+}

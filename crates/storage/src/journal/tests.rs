@@ -1,0 +1,244 @@
+//! A journal that is corrupt, missing or full. The crash sweep covers the one that is not.
+
+#![allow(clippy::unwrap_used)]
+
+use std::{io::ErrorKind, path::Path, sync::Arc};
+
+use odradek_logged_errors::ErrorCheck;
+
+use super::{
+    Journal,
+    format::{BLOCK_BYTES, FRAMES_START},
+};
+use crate::{
+    config::LogConfig,
+    disk::{
+        Disk, OpenMode,
+        memory::{MemoryDisk, crash::Kept},
+        read_file, write_file_atomically,
+    },
+    file_cache::FileCache,
+    log::{Log, LogContext, OpenOptions},
+    log_dir::{DirHealth, PreviousStop},
+    positions::PositionBudget,
+    producer_state::ProducerLimits,
+    recovery::Recovery,
+    test_support::{NOW_MS, assert_filled, batch, from_client, request},
+};
+
+const JOURNAL: &str = "/data/journal";
+
+/// One process on a disk.
+struct Process {
+    disk: MemoryDisk,
+    context: LogContext,
+    previous_stop: PreviousStop,
+    _errors: ErrorCheck,
+}
+
+impl Process {
+    fn on(disk: MemoryDisk, previous_stop: PreviousStop) -> Self {
+        let (shared, health): (Arc<dyn Disk>, Arc<DirHealth>) =
+            (Arc::new(disk.clone()), Arc::default());
+        let (dir, id) = (Path::new("/data"), disk.fingerprint());
+        let journal = Journal::new(Arc::clone(&shared), dir, Arc::clone(&health), 32 << 10, id);
+        journal.enable();
+        let context = LogContext {
+            files: FileCache::new(shared, 64),
+            positions: Arc::new(PositionBudget::new(1 << 20)),
+            producers: ProducerLimits::default(),
+            health,
+            journal,
+        };
+        Self {
+            disk,
+            context,
+            previous_stop,
+            _errors: ErrorCheck::begin(),
+        }
+    }
+
+    /// Has one record in the file of the log `t-0`, and three more in three frames.
+    fn with_entries() -> (Self, Log) {
+        let disk = MemoryDisk::with_directory(Path::new("/data")).unwrap();
+        let process = Self::on(disk, PreviousStop::Never);
+        let mut log = process.open("t-0").0;
+        log.mark_synced(NOW_MS).unwrap();
+        let journaled = [(); 4].map(|()| process.acknowledge(&mut log));
+        assert_eq!(journaled, [false, true, true, true]);
+        (process, log)
+    }
+
+    fn open(&self, name: &str) -> (Log, Recovery) {
+        let options = OpenOptions {
+            dir: Path::new("/data").join(name),
+            config: LogConfig {
+                flush_messages: 1,
+                ..LogConfig::default()
+            },
+            recovery_point: 0,
+            log_start_offset: 0,
+            history_start: None,
+            previous_stop: self.previous_stop,
+            now_ms: NOW_MS,
+        };
+        Log::open(&self.context, options).unwrap()
+    }
+
+    /// Appends one record durably. Returns whether the journal has taken it.
+    fn acknowledge(&self, log: &mut Log) -> bool {
+        let offset = log.view().log_end_offset();
+        let outcome = log.append_group(&[request(batch(offset as usize, 1, 10))], from_client());
+        let journaled = (!outcome.flush_required).then_some(offset);
+        assert_eq!(log.view().awaits_journal_from(), journaled);
+        if outcome.flush_required {
+            log.flush(NOW_MS).unwrap();
+        }
+        self.sync();
+        assert_eq!(log.view().awaits_journal_from(), None);
+        journaled.is_some()
+    }
+
+    fn sync(&self) {
+        while self.context.journal.has_work() {
+            self.context.journal.sync().unwrap();
+        }
+    }
+
+    fn after_power_loss(&self) -> Self {
+        let disk = self.disk.crash_point().after_power_loss(|_| Kept::Nothing);
+        Self::on(disk, PreviousStop::PageCacheLost)
+    }
+}
+
+#[test]
+fn each_changed_byte_costs_no_record_or_is_reported() {
+    let (process, _log) = Process::with_entries();
+    process.context.journal.seal();
+    process.sync();
+    let mut reports = 0;
+    for path in [JOURNAL, "/data/t-0/synced-acks"].map(Path::new) {
+        let len = process.disk.stat(path).unwrap().len;
+        for position in (0..len).filter(|it| it % BLOCK_BYTES < 160) {
+            let next = process.after_power_loss();
+            next.disk.corrupt(path, position, 4).unwrap();
+            let (log, recovery) = next.open("t-0");
+            let end = log.view().log_end_offset();
+            assert_filled(log.view(), 0, end);
+            assert!(end == 4 || !recovery.was_synced, "{path:?} at {position}");
+            reports += usize::from(!recovery.was_synced);
+        }
+    }
+    assert!((300..500).contains(&reports), "{reports}");
+}
+
+#[test]
+fn a_journal_that_is_missing_or_cut_short_is_reported_at_each_start() {
+    let path = Path::new(JOURNAL);
+    for len in [None, Some(0), Some(FRAMES_START), Some(4 * FRAMES_START)] {
+        let (process, _log) = Process::with_entries();
+        let next = process.after_power_loss();
+        if let Some(len) = len {
+            let file = next.disk.open(path, OpenMode::Write).unwrap();
+            file.set_len(len).and_then(|()| file.sync_data()).unwrap();
+        } else {
+            next.disk.remove_file(path).unwrap();
+        }
+        // Another log gets a sound journal, while the first one is offline.
+        let mut other = next.open("u-0").0;
+        other.mark_synced(NOW_MS).unwrap();
+        assert!(next.context.journal.resume(&[]).unwrap());
+        let last = next.after_power_loss();
+        assert!(last.open("u-0").1.was_synced, "{len:?}");
+        assert!(!last.open("t-0").1.was_synced, "{len:?}");
+        assert!(!last.after_power_loss().open("t-0").1.was_synced);
+    }
+}
+
+#[test]
+fn a_journal_from_before_the_logs_mark_is_reported() {
+    let (process, mut log) = Process::with_entries();
+    let old = read_file(&process.disk, Path::new(JOURNAL)).unwrap();
+    log.unmark_synced().unwrap();
+    let mut next = process;
+    for _ in 0..2 {
+        next = next.after_power_loss();
+        next.context.journal.resume(&[]).unwrap();
+    }
+    next.open("t-0").0.mark_synced(NOW_MS).unwrap();
+    write_file_atomically(&next.disk, Path::new(JOURNAL), &old).unwrap();
+    assert!(!next.after_power_loss().open("t-0").1.was_synced);
+}
+
+#[test]
+fn a_lost_journal_costs_nothing_while_the_page_cache_lives() {
+    let (process, _log) = Process::with_entries();
+    process.disk.remove_file(Path::new(JOURNAL)).unwrap();
+    let next = Process::on(process.disk.clone(), PreviousStop::ProcessDied);
+    let (log, recovery) = next.open("t-0");
+    assert!(recovery.was_synced && !log.view().is_marked_synced());
+    assert_filled(log.view(), 0, 4);
+}
+
+#[test]
+fn the_entries_of_an_offline_log_wait_for_it() {
+    let (process, _log) = Process::with_entries();
+    let next = process.after_power_loss();
+    let offline = ["t-0".to_owned()];
+    assert!(!next.context.journal.resume(&offline).unwrap());
+    let mut other = next.open("u-0").0;
+    other.mark_synced(NOW_MS).unwrap();
+    assert!((0..3).all(|_| !next.acknowledge(&mut other)));
+    let last = next.after_power_loss();
+    for (name, end) in [("t-0", 4), ("u-0", 3)] {
+        let (log, recovery) = last.open(name);
+        assert!(recovery.was_synced);
+        assert_filled(log.view(), 0, end);
+    }
+}
+
+#[test]
+fn logs_sync_their_own_files_until_a_checkpoint_frees_a_full_journal() {
+    let (process, mut log) = Process::with_entries();
+    let journal = &process.context.journal;
+    let taken = (0..10).filter(|_| process.acknowledge(&mut log)).count();
+    assert_eq!((taken, journal.needs_checkpoint()), (5, true));
+    let checkpoint = journal.begin_checkpoint().unwrap();
+    assert!(journal.finish_checkpoint(checkpoint).unwrap());
+    assert_eq!(journal.used_bytes(), 0);
+    assert!(process.acknowledge(&mut log));
+    assert_filled(process.after_power_loss().open("t-0").0.view(), 0, 15);
+}
+
+#[test]
+fn a_log_that_stops_using_the_journal_keeps_its_acknowledged_records() {
+    let leave: [fn(Log); 2] = [Log::abandon, |mut log| {
+        log.update_config(LogConfig::default());
+    }];
+    for leave in leave {
+        let (process, log) = Process::with_entries();
+        leave(log);
+        let checkpoint = process.context.journal.begin_checkpoint().unwrap();
+        assert!(
+            process
+                .context
+                .journal
+                .finish_checkpoint(checkpoint)
+                .unwrap()
+        );
+        assert_filled(process.after_power_loss().open("t-0").0.view(), 0, 4);
+    }
+}
+
+#[test]
+fn nothing_counts_as_synced_after_a_failure() {
+    for operations in 0..2 {
+        let (process, mut log) = Process::with_entries();
+        log.append_group(&[request(batch(4, 1, 10))], from_client());
+        process.disk.fail(operations, ErrorKind::Other);
+        assert!(process.context.journal.sync().is_err());
+        assert!(process.context.journal.sync().is_err());
+        assert!(process.context.health.offline().is_some());
+        assert_eq!(log.view().awaits_journal_from(), Some(4));
+    }
+}
