@@ -3,7 +3,8 @@
 //! The oldest segments expire first. A segment with records at or above the high watermark never
 //! expires. One segment always remains: if all have expired, a new empty one is rolled first.
 //!
-//! This step syncs nothing. [`ExpiredSegments`] does the rest beside the writer.
+//! This step syncs only records that depend on the journal. [`ExpiredSegments`] does the rest
+//! beside the writer.
 
 use odradek_protocol::Offset;
 

@@ -17,7 +17,7 @@ use crate::{
     recovery::Recovery,
 };
 
-const FILE_NAME: &str = "synced-acks";
+pub(crate) const FILE_NAME: &str = "synced-acks";
 
 impl LogView {
     /// Whether the log has the file.

@@ -1,4 +1,4 @@
-//! Seals the journal when its entries have stopped for a moment.
+//! Seals the journal once a second, while it takes entries.
 //!
 //! Recovery takes a bad last frame for a torn write, which was never acknowledged. The seal lets it
 //! tell a frame that was synced and then corrupted.
@@ -9,16 +9,14 @@ use tokio::time::sleep;
 
 use crate::replica::replicas::Replicas;
 
-const IDLE_TIME: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped.
 pub(super) async fn run(replicas: &Replicas) {
     let mut activity = replicas.services.journal.activity();
     while activity.changed().await.is_ok() {
-        sleep(IDLE_TIME).await;
-        if activity.has_changed().is_ok_and(|it| !it) {
-            replicas.logs.context.journal.seal();
-            replicas.services.sync_journal();
-        }
+        sleep(INTERVAL).await;
+        replicas.logs.context.journal.seal();
+        replicas.services.sync_journal();
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - [`flusher`]: limits how much a start after a crash has to read.
 //! - [`checkpointer`]: writes the checkpoint files.
-//! - [`journal_seals`]: notes in an idle journal that its last frame is synced.
+//! - [`journal_seals`]: notes in the journal which of its frames are synced.
 //! - [`producer_eviction`]: limits the memory of the producer state.
 //! - [`housekeeping`]: applies retention, and removes the files that wait for their deletion.
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.

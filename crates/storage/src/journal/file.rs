@@ -30,6 +30,8 @@ pub(super) struct JournalFile {
     pub(super) header: Header,
     /// The tail for the next header.
     pub(super) tail: u64,
+    /// The same for [`Header::synced_below`].
+    pub(super) sealed_below: u64,
     /// The file has synced zeros or frames up to here.
     len: u64,
 }
@@ -40,6 +42,7 @@ impl JournalFile {
             handle,
             header,
             tail: header.tail,
+            sealed_below: header.synced_below,
             len: header.len,
         }
     }
@@ -52,6 +55,7 @@ impl JournalFile {
             intact_from: tail,
             tail,
             len: FRAMES_START,
+            synced_below: tail,
         };
         write_file_atomically(
             disk,
@@ -86,6 +90,7 @@ impl JournalFile {
     pub(super) fn next_header(&self, chunk_bytes: u64) -> Option<Header> {
         let header = Header {
             tail: self.tail,
+            synced_below: self.sealed_below,
             len: self.len - (self.len - FRAMES_START) % chunk_bytes,
             ..self.header
         };

@@ -31,6 +31,8 @@ pub(super) struct Header {
     pub(super) tail: u64,
     /// The file is at least this long.
     pub(super) len: u64,
+    /// The frames below this sequence number were synced before this header was written.
+    pub(super) synced_below: u64,
 }
 
 impl Header {
@@ -40,19 +42,28 @@ impl Header {
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut block = vec![0; BLOCK_BYTES as usize];
-        let numbers = [self.id, self.version, self.intact_from, self.tail, self.len];
+        let numbers = [
+            self.id,
+            self.version,
+            self.intact_from,
+            self.tail,
+            self.len,
+            self.synced_below,
+        ];
         seal(&mut block, HEADER_MAGIC, numbers, 0);
         block
     }
 
     pub(super) fn decode(block: &[u8]) -> Option<Self> {
-        let ([id, version, intact_from, tail, len], _) = unseal(block, HEADER_MAGIC, |_| 0)?;
+        let ([id, version, intact_from, tail, len, synced_below], _) =
+            unseal(block, HEADER_MAGIC, |_| 0)?;
         Some(Self {
             id,
             version,
             intact_from,
             tail,
             len,
+            synced_below,
         })
     }
 }

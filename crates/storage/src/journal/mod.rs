@@ -8,7 +8,7 @@
 //! - `format`: the bytes; `ring`: their places; `file`: their writes.
 //! - `checkpoint`: frees the frames whose logs are flushed.
 //! - `start`, `scan`: the journal of the last process.
-//! - `of_log`: the side of one log, with the replay.
+//! - `of_log`: the side of one log, with the replay; `stray`: of a log that is set aside.
 //!
 //! **Invariants:**
 //! - The entries of a log continue its synced records without a gap.
@@ -24,6 +24,7 @@ pub(crate) mod of_log;
 mod ring;
 mod scan;
 mod start;
+mod stray;
 #[cfg(test)]
 mod tests;
 
@@ -88,6 +89,7 @@ struct Stored {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 struct Queue {
     ring: Ring,
     /// The logs that have added entries since the last checkpoint began.
@@ -100,6 +102,8 @@ struct Queue {
     may_grow: bool,
     /// Whether the next sync writes a header.
     has_news: bool,
+    /// See [`Journal::seal`].
+    is_seal_due: bool,
 }
 
 /// Stands for the entries that a log has added so far.
@@ -145,7 +149,10 @@ impl Journal {
     pub fn has_work(&self) -> bool {
         let queue = self.queue.lock();
         self.health.offline().is_none()
-            && (queue.ring.has_frames() || queue.has_news || self.wants_growth(&queue))
+            && (queue.ring.has_frames()
+                || queue.has_news
+                || queue.is_seal_due
+                || self.wants_growth(&queue))
     }
 
     /// Makes all entries durable that were added before this call, with one sync. A failure takes
@@ -171,6 +178,9 @@ impl Journal {
             (ring.take(), ring.close())
         };
         let synced_below = self.synced_below.load(Ordering::Acquire);
+        if std::mem::take(&mut self.queue.lock().is_seal_due) {
+            file.sealed_below = synced_below;
+        }
         let synced = file.sync(frames, synced_below, self.chunk_bytes, len);
         let added = synced.map_err(|source| self.poison(source))?;
         self.synced_below.store(end, Ordering::Release);
@@ -181,13 +191,11 @@ impl Journal {
         Ok(())
     }
 
-    /// Adds an empty frame, for the next sync. It shows that the last frame was synced, so that
-    /// recovery does not take a corrupt one for a torn write.
+    /// Has the next sync note in the header which frames are synced. So recovery does not take the
+    /// last frames for a torn write, if the disk has lost them. Does not block.
     pub fn seal(&self) {
         let mut queue = self.queue.lock();
-        if !queue.logs.is_empty() {
-            queue.ring.frame_for(0);
-        }
+        queue.is_seal_due |= !queue.logs.is_empty();
     }
 
     /// The bytes of the chunks whose logs are not flushed yet.

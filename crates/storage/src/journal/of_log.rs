@@ -10,10 +10,11 @@ use std::{
     },
 };
 
+use bytes::Bytes;
 use odradek_protocol::{LeaderEpoch, records::Batches};
 use parking_lot::Mutex;
 
-use super::{Mark, Ticket, format::EntryHead, scan::Entry};
+use super::{Mark, Ticket, format::EntryHead};
 use crate::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError, IoError, LogError, OpenError},
@@ -168,12 +169,12 @@ impl Log {
         let journal = Arc::clone(&self.state.context.journal);
         let inherited = journal.inherited(self.state.name(), mark)?;
         let mut replayed = Replayed {
-            bytes: 0,
+            bytes: self.replay_handed_over(now_ms)?,
             is_complete: inherited.is_complete,
         };
         for entry in &inherited.entries {
             if self.state.log_end_offset() < entry.end_offset {
-                replayed.bytes += self.replay_entry(entry, now_ms)?;
+                replayed.bytes += self.replay_batches(journal.batches_of(entry)?, now_ms)?;
             }
             if self.state.log_end_offset() < entry.end_offset {
                 replayed.is_complete = false;
@@ -181,24 +182,29 @@ impl Log {
             }
         }
         if !inherited.entries.is_empty() {
-            let end = self.flush(now_ms);
-            let end = end.map_err(|error| self.replay_error(error.is_no_space(), error))?;
-            if end < self.state.log_end_offset() {
-                return Err(self.replay_error(true, AppendError::NoSpace));
-            }
+            self.flush_replayed(now_ms)?;
         }
         Ok(replayed)
     }
 
+    pub(super) fn flush_replayed(&mut self, now_ms: i64) -> Result<(), OpenError> {
+        let end = self.flush(now_ms);
+        let end = end.map_err(|error| self.replay_error(error.is_no_space(), error))?;
+        if end < self.state.log_end_offset() {
+            return Err(self.replay_error(true, AppendError::NoSpace));
+        }
+        Ok(())
+    }
+
     /// Appends the batches that continue the log, and returns their bytes.
-    fn replay_entry(&mut self, entry: &Entry, now_ms: i64) -> Result<u64, OpenError> {
+    pub(super) fn replay_batches(&mut self, batches: Bytes, now_ms: i64) -> Result<u64, OpenError> {
         let context = AppendContext {
             origin: AppendOrigin::Leader,
             leader_epoch: LeaderEpoch(i32::MAX),
             now_ms,
         };
         let mut bytes = 0;
-        for batch in Batches::new(self.state.context.journal.batches_of(entry)?).flatten() {
+        for batch in Batches::new(batches).flatten() {
             if batch.header().base_offset != self.state.log_end_offset() {
                 continue;
             }

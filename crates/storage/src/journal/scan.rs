@@ -1,9 +1,11 @@
 //! Reads the journal of the last process, and decides whether it is complete.
 //!
-//! A power loss can tear or drop only the frames of the last sync. Each frame says which earlier
-//! ones were synced, so a frame that is missing below that number was lost in another way.
+//! A power loss can tear or drop only the frames of the last sync. The header and each frame say
+//! which frames were synced, so a frame that is missing below that number was lost in another way.
 
 use std::{collections::BTreeMap, io, ops::Range};
+
+use rustix::io::Errno;
 
 use super::{
     CHUNK_BYTES_MAX,
@@ -33,7 +35,7 @@ pub(super) struct Found {
 /// The newer of the valid headers.
 pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
     let mut bytes = vec![0; FRAMES_START as usize];
-    file.read_at(&mut bytes, 0)?;
+    read_blocks(file, &mut bytes, 0)?;
     let blocks = bytes.chunks(BLOCK_BYTES as usize);
     Ok(blocks
         .filter_map(Header::decode)
@@ -43,8 +45,8 @@ pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
 /// Reads the whole file.
 pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> {
     let (mut found, len) = (Found::default(), file.len()?);
-    let (mut sequences, mut synced_below) = (Vec::new(), header.tail);
-    for_each_frame(file, len, &mut |position, head, entries| {
+    let (mut sequences, mut synced_below) = (Vec::new(), header.synced_below);
+    let is_readable = for_each_frame(file, len, &mut |position, head, entries| {
         if head.id != header.id || head.sequence < header.tail {
             return;
         }
@@ -66,6 +68,8 @@ pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> 
     found.last_sequence = sequences.last().copied().unwrap_or(header.tail);
     if len < header.len {
         found.damage = Some("the file is cut short");
+    } else if !is_readable {
+        found.damage = Some("the disk cannot read a block");
     } else if first_missing < synced_below {
         found.damage = Some("a synced frame is corrupt");
     }
@@ -77,18 +81,19 @@ pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> 
     Ok(found)
 }
 
-/// Visits each valid frame, with its position and its entries.
+/// Visits each valid frame, with its position and its entries. Returns whether all blocks could
+/// be read.
 fn for_each_frame(
     file: &dyn DiskFile,
     len: u64,
     visit: &mut dyn FnMut(u64, FrameHead, &[u8]),
-) -> io::Result<()> {
-    let (mut buffer, mut position) = (Vec::new(), FRAMES_START);
+) -> io::Result<bool> {
+    let (mut buffer, mut position, mut is_readable) = (Vec::new(), FRAMES_START, true);
     while position < len {
         // A frame that begins in the first half of the buffer ends within it.
         let start = position;
         buffer.resize((len - start).min(2 * CHUNK_BYTES_MAX) as usize, 0);
-        file.read_exact_at(&mut buffer, start)?;
+        is_readable &= read_blocks(file, &mut buffer, start)?;
         while position < len.min(start + CHUNK_BYTES_MAX) {
             let bytes = buffer.get((position - start) as usize..);
             let mut frame_bytes = 1;
@@ -99,5 +104,24 @@ fn for_each_frame(
             position += frame_bytes.next_multiple_of(BLOCK_BYTES);
         }
     }
-    Ok(())
+    Ok(is_readable)
+}
+
+/// Reads a bad sector as zeros, and then returns `false`. An error would keep all logs offline.
+fn read_blocks(file: &dyn DiskFile, buffer: &mut [u8], position: u64) -> io::Result<bool> {
+    let read = |buffer: &mut [u8], position| match file.read_at(buffer, position) {
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => {
+            buffer.fill(0);
+            Ok(false)
+        }
+        read => read.map(|_| true),
+    };
+    if read(buffer, position)? {
+        return Ok(true);
+    }
+    let positions = (position..).step_by(BLOCK_BYTES as usize);
+    let mut blocks = buffer.chunks_mut(BLOCK_BYTES as usize).zip(positions);
+    blocks.try_fold(true, |all, (block, position)| {
+        Ok(read(block, position)? && all)
+    })
 }

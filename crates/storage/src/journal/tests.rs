@@ -2,18 +2,25 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::{io::ErrorKind, path::Path, sync::Arc};
+use std::{
+    io::{self, ErrorKind, IoSlice},
+    ops::Range,
+    os::fd::BorrowedFd,
+    path::Path,
+    sync::Arc,
+};
 
 use odradek_logged_errors::ErrorCheck;
 
 use super::{
     Journal,
     format::{BLOCK_BYTES, FRAMES_START},
+    scan,
 };
 use crate::{
     config::LogConfig,
     disk::{
-        Disk, OpenMode,
+        Disk, DiskFile, OpenMode,
         memory::{MemoryDisk, crash::Kept},
         read_file, write_file_atomically,
     },
@@ -240,5 +247,88 @@ fn nothing_counts_as_synced_after_a_failure() {
         assert!(process.context.journal.sync().is_err());
         assert!(process.context.health.offline().is_some());
         assert_eq!(log.view().awaits_journal_from(), Some(4));
+    }
+}
+
+#[test]
+fn the_loss_of_all_sealed_frames_is_reported() {
+    let (process, _log) = Process::with_entries();
+    process.context.journal.seal();
+    process.sync();
+    let next = process.after_power_loss();
+    let mut bytes = read_file(&next.disk, Path::new(JOURNAL)).unwrap();
+    bytes[FRAMES_START as usize..].fill(0);
+    write_file_atomically(&next.disk, Path::new(JOURNAL), &bytes).unwrap();
+    assert!(!next.open("t-0").1.was_synced);
+}
+
+#[test]
+fn a_folder_that_was_set_aside_comes_back_with_its_records_or_says_that_it_lacks_them() {
+    let [home, away] = ["/data/t-0", "/data/t-0-stray"].map(Path::new);
+    for has_room in [true, false] {
+        let next = Process::with_entries().0.after_power_loss();
+        if !has_room {
+            next.disk.fill();
+        }
+        assert_eq!(next.context.journal.hand_over(home).is_ok(), has_room);
+        next.disk.set_total_bytes(u64::MAX);
+        next.disk.rename(home, away).unwrap();
+        assert!(next.context.journal.resume(&[]).unwrap());
+        next.disk.rename(away, home).unwrap();
+        let (log, recovery) = next.after_power_loss().open("t-0");
+        assert_eq!(recovery.was_synced, has_room);
+        assert_eq!(log.view().log_end_offset(), if has_room { 4 } else { 1 });
+    }
+}
+
+/// A file whose reads fail if they include this position.
+#[derive(Debug)]
+struct BadSector(Arc<dyn DiskFile>, u64);
+
+impl DiskFile for BadSector {
+    fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        if (position..position + buffer.len() as u64).contains(&self.1) {
+            return Err(rustix::io::Errno::IO.into());
+        }
+        self.0.read_at(buffer, position)
+    }
+
+    fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> io::Result<()> {
+        self.0.write_all_at(parts, position)
+    }
+
+    fn len(&self) -> io::Result<u64> {
+        self.0.len()
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.0.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
+        self.0.preallocate(bytes)
+    }
+
+    fn fd(&self) -> Option<BorrowedFd<'_>> {
+        None
+    }
+}
+
+#[test]
+fn a_bad_sector_is_reported_and_hides_at_most_its_own_frame() {
+    let (process, _log) = Process::with_entries();
+    let file = process
+        .disk
+        .open(Path::new(JOURNAL), OpenMode::Write)
+        .unwrap();
+    for position in (0..file.len().unwrap()).step_by(BLOCK_BYTES as usize) {
+        let bad = BadSector(Arc::clone(&file), position);
+        let found = scan::frames(&bad, &scan::header(&bad).unwrap().unwrap()).unwrap();
+        assert_eq!(found.damage.is_some(), FRAMES_START <= position);
+        assert!(2 <= found.entries[&b"t-0"[..]].len(), "{position}");
     }
 }
