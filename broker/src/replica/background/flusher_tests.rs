@@ -129,8 +129,8 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
         }
     }
     let bytes = unflushed.bytes();
-    // The only busy topic leaves a fifth of the room to others.
-    let bound = 2 * FLUSH_BYTES * 4 / 5;
+    // The only busy topic leaves a sixteenth of the room to others.
+    let bound = 2 * FLUSH_BYTES - FLUSH_BYTES / 8;
     assert!((bound..bound + 1100).contains(&bytes), "{bytes}");
     let more = (0..100).map(|number| {
         let partition = broker.partition("t", number % 2);

@@ -191,10 +191,10 @@ async fn appends_reach_the_disk_without_a_sync_and_a_failure_there_is_not_forgot
 
 #[tokio::test]
 async fn a_slow_disk_holds_back_the_busy_topic_and_not_the_quiet_one() {
-    let mut broker = started("log.recovery.flush.bytes=4000000", 1).await;
+    let mut broker = started("log.recovery.flush.bytes=64000000", 1).await;
     broker.create("quiet", 1, &[]).await;
     broker.disk.hold_writeback(true);
-    let value = "x".repeat(100_000);
+    let value = "x".repeat(1_000_000);
     let unflushed = &broker.replicas().services.unflushed;
     let parked = loop {
         let mut reply = enqueue(&broker.partition("t", 0), records(&[&value]));
@@ -203,7 +203,7 @@ async fn a_slow_disk_holds_back_the_busy_topic_and_not_the_quiet_one() {
             () = until(|| unflushed.parked() == 1) => break reply,
         }
     };
-    assert!(unflushed.bytes() < 4_000_000);
+    assert!(unflushed.bytes() < 64_000_000);
     let quiet = enqueue(&broker.partition("quiet", 0), records(&["x"]));
     quiet.await.unwrap().unwrap();
     // The writeback alone lets it go on.

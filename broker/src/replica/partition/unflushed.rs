@@ -5,13 +5,14 @@
 //! append wakes it.
 //!
 //! **Bound:** when `log.recovery.flush.bytes` are unflushed, the flusher starts, and appends
-//! continue. Appends wait while this sum is twice as high:
+//! continue. All appends wait at twice that size. Those of *heavy* topics wait a little earlier, and
+//! also while the *backlog* of the [writeback](super::writeback) is above its limit. Each step of
+//! the disk then admits new bytes. A topic is light if it has far fewer unflushed bytes than the
+//! heaviest one.
 //!
-//! - the unflushed bytes;
-//! - once more, those that still wait for their [writeback](super::writeback). So a disk that is too
-//!   slow admits new bytes with each step that it writes, at about half its speed;
-//! - a quarter of the topic's own unflushed bytes. So the busiest topic waits first, and leaves room
-//!   for the others.
+//! The limit of the backlog is generous, so that a burst ends in the page cache. It falls as the
+//! next flush comes nearer, because a flush sends the backlog to the disk all at once. While
+//! producers keep waiting, it does not rise again, so they get exactly the speed of the disk.
 //!
 //! The partition of a waiting append is *parked* and not drained. Its queue then grows until the
 //! memory limit for requests slows down the clients. No thread waits, so the flush always finds a
@@ -42,6 +43,15 @@ use super::writeback::STEP_BYTES;
 /// Parked partitions go on when there are about this many bytes of room for each.
 const PARKED_BYTES: u64 = 16 << 10;
 
+/// A topic is light if the heaviest one has this many times its unflushed bytes.
+const LIGHT_RATIO: u64 = 32;
+
+/// The backlog may always have this many bytes, so that the disk does not run out of work.
+const BACKLOG_BYTES_MIN: u64 = 8 * STEP_BYTES;
+
+/// An overload is over when no append was parked for this long.
+const OVERLOAD_LASTS: Duration = Duration::from_secs(3);
+
 /// The unflushed bytes of one topic. Clones share them.
 #[derive(Debug, Clone)]
 pub(super) struct TopicShare(Arc<AtomicU64>);
@@ -57,6 +67,12 @@ pub(crate) struct Unflushed<P> {
     backlog: AtomicU64,
     /// Bytes whose writeback was started since the start.
     written_back: AtomicU64,
+    /// The lowest limit of the backlog in the present overload; `u64::MAX` without one.
+    backlog_ceiling: AtomicU64,
+    /// When an append was last parked.
+    parked_at: Mutex<Option<Instant>>,
+    /// The largest [`TopicShare`].
+    heaviest: AtomicU64,
     /// See [`TopicShare`].
     shares: Mutex<BTreeMap<Uuid, Weak<AtomicU64>>>,
     /// The flusher starts at once when this many bytes are unflushed.
@@ -100,6 +116,9 @@ impl<P> Unflushed<P> {
             flushed: AtomicU64::new(0),
             backlog: AtomicU64::new(0),
             written_back: AtomicU64::new(0),
+            backlog_ceiling: AtomicU64::new(u64::MAX),
+            parked_at: Mutex::default(),
+            heaviest: AtomicU64::new(0),
             shares: Mutex::default(),
             bytes_max,
             is_noted: AtomicBool::new(false),
@@ -125,7 +144,8 @@ impl<P> Unflushed<P> {
 
     /// Adds `bytes` that were appended to a topic.
     pub(super) fn add(&self, bytes: u64, topic: &TopicShare) {
-        topic.0.fetch_add(bytes, Ordering::AcqRel);
+        let share = topic.0.fetch_add(bytes, Ordering::AcqRel) + bytes;
+        self.heaviest.fetch_max(share, Ordering::Relaxed);
         let before = self.bytes.fetch_add(bytes, Ordering::AcqRel);
         let crossed = before < self.bytes_max && self.bytes_max <= before.saturating_add(bytes);
         if crossed {
@@ -147,8 +167,12 @@ impl<P> Unflushed<P> {
     /// partitions whose appends may continue.
     #[must_use]
     pub(super) fn subtract(&self, bytes: u64, topic: &TopicShare) -> Vec<Arc<P>> {
-        topic.0.fetch_sub(bytes, Ordering::AcqRel);
-        self.bytes.fetch_sub(bytes, Ordering::AcqRel);
+        let share = topic.0.fetch_sub(bytes, Ordering::AcqRel);
+        let total = self.bytes.fetch_sub(bytes, Ordering::AcqRel) - bytes;
+        // If another topic is the heaviest now, its next append says so.
+        let is_heaviest = self.heaviest.load(Ordering::Relaxed) <= share;
+        let heaviest = if is_heaviest { share - bytes } else { total };
+        self.heaviest.fetch_min(heaviest, Ordering::Relaxed);
         self.flushed.fetch_add(bytes, Ordering::Relaxed);
         self.unpark()
     }
@@ -163,6 +187,10 @@ impl<P> Unflushed<P> {
     pub(super) fn subtract_backlog(&self, bytes: u64) -> Vec<Arc<P>> {
         self.backlog.fetch_sub(bytes, Ordering::AcqRel);
         self.written_back.fetch_add(bytes, Ordering::Relaxed);
+        let is_over = |at: &mut Instant| OVERLOAD_LASTS <= at.elapsed();
+        if self.parked.lock().is_empty() && self.parked_at.lock().take_if(is_over).is_some() {
+            self.backlog_ceiling.store(u64::MAX, Ordering::Relaxed);
+        }
         self.unpark()
     }
 
@@ -174,7 +202,7 @@ impl<P> Unflushed<P> {
     fn unpark(&self) -> Vec<Arc<P>> {
         let mut parked = self.parked.lock();
         // With little room, thousands of partitions would wake only to be parked again.
-        let wanted = STEP_BYTES + parked.len() as u64 * PARKED_BYTES;
+        let wanted = (parked.len() as u64 * PARKED_BYTES).min(BACKLOG_BYTES_MIN / 2);
         let wanted = wanted.min(self.bytes_max / 16);
         let free = parked.extract_if(.., |(_, topic)| wanted < self.room_for(topic));
         free.map(|(partition, _)| partition).collect()
@@ -198,6 +226,9 @@ impl<P> Unflushed<P> {
         let waits = self.holds_back(topic);
         if waits {
             parked.push((Arc::clone(partition), topic.clone()));
+            self.backlog_ceiling
+                .fetch_min(self.backlog_max(), Ordering::Relaxed);
+            *self.parked_at.lock() = Some(Instant::now());
         }
         waits
     }
@@ -208,8 +239,23 @@ impl<P> Unflushed<P> {
     }
 
     fn room_for(&self, topic: &TopicShare) -> u64 {
-        let taken = self.bytes() + self.backlog() + topic.0.load(Ordering::Acquire) / 4;
-        self.bytes_max.saturating_mul(2).saturating_sub(taken)
+        let room = self
+            .bytes_max
+            .saturating_mul(2)
+            .saturating_sub(self.bytes());
+        if topic.0.load(Ordering::Acquire) < self.heaviest.load(Ordering::Relaxed) / LIGHT_RATIO {
+            return room;
+        }
+        let in_backlog = self.backlog_max().saturating_sub(self.backlog());
+        room.saturating_sub(self.bytes_max / 8).min(in_backlog)
+    }
+
+    /// While this limit falls, producers get three quarters of the disk's speed.
+    fn backlog_max(&self) -> u64 {
+        let ceiling = self.backlog_ceiling.load(Ordering::Relaxed);
+        (self.bytes_until_urgent() / 3)
+            .min(ceiling)
+            .max(BACKLOG_BYTES_MIN)
     }
 
     /// Schedules a flush of `partition` within `flush_ms`.
@@ -250,12 +296,17 @@ impl<P> Unflushed<P> {
     /// Whether a flush had better wait for the writeback. It would fill the disk's queue with the
     /// whole backlog.
     pub(crate) fn is_disk_behind(&self) -> bool {
-        self.bytes_max / 16 < self.backlog() && !self.is_flush_urgent()
+        2 * BACKLOG_BYTES_MIN < self.backlog() && !self.is_flush_urgent()
     }
 
     /// Whether appends are about to wait for a flush.
     pub(crate) fn is_flush_urgent(&self) -> bool {
-        self.bytes_max.saturating_add(self.bytes_max / 2) <= self.bytes()
+        self.bytes_until_urgent() == 0
+    }
+
+    fn bytes_until_urgent(&self) -> u64 {
+        let urgent = self.bytes_max.saturating_add(self.bytes_max / 2);
+        urgent.saturating_sub(self.bytes())
     }
 
     /// Whether there are so many unflushed bytes that the flusher must start at once.
@@ -357,15 +408,34 @@ mod tests {
                 }
             }
             steps_parked += 1;
-            assert!(steps_parked <= 4 && !unflushed.holds_back(&quiet));
+            assert!(steps_parked <= 2 && !unflushed.holds_back(&quiet));
             is_parked = unflushed.subtract_backlog(STEP_BYTES).is_empty();
             if unflushed.are_many() && !unflushed.is_disk_behind() {
-                assert!(unflushed.backlog() < 256 << 20, "the flush floods the disk");
+                assert!(unflushed.backlog() <= 64 << 20, "the flush floods the disk");
                 let written = unflushed.bytes() - unflushed.backlog();
                 is_parked &= unflushed.subtract(written, &busy).is_empty();
                 flushes += 1;
             }
         }
         assert!(4 <= flushes);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_backlog_of_followers_spares_a_light_topic_and_a_later_burst_has_room_again() {
+        let unflushed = Unflushed::new(1 << 30);
+        let [busy, quiet] = [1, 2].map(|id| unflushed.share_of(Uuid::from_u128(id)));
+        unflushed.add(1 << 20, &quiet);
+        unflushed.add(1500 << 20, &busy);
+        unflushed.add_backlog(1000 << 20);
+        assert!(unflushed.park(&Arc::new(()), &busy) && !unflushed.holds_back(&quiet));
+        assert_eq!(unflushed.subtract_backlog(1000 << 20).len(), 1);
+        assert!(unflushed.subtract(1500 << 20, &busy).is_empty());
+
+        unflushed.add(200 << 20, &busy);
+        unflushed.add_backlog(200 << 20);
+        assert!(unflushed.holds_back(&busy), "the overload goes on");
+        tokio::time::advance(OVERLOAD_LASTS).await;
+        assert!(unflushed.subtract_backlog(STEP_BYTES).is_empty());
+        assert!(!unflushed.holds_back(&busy));
     }
 }
