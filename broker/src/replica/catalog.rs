@@ -54,6 +54,7 @@ pub(crate) enum Slot {
 
 /// A partition whose log cannot be opened.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct OfflinePartition {
     /// The reason, as a sentence for the operator.
     pub(crate) reason: String,
@@ -61,6 +62,8 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
+    /// Whether the log is damaged, and may open once no other replica can replace it.
+    pub(super) may_salvage: bool,
     /// Whether the log ends below the leader's local start, so that it has no record to add.
     pub(super) is_behind_leader: bool,
     /// The last leader epoch in which the log was open; `None` if it was not open since the start.

@@ -71,6 +71,42 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
 }
 
 #[tokio::test]
+async fn a_corrupt_log_opens_with_its_records_once_no_other_replica_is_in_sync() {
+    logged_errors::allow("partition is offline");
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 2, &[]).await;
+    for (index, isr) in [(0, &[1][..]), (1, &[1, 2])] {
+        append(&broker, "t", index, &"x".repeat(200)).await;
+        append(&broker, "t", index, "y").await;
+        broker.elect("t", index, 1, isr);
+    }
+    let broker = broker.restart().await;
+    // The base offset can be restored here. The value needs another replica.
+    for (index, position) in [(0, 7), (1, 150)] {
+        let segment = format!("/data/t-{index}/00000000000000000000.log");
+        broker
+            .disk
+            .memory
+            .corrupt(Path::new(&segment), position, 2)
+            .unwrap();
+    }
+    let mut broker = broker.crash().await;
+    for offline in [&[1][..], &[]] {
+        broker.manager.applier.retry_failed();
+        broker.settle_logs().await;
+        assert_eq!(broker.replicas().offline_of("t"), offline);
+        broker.elect("t", 1, 1, &[1]);
+    }
+    for (index, is_corrupt) in [(0, false), (1, true)] {
+        let partition = broker.partition("t", index);
+        assert_eq!(
+            (partition.view().log_end_offset(), partition.is_corrupt()),
+            (2, is_corrupt)
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_damaged_log_is_replaced_before_the_start_counts_as_recovered() {
     logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;

@@ -261,3 +261,88 @@ fn a_verified_slice_ends_before_a_changed_value_or_offset() {
         assert_eq!(verified(4).unwrap(), (6, 2));
     }
 }
+
+#[test]
+fn a_salvaged_log_keeps_every_other_batch_whatever_bit_has_changed() {
+    let (place, log) = filled();
+    log.close_clean(NOW_MS).unwrap();
+    // Without a snapshot, recovery needs all headers.
+    for name in place.file_names(".snapshot") {
+        fs::remove_file(place.file(&name)).unwrap();
+    }
+    let sound = fs::read(segment(&place)).unwrap();
+    let stops = [
+        PreviousStop::Clean,
+        PreviousStop::ProcessDied,
+        PreviousStop::PageCacheLost,
+    ];
+    for (batch, byte) in [0, 3, 7]
+        .into_iter()
+        .flat_map(|it| (0..128).map(move |at| (it, at)))
+    {
+        for (number, stop) in stops.into_iter().enumerate() {
+            fs::write(segment(&place), &sound).unwrap();
+            fs::write(segment(&place).with_extension("index"), []).unwrap();
+            flip(&place, batch, byte, 1 << ((byte + 3 * number) % 8));
+            let what = format!("batch {batch}, byte {byte}, {stop:?}");
+            let options = place.options(stop, BATCHES);
+            if Log::open(&place.context(), options.clone()).is_ok() {
+                assert_eq!(
+                    fs::read(segment(&place)).unwrap().len(),
+                    sound.len(),
+                    "{what}"
+                );
+                continue;
+            }
+            let (log, recovery) = Log::salvage(&place.context(), &options).expect(&what);
+            assert_eq!(log.view().log_end_offset(), BATCHES, "{what}");
+            if byte < 96 {
+                assert!(fs::read(segment(&place)).unwrap() == sound, "{what}");
+                assert_eq!(recovery.corrupt_from, None, "{what}");
+            } else {
+                assert_eq!(recovery.corrupt_from, Some(batch), "{what}");
+                assert_eq!(read_all(&log).1, [(batch, batch + 1)], "{what}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_salvage_passes_zeros_unless_they_hide_the_end_or_the_producers() {
+    for (zeros, has_snapshot, opens) in [
+        (200..600, true, true),
+        (200..600, false, false),
+        (128 + 43..256, false, false),
+        (800..1024, true, false),
+    ] {
+        let (place, log) = filled();
+        log.close_clean(NOW_MS).unwrap();
+        for name in place
+            .file_names(".snapshot")
+            .iter()
+            .filter(|_| !has_snapshot)
+        {
+            fs::remove_file(place.file(name)).unwrap();
+        }
+        let mut bytes = fs::read(segment(&place)).unwrap();
+        bytes[zeros].fill(0);
+        fs::write(segment(&place), &bytes).unwrap();
+        fs::write(segment(&place).with_extension("index"), []).unwrap();
+        let options = place.options(PreviousStop::PageCacheLost, BATCHES);
+        let read = Log::salvage(&place.context(), &options).map(|it| read_all(&it.0));
+        assert_eq!(read.ok(), opens.then(|| (vec![0, 5, 6, 7], vec![(1, 5)])));
+        assert_eq!(fs::read(segment(&place)).unwrap(), bytes);
+    }
+}
+
+#[test]
+fn a_log_without_local_records_keeps_the_recalled_epoch_of_its_history() {
+    let place = Place::new(LogConfig::default());
+    let mut log = place.open();
+    log.truncate_fully_and_start_at(Offset(10), NOW_MS).unwrap();
+    log.view().set_history_start(Some(0));
+    log.recall_history_epoch(LeaderEpoch(4), 12).unwrap();
+    assert_eq!(log.view().epoch_of_last_record(), None);
+    log.recall_history_epoch(LeaderEpoch(3), 10).unwrap();
+    assert_eq!(log.view().epoch_of_last_record(), Some(LeaderEpoch(3)));
+}

@@ -21,7 +21,7 @@ use crate::{
     pending_deletion::PendingDeletion,
     purge_point::PurgePoint,
     read::LogView,
-    recovery::{self, Recovery},
+    recovery::{self, Recovery, Tolerance},
     segment::Segment,
     segment_writer::SegmentWriter,
     state::LogState,
@@ -40,7 +40,7 @@ pub struct Log {
 impl Log {
     /// Opens or creates the log in a partition directory, and runs recovery after a crash.
     pub fn open(context: &LogContext, options: OpenOptions) -> Result<(Self, Recovery), OpenError> {
-        Self::open_if(context, options, false)
+        Self::open_with(context, options, Tolerance::None)
     }
 
     /// Like [`open`](Self::open), but accepts files that end below the recovery point. It never
@@ -49,15 +49,15 @@ impl Log {
         context: &LogContext,
         options: OpenOptions,
     ) -> Result<(Self, Recovery), OpenError> {
-        Self::open_if(context, options, true)
+        Self::open_with(context, options, Tolerance::MissingEnd)
     }
 
-    fn open_if(
+    pub(crate) fn open_with(
         context: &LogContext,
         options: OpenOptions,
-        may_be_short: bool,
+        tolerance: Tolerance,
     ) -> Result<(Self, Recovery), OpenError> {
-        let (state, writer, mut recovery) = recovery::open(context, &options, may_be_short)?;
+        let (state, writer, mut recovery) = recovery::open(context, &options, tolerance)?;
         state
             .bytes_since_snapshot
             .store(recovery.bytes_replayed, Ordering::Relaxed);

@@ -13,7 +13,8 @@
 //! A bad batch at or above the recovery point is a torn tail: the log is cut there. A bad batch
 //! below the recovery point means that synced data was lost. Recovery does not cut the log then:
 //! the log does not open, and the error gives the position. A caller that has another copy can
-//! [accept](crate::log::Log::open_short) that, if no valid batch follows.
+//! [accept](crate::log::Log::open_short) that, if no valid batch follows. A caller that has no
+//! complete copy can [salvage](crate::log::Log::salvage) the log.
 //!
 //! Recovery needs no free space. It cuts and removes files. It skips index entries and snapshots
 //! that do not fit on the disk; this only costs time later.
@@ -22,6 +23,7 @@ mod epochs;
 mod files;
 mod indexing;
 mod offsets;
+mod salvage;
 mod start;
 mod swaps;
 mod writes;
@@ -45,7 +47,7 @@ use crate::{
     log_dir::PreviousStop,
     open_options::OpenOptions,
     positions::BatchStart,
-    replay::{list_snapshots, remove_snapshot, replay_producers},
+    replay::{Replayed, list_snapshots, remove_snapshot, replay_producers},
     scan::{BatchAt, BatchWalk},
     segment::Segment,
     segment_writer::SegmentWriter,
@@ -68,6 +70,8 @@ pub struct Recovery {
     pub indexes_rebuilt: u32,
     /// The disk may have changed the records from this offset on. A replica copies them again.
     pub suspect_from: Option<i64>,
+    /// A salvaged log has corrupt batches, the first one at this offset.
+    pub corrupt_from: Option<i64>,
     /// The log began at this offset, and nothing shows that the broker has deleted its first files.
     pub missing_from: Option<i64>,
     /// The last process synced each append before it was acknowledged.
@@ -76,6 +80,14 @@ pub struct Recovery {
     pub has_cut_records: bool,
     /// An index of aborted transactions was damaged, and the log was read in its place.
     pub had_damaged_aborts: bool,
+}
+
+/// The damage below the recovery point with which a log opens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tolerance {
+    None,
+    MissingEnd,
+    CorruptBatches,
 }
 
 /// How far recovery looks for a valid batch after a bad one.
@@ -91,7 +103,7 @@ const MISSING: BatchError = BatchError::Incomplete {
 pub(crate) fn open(
     context: &LogContext,
     options: &OpenOptions,
-    may_be_short: bool,
+    tolerance: Tolerance,
 ) -> Result<(Arc<LogState>, SegmentWriter, Recovery), OpenError> {
     let disk = context.disk().as_ref();
     finish_swaps(&context.files, &options.dir)?;
@@ -107,8 +119,9 @@ pub(crate) fn open(
     let mut opening = Opening {
         context,
         options,
-        may_be_short,
+        tolerance,
         epochs,
+        lost_headers: None,
         recovery: Recovery::default(),
     };
     let tail = if found.is_empty() {
@@ -135,8 +148,10 @@ pub(crate) fn open(
 struct Opening<'a> {
     context: &'a LogContext,
     options: &'a OpenOptions,
-    may_be_short: bool,
+    tolerance: Tolerance,
     epochs: LeaderEpochCache,
+    /// Where the last batches without a usable header end, and the error if the replay needs them.
+    lost_headers: Option<(i64, OpenError)>,
     recovery: Recovery,
 }
 
@@ -280,7 +295,7 @@ impl Opening<'_> {
                 let damage = end.damage.unwrap_or(MISSING);
                 let is_torn = matches!(damage, BatchError::Incomplete { .. });
                 let is_all_seen = segment.size() - end.position <= SEARCH_BYTES_MAX;
-                if !(self.may_be_short && is_last && is_all_seen)
+                if !(self.tolerance == Tolerance::MissingEnd && is_last && is_all_seen)
                     || is_followed_by_batch(segment, end.position, end.next_offset)?
                 {
                     self.check_above_recovery_point(
@@ -303,7 +318,7 @@ impl Opening<'_> {
 
                 self.cut(segments, index, end.position)?;
             }
-            if !self.may_be_short {
+            if self.tolerance != Tolerance::MissingEnd {
                 self.check_not_short(segment, end.position, end.next_offset)?;
             }
             segment.unseal();
@@ -405,9 +420,7 @@ impl Opening<'_> {
             Some(_) => first_known,
         };
         self.trim_epochs(first_known..end_offset)?;
-        let replayed = replay_producers(self.context, dir, &segments, end_offset)?;
-        self.recovery.bytes_replayed = replayed.bytes;
-        self.recovery.had_damaged_aborts = replayed.has_damaged_index;
+        let replayed = self.replay(&segments, end_offset)?;
         let found = &replayed.epochs;
         let learned = learn_epochs(&mut self.epochs, found, log_start_offset, *recovery_point);
         if let Some(offset) = learned.suspect_from {
@@ -442,6 +455,18 @@ impl Opening<'_> {
         };
         let state = LogState::new(self.context.clone(), dir.clone(), opened, *now_ms);
         Ok((state, writer, self.recovery))
+    }
+
+    fn replay(&mut self, segments: &Segments, end_offset: i64) -> Result<Replayed, OpenError> {
+        let replayed = replay_producers(self.context, &self.options.dir, segments, end_offset)?;
+        if let Some((end, error)) = self.lost_headers.take()
+            && (replayed.snapshot_offset < Some(end) || replayed.has_damaged_index)
+        {
+            return Err(error);
+        }
+        self.recovery.bytes_replayed = replayed.bytes;
+        self.recovery.had_damaged_aborts = replayed.has_damaged_index;
+        Ok(replayed)
     }
 
     /// The first offset whose epoch the log keeps. A crash may have interrupted a restart at the

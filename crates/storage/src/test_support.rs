@@ -92,7 +92,11 @@ impl Place {
         previous_stop: PreviousStop,
         recovery_point: i64,
     ) -> Result<(Log, Recovery), OpenError> {
-        let options = OpenOptions {
+        Log::open(&self.context(), self.options(previous_stop, recovery_point))
+    }
+
+    pub(crate) fn options(&self, previous_stop: PreviousStop, recovery_point: i64) -> OpenOptions {
+        OpenOptions {
             dir: self.dir(),
             config: self.config.clone(),
             recovery_point,
@@ -100,8 +104,7 @@ impl Place {
             history_start: None,
             previous_stop,
             now_ms: NOW_MS,
-        };
-        Log::open(&self.context(), options)
+        }
     }
 
     /// Opens the log as after a clean stop (or for the first time).

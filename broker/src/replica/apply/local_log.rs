@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-use odradek_protocol::TopicPartition;
+use odradek_protocol::{LeaderEpoch, TopicPartition};
 use odradek_replication::assignment::Assignment;
 use odradek_storage::{
     checkpoint::{CheckpointError, PartitionMetadata},
@@ -20,9 +20,12 @@ use odradek_storage::{
     retention::PendingDeletion,
 };
 
-use crate::replica::{
-    log_dirs::Logs,
-    partition::{PartitionIdentity, stored::StoredOffsets},
+use crate::{
+    diagnostics::error_chain::ErrorChain,
+    replica::{
+        log_dirs::Logs,
+        partition::{PartitionIdentity, stored::StoredOffsets},
+    },
 };
 
 /// The log to open, and the partition that it belongs to.
@@ -169,20 +172,11 @@ pub(super) fn open(
         previous_stop: logs.dir.previous_stop(),
         now_ms,
     };
-    let (mut opened, recovery) = match Log::open(&logs.context, options.clone()) {
-        // Only another replica has the epochs of a history. The batches have the others.
-        Err(OpenError::LeaderEpochs(CheckpointError::Malformed { .. }))
-            if log.assignment.others.is_empty() =>
-        {
-            let _ = logs
-                .dir
-                .disk()
-                .remove_file(&path.join(odradek_storage::leader_epoch::FILE_NAME));
-            Log::open(&logs.context, options)?
-        }
-        Err(OpenError::Corrupt { .. }) if log.is_only_backed_up() => reopen(logs, log, options)?,
-        opened => opened?,
-    };
+    let (mut opened, recovery) = recover(logs, log, &options)?;
+    if recovery.has_cut_records {
+        // The next start would find nothing to cut, and take the log for complete.
+        opened.unmark_synced()?;
+    }
     if log.config.flush_messages == 1 && opened.view().has_unflushed() {
         // The last process may have died between a write and its sync. If the topic asks for a sync
         // before each acknowledgement, readers must not see records that a power loss could remove.
@@ -191,6 +185,43 @@ pub(super) fn open(
     tracing::debug!(%partition, ?recovery, "log opened");
     if known.is_none() {
         metadata.write(&**disk, &path)?;
+    }
+    Ok((opened, recovery))
+}
+
+/// Runs recovery. It accepts more damage if the log cannot be copied from another replica.
+fn recover(
+    logs: &Logs,
+    log: &LogToOpen,
+    options: &OpenOptions,
+) -> Result<(Log, Recovery), OpenLogError> {
+    let is_irreplaceable = log.assignment.is_irreplaceable();
+    let open = || match Log::open(&logs.context, options.clone()) {
+        Err(OpenError::Corrupt { .. }) if is_irreplaceable => {
+            Ok(Log::salvage(&logs.context, options)?)
+        }
+        Err(OpenError::Corrupt { .. }) if log.is_only_backed_up() => {
+            reopen(logs, log, options.clone())
+        }
+        opened => Ok(opened?),
+    };
+    let (mut opened, recovery) = match open() {
+        // Only another replica has all epochs of a history. The batches have the later ones.
+        Err(OpenLogError::Open(OpenError::LeaderEpochs(CheckpointError::Malformed { .. })))
+            if is_irreplaceable || log.assignment.others.is_empty() =>
+        {
+            let file = options.dir.join(odradek_storage::leader_epoch::FILE_NAME);
+            let _ = logs.dir.disk().remove_file(&file);
+            open()?
+        }
+        opened => opened?,
+    };
+    if is_irreplaceable
+        && options.history_start.is_some()
+        && let Some(pointer) = &log.assignment.in_bucket.pointer
+        && let Some(epoch) = LeaderEpoch::from_wire(pointer.last_epoch)
+    {
+        opened.recall_history_epoch(epoch, pointer.end)?;
     }
     Ok((opened, recovery))
 }
@@ -248,6 +279,14 @@ pub(super) fn rename_to_stray(
     logs: &Logs,
     partition: &TopicPartition,
 ) -> Result<String, SetAsideError> {
+    if let Err(error) = logs
+        .context
+        .journal
+        .hand_over(&logs.dir.partition_path(partition))
+    {
+        let error = ErrorChain(&error);
+        tracing::warn!(%partition, %error, "a log is set aside without its records in the journal");
+    }
     let to = PartitionDir::stray_name(partition, logs.random.uuid());
     rename(&logs.dir, partition, &to)?;
     Ok(to)

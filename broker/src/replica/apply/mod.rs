@@ -8,8 +8,8 @@
 //!   configurations. So a topic that is deleted and created again starts with an empty log.
 //!
 //! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
-//! if another replica leads. A log that lacked disk space is opened when there is space. After any
-//! other failure, the broker tries again at intervals.
+//! if another replica leads, and salvaged if none can. A log that lacked disk space is opened when
+//! there is space. After any other failure, the broker tries again at intervals.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory; [`opening`]: makes it a replica.

@@ -44,6 +44,14 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 let partition = &to_open.identity;
                 tracing::warn!(%partition, offset, "the disk may have changed the last records");
             }
+            if let Some(offset) = recovery.corrupt_from {
+                partition.repair_later(offset);
+                tracing::warn!(
+                    partition = %to_open.identity,
+                    offset,
+                    "the log is corrupt, and opens because no other replica is in sync"
+                );
+            }
             (Slot::Online(partition), recovery)
         }
         Err(error) => {
@@ -64,6 +72,7 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 reason,
                 needs_space: error.is_no_space(),
                 is_damaged: error.is_damage(),
+                may_salvage: error.is_damage() && !to_open.assignment.is_irreplaceable(),
                 is_behind_leader: false,
                 open_in: None,
                 stored: to_open.stored,

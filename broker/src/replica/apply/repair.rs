@@ -7,7 +7,7 @@ use std::{
 
 use odradek_metadata::MetadataImage;
 use odradek_protocol::TopicPartition;
-use odradek_replication::{Failure, ReplicaState};
+use odradek_replication::{Failure, ReplicaState, assignment::Assignment};
 use odradek_storage::retention::PendingDeletion;
 
 use super::{
@@ -137,29 +137,38 @@ impl Applier {
 
     /// Schedules a new attempt to open the logs for which the disk had no room.
     pub(in crate::replica) fn retry_without_space(&self) {
-        self.retry(|offline| offline.needs_space);
+        self.retry(|offline, _| offline.needs_space);
         self.work.notify_one();
     }
 
     /// Schedules a new attempt to open the logs whose failure may be temporary, such as wrong
-    /// permissions. The caller must then run [`settle_logs`](Self::settle_logs).
+    /// permissions, and damaged logs that have become irreplaceable. The caller must then run
+    /// [`settle_logs`](Self::settle_logs).
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
             // The disk may have been full without any append noticing it. Then no event reports the
             // new space, so logs that lacked space are retried here too.
             let is_low = self.replicas.space().is_low();
-            self.retry(|offline| !(offline.is_damaged || offline.needs_space && is_low));
+            self.retry(|offline, assignment| {
+                !(offline.is_damaged || offline.needs_space && is_low)
+                    || offline.may_salvage && assignment.is_irreplaceable()
+            });
         }
     }
 
-    fn retry(&self, is_due: impl Fn(&OfflinePartition) -> bool) {
+    fn retry(&self, is_due: impl Fn(&OfflinePartition, &Assignment) -> bool) {
         let state = &mut *self.state.lock();
         for (partition, offline) in self.replicas.offline() {
-            if let (true, Some(topic)) = (is_due(&offline), state.image.topic(&partition.topic)) {
-                state.logs.arriving.push(Place {
-                    topic: Arc::clone(topic),
-                    index: partition.partition,
-                });
+            let Some(topic) = state.image.topic(&partition.topic).cloned() else {
+                continue;
+            };
+            let place = Place {
+                topic,
+                index: partition.partition,
+            };
+            let assignment = self.assignment(&state.image, &place);
+            if assignment.is_some_and(|it| is_due(&offline, &it)) {
+                state.logs.arriving.push(place);
             }
         }
     }
@@ -216,6 +225,7 @@ impl Applier {
             reason,
             needs_space: false,
             is_damaged: true,
+            may_salvage: false,
             is_behind_leader: is_in_the_way,
             open_in: Some(partition.leader_epoch()),
             stored: partition.offsets_to_store(),

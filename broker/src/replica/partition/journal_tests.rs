@@ -160,3 +160,26 @@ async fn an_idle_journal_is_sealed() {
     append(&broker, "t", 0, "x").await;
     until(|| syncs + 2 <= broker.disk.journal_syncs()).await;
 }
+
+#[tokio::test]
+async fn a_second_crash_does_not_hide_records_that_the_first_start_has_cut() {
+    let mut broker = started("", 1).await;
+    let position = broker.partition("t", 0).view().size_bytes() + 100;
+    for _ in 0..2 {
+        append(&broker, "t", 0, &"x".repeat(300_000)).await;
+    }
+    broker.elect("t", 0, -1, &[]);
+    let segment = std::path::Path::new("/data/t-0/00000000000000000000.log");
+    broker.disk.memory.corrupt(segment, position, 4).unwrap();
+    broker
+        .disk
+        .memory
+        .corrupt("/data/.boot-identity".as_ref(), 0, 1)
+        .unwrap();
+    for _ in 0..2 {
+        broker = broker.crash().await;
+        let replica = broker.replicas().replica("t", 0).unwrap();
+        assert!(replica.view().size_bytes() < position);
+        assert!(!replica.state(odradek_replication::ReplicaState::is_synced));
+    }
+}

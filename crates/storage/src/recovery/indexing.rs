@@ -13,7 +13,7 @@ use crate::{
     error::{OpenError, ReadError},
     index::offset::OffsetEntry,
     log_dir::PreviousStop,
-    scan::BatchWalk,
+    scan::{BatchAt, BatchWalk},
     segment::Segment,
     segment_writer::SegmentWriter,
 };
@@ -115,35 +115,29 @@ impl Opening<'_> {
             next_base,
             recovery_point: self.options.recovery_point,
         };
-        let is_compacted = self.options.config.cleanup_compact;
         let damage = loop {
-            match walk.next_batch() {
+            let batch = match self.next_placed(&mut walk, &mut witnesses, next_offset)? {
+                Ok(Some(batch)) => batch,
                 Ok(None) => break None,
-                Ok(Some(mut batch)) => {
-                    match witnesses.judge(&batch, next_offset, &mut walk)? {
-                        Placement::Moved(base_offset) => {
-                            self.suspect(next_offset);
-                            batch.header.base_offset = base_offset;
-                        }
-                        Placement::Unconfirmed | Placement::Disputed if is_compacted => {
-                            self.suspect(next_offset);
-                        }
-                        Placement::Right | Placement::Disputed => {}
-                        Placement::Unconfirmed | Placement::Wrong => {
-                            let base_offset = batch.header.base_offset;
-                            break Some(BatchError::InvalidBaseOffset { base_offset });
-                        }
-                    }
-                    next_offset = batch.header.next_offset();
-                    position = batch.end_position();
-                    if batches_to <= batch.position {
-                        self.recovery.bytes_scanned += batch.header.total_len() as u64;
-                    }
-                    writer.reindex(&batch, &self.options.config);
+                // The offset of the first batch is unknown, unless it begins the segment.
+                Err(damage) if position == from && 0 < from => break Some(damage),
+                Err(damage) => {
+                    let Some(end) =
+                        self.pass_damage(segment, (position, next_offset), next_base, damage)?
+                    else {
+                        break Some(damage);
+                    };
+                    (position, next_offset) = end;
+                    walk.move_to(position);
+                    continue;
                 }
-                Err(ReadError::Corrupt { source, .. }) => break Some(source),
-                Err(error) => return Err(error.into()),
+            };
+            next_offset = batch.header.next_offset();
+            position = batch.end_position();
+            if batches_to <= batch.position {
+                self.recovery.bytes_scanned += batch.header.total_len() as u64;
             }
+            writer.reindex(&batch, &self.options.config);
         };
         if damage.is_some() && position == from && 0 < from {
             // Even the batch that the index points to is bad. Scan the whole segment to find the
@@ -160,6 +154,36 @@ impl Opening<'_> {
                 damage,
             },
         ))
+    }
+
+    /// The next batch with the base offset that its witnesses give it, or its damage.
+    fn next_placed(
+        &mut self,
+        walk: &mut BatchWalk,
+        witnesses: &mut Witnesses<'_>,
+        next_offset: i64,
+    ) -> Result<Result<Option<BatchAt>, BatchError>, ReadError> {
+        let mut batch = match walk.next_batch() {
+            Ok(Some(batch)) => batch,
+            Ok(None) => return Ok(Ok(None)),
+            Err(ReadError::Corrupt { source, .. }) => return Ok(Err(source)),
+            Err(error) => return Err(error),
+        };
+        match witnesses.judge(&batch, next_offset, walk)? {
+            Placement::Moved(base_offset) => {
+                self.suspect(next_offset);
+                batch.header.base_offset = base_offset;
+            }
+            Placement::Unconfirmed | Placement::Disputed if self.options.config.cleanup_compact => {
+                self.suspect(next_offset);
+            }
+            Placement::Right | Placement::Disputed => {}
+            Placement::Unconfirmed | Placement::Wrong => {
+                let base_offset = batch.header.base_offset;
+                return Ok(Err(BatchError::InvalidBaseOffset { base_offset }));
+            }
+        }
+        Ok(Ok(Some(batch)))
     }
 
     /// Builds both indexes of a segment from its headers.

@@ -76,6 +76,12 @@ impl Witnesses<'_> {
             Some(_) if let Some(indexed) = moved_from => Ok(Placement::Moved(indexed)),
             None if base == previous_end && moved_from.is_some() => Ok(Placement::Disputed),
             _ if base == previous_end => Ok(Placement::Right),
+            // One bit has moved the batch away from between its neighbours.
+            Some(next)
+                if next - previous_end == end - base && (base ^ previous_end).count_ones() == 1 =>
+            {
+                Ok(Placement::Wrong)
+            }
             // A stale batch may follow the synced ones.
             Some(next) => right_if(end <= next || is_last_synced),
             None if is_last_synced => Ok(Placement::Right),
