@@ -7,10 +7,14 @@
 //! **Invariant:** a token is taken *before* its partition is read, so a change that comes during
 //! the read marks it again and cannot be missed. A token is in the queue at most once.
 
-use std::collections::VecDeque;
+use std::{
+    collections::VecDeque,
+    future::poll_fn,
+    mem,
+    task::{Context, Poll, Waker},
+};
 
-use parking_lot::Mutex;
-use tokio::sync::Notify;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::replica::Watcher;
 
@@ -18,7 +22,6 @@ use crate::replica::Watcher;
 #[derive(Debug, Default)]
 pub(crate) struct Interest {
     queue: Mutex<Queue>,
-    bell: Notify,
     is_follower: bool,
 }
 
@@ -27,6 +30,9 @@ struct Queue {
     ready: VecDeque<usize>,
     /// Indexed by token: whether it is in `ready`.
     marked: Vec<bool>,
+    has_rung: bool,
+    latest_fetch: u64,
+    waker: Option<Waker>,
 }
 
 impl Interest {
@@ -41,8 +47,9 @@ impl Interest {
     /// Marks a token at the end of the queue, and wakes the waiting fetch. Does nothing if the
     /// token is already marked.
     pub(crate) fn mark(&self, token: usize) {
-        if self.queue.lock().push(token) {
-            self.bell.notify_one();
+        let mut queue = self.queue.lock();
+        if queue.push(token) {
+            wake(queue);
         }
     }
 
@@ -61,7 +68,7 @@ impl Interest {
             return;
         }
         let mut queue = self.queue.lock();
-        let others = std::mem::take(&mut queue.ready);
+        let others = mem::take(&mut queue.ready);
         queue.marked.fill(false);
         for token in tokens.chain(others) {
             queue.push(token);
@@ -70,25 +77,55 @@ impl Interest {
 
     /// Wakes the waiting fetch, or the next one to wait, without marking a token.
     pub(crate) fn ring(&self) {
-        self.bell.notify_one();
+        let mut queue = self.queue.lock();
+        queue.has_rung = true;
+        wake(queue);
     }
 
-    /// Takes every marked token, first marked first.
-    pub(crate) fn take(&self) -> Vec<usize> {
-        let mut queue = self.queue.lock();
-        let taken: Vec<usize> = queue.ready.drain(..).collect();
-        for &token in &taken {
-            if let Some(flag) = queue.marked.get_mut(token) {
+    /// Moves every marked token into `taken`, first marked first.
+    pub(crate) fn take_into(&self, taken: &mut VecDeque<usize>) {
+        let Queue { ready, marked, .. } = &mut *self.queue.lock();
+        while let Some(token) = ready.pop_front() {
+            if let Some(flag) = marked.get_mut(token) {
                 *flag = false;
             }
+            taken.push_back(token);
         }
-        taken
     }
 
-    /// Waits until a token may have been marked since the last `take`. Cancellation safe: a wake-up
-    /// without a waiter is kept for the next call.
-    pub(crate) async fn marked(&self) {
-        self.bell.notified().await;
+    /// Waits for marks and drops them, for a single waiter that reads all its partitions again.
+    pub(crate) async fn changed(&self) {
+        let number = self.begin_fetch();
+        poll_fn(|context| self.poll_marked(number, context)).await;
+        self.take_into(&mut VecDeque::new());
+    }
+
+    /// Numbers a new fetch. Its client has abandoned all earlier ones, so they are no longer woken.
+    pub(crate) fn begin_fetch(&self) -> u64 {
+        let mut queue = self.queue.lock();
+        queue.latest_fetch += 1;
+        queue.latest_fetch
+    }
+
+    /// Is ready for the latest fetch if a token is marked, or after [`ring`](Self::ring).
+    pub(crate) fn poll_marked(&self, fetch: u64, context: &Context<'_>) -> Poll<()> {
+        let mut queue = self.queue.lock();
+        if fetch != queue.latest_fetch {
+            return Poll::Pending;
+        }
+        if mem::take(&mut queue.has_rung) || !queue.ready.is_empty() {
+            return Poll::Ready(());
+        }
+        queue.waker = Some(context.waker().clone());
+        Poll::Pending
+    }
+}
+
+fn wake(mut queue: MutexGuard<'_, Queue>) {
+    let waker = queue.waker.take();
+    drop(queue);
+    if let Some(waker) = waker {
+        waker.wake();
     }
 }
 
@@ -100,7 +137,7 @@ impl Queue {
         let Some(flag) = self.marked.get_mut(token) else {
             return false;
         };
-        if std::mem::replace(flag, true) {
+        if mem::replace(flag, true) {
             return false;
         }
         self.ready.push_back(token);
@@ -120,7 +157,15 @@ impl Watcher for Interest {
 
 #[cfg(test)]
 mod tests {
-    use super::Interest;
+    use super::*;
+
+    impl Interest {
+        fn take(&self) -> VecDeque<usize> {
+            let mut taken = VecDeque::new();
+            self.take_into(&mut taken);
+            taken
+        }
+    }
 
     #[test]
     fn a_token_marked_twice_is_taken_once_in_the_order_of_marking() {
@@ -138,7 +183,13 @@ mod tests {
     async fn a_mark_before_the_wait_is_not_missed() {
         let interest = Interest::default();
         interest.mark(0);
-        interest.marked().await;
+        let [abandoned, latest] = [(); 2].map(|()| interest.begin_fetch());
+        assert!(
+            interest
+                .poll_marked(abandoned, &Context::from_waker(Waker::noop()))
+                .is_pending()
+        );
+        poll_fn(|it| interest.poll_marked(latest, it)).await;
         assert_eq!(interest.take(), [0]);
     }
 

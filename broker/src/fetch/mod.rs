@@ -4,23 +4,26 @@
 //! - [`session`]: incremental fetch sessions (KIP-227)
 //! - [`subscription`]: the partitions a session follows
 //! - [`interest`]: the partitions that changed; long polls wait here
-//! - [`reading`]: reads one partition; [`verification`]: checks its batches
+//! - [`reading`]: the result for one partition; [`checks`]: whether the reader gets records
+//! - [`lookup`]: finds them; [`verification`]: checks their batches
 //! - [`moved`]: sends a follower past the tiered records
 //! - [`nearest`]: whether a consumer should read elsewhere (KIP-392)
 //! - [`pass`]: the results of one fetch, and whether they are enough
-//! - [`linger`]: how long a high watermark waits for records
+//! - [`timer`]: ends the waits of a session
 //!
 //! **Invariant:** the cost of a fetch depends on the number of changed partitions, not on the size
 //! of the session. A response refers to file ranges, and holds no records.
 
+pub(crate) mod checks;
 pub(crate) mod interest;
-pub(crate) mod linger;
+mod lookup;
 mod moved;
 pub(crate) mod nearest;
 pub(crate) mod pass;
 pub(crate) mod reading;
 pub(crate) mod session;
 pub(crate) mod subscription;
+mod timer;
 mod verification;
 
 pub(crate) use session::{SessionCache, SessionId};

@@ -4,37 +4,42 @@
 //! is larger (KIP-74). Every token taken from the session is put back unless the partition had
 //! nothing to report, also if the client disconnects during the fetch.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, future::poll_fn, mem, task::Poll, time::Duration, vec::Drain};
 
-use hashbrown::HashMap;
 use odradek_protocol::ErrorCode;
-use tokio::{
-    task::coop,
-    time::{Instant, sleep_until},
-};
+use tokio::{task::coop, time::Instant};
 
 use super::{
-    linger::HIGH_WATERMARK_LINGER,
+    lookup::{self, Read},
     nearest::Nearest,
-    reading::{self, Reader, Reading, Room},
+    reading::{Reader, Reading, Room},
     session::Session,
     subscription::{Candidate, Resolve, TopicKey},
+    timer::Timer,
 };
 use crate::disk::pool::DiskPool;
+
+/// How long a new high watermark waits for records, with which it can reach a follower. A response
+/// of its own would double the messages of a partition that gets single records. This is shorter
+/// than a failover, so that a new leader's high watermark is hardly older for it.
+pub(crate) const HIGH_WATERMARK_LINGER: Duration = Duration::from_millis(20);
+
+/// Between its fetches, a session keeps room for this many results.
+const RESULTS_KEPT: usize = 8;
 
 /// Checks the client's right to a topic. The error goes into the response.
 pub(crate) type MayRead<'a> = &'a (dyn Fn(&TopicKey) -> Result<(), ErrorCode> + Sync);
 
 /// The limits of one fetch.
 #[derive(Debug, Clone)]
-pub(crate) struct Limits {
+pub(crate) struct Limits<'a> {
     /// Wait for this many bytes of records, or until the timeout.
     pub(crate) bytes_min: u32,
     /// The maximum record bytes. Only a first batch may exceed it.
     pub(crate) bytes_max: u32,
     pub(crate) reader: Reader,
     /// From which replicas the reader may be served.
-    pub(crate) nearest: Nearest,
+    pub(crate) nearest: &'a Nearest,
     /// Whether a follower may learn of a commit a little later.
     pub(crate) high_watermark_lingers: bool,
 }
@@ -60,33 +65,58 @@ impl Looked {
     }
 }
 
+/// The lists and the timer that each fetch of a session leaves to the next one.
+#[derive(Debug, Default)]
+pub(super) struct Scratch {
+    /// The tokens that were taken from the session, and are not read yet.
+    unread: VecDeque<usize>,
+    /// In the order in which the partitions first had something to report.
+    looked: Vec<Looked>,
+    /// By token: its index in `looked`, if the result there has that token. It is never cleared.
+    places: Vec<usize>,
+    timer: Timer,
+}
+
+impl Scratch {
+    fn result_of(&mut self, token: usize) -> Option<&mut Looked> {
+        let looked = self.looked.get_mut(*self.places.get(token)?)?;
+        (looked.candidate.token == token).then_some(looked)
+    }
+
+    fn push(&mut self, looked: Looked) {
+        let token = looked.candidate.token;
+        if self.places.len() <= token {
+            self.places.resize(token + self.unread.len(), 0);
+        }
+        self.places[token] = self.looked.len();
+        self.looked.reserve(self.unread.len());
+        self.looked.push(looked);
+    }
+}
+
 /// See the module's documentation.
 #[derive(Debug)]
-pub(crate) struct Pass {
-    session: Arc<Session>,
-    limits: Limits,
-    /// In the order in which the partitions were first read.
-    looked: Vec<Looked>,
-    /// Maps a token to its index in `looked`.
-    places: HashMap<usize, usize>,
+pub(crate) struct Pass<'a> {
+    session: &'a Session,
+    /// Among the fetches of the session.
+    number: u64,
+    limits: Limits<'a>,
+    scratch: Scratch,
     bytes: u32,
     /// When a new high watermark is sent without records.
     lingers_until: Option<Instant>,
-    answered: bool,
 }
 
-impl Pass {
+impl<'a> Pass<'a> {
     /// A fetch that has not read any partition yet.
-    pub(crate) fn new(session: Arc<Session>, limits: Limits) -> Self {
-        let (looked, places) = (Vec::new(), HashMap::new());
+    pub(crate) fn new(session: &'a Session, limits: Limits<'a>) -> Self {
         Self {
+            scratch: mem::take(&mut *session.scratch.lock()),
+            number: session.interest.begin_fetch(),
             session,
             limits,
-            looked,
-            places,
             bytes: 0,
             lingers_until: None,
-            answered: false,
         }
     }
 
@@ -99,50 +129,47 @@ impl Pass {
         may_read: MayRead<'_>,
         pool: &DiskPool,
     ) {
-        let tokens = self.session.interest.take();
-        let candidates = self
-            .session
-            .subscription
-            .lock()
-            .candidates(&tokens, resolve);
-        let mut unread = Unread {
-            session: &self.session,
-            tokens: &tokens,
-            done: 0,
-        };
-        if self.looked.is_empty() {
-            self.looked.reserve(candidates.len());
-            self.places.reserve(candidates.len());
-        }
-        for mut candidate in candidates {
-            if let Err(code) = may_read(&candidate.key.topic) {
-                candidate.partition = Err(code);
+        self.session.interest.take_into(&mut self.scratch.unread);
+        while let Some(&token) = self.scratch.unread.front() {
+            let candidate = self.session.subscription.lock().candidate(token, resolve);
+            if let Some(mut candidate) = candidate {
+                if let Err(code) = may_read(&candidate.key.topic) {
+                    candidate.partition = Err(code);
+                }
+                let (room, limits) = (self.room_for(token), &self.limits);
+                let reading =
+                    match lookup::read(&candidate, limits.reader, limits.nearest, room, pool) {
+                        Read::Done(reading) => reading,
+                        Read::Waits(rest) => rest.await,
+                    };
+                self.note(Looked { candidate, reading });
             }
-            let place = self.places.get(&candidate.token).copied();
-            let before = place.and_then(|place| self.looked.get(place));
-            self.bytes -= before.map_or(0, |looked| looked.reading.len());
-            let room = Room {
-                bytes: self.limits.bytes_max.saturating_sub(self.bytes),
-                empty_answer: self.bytes == 0,
-            };
-            let Limits {
-                reader, nearest, ..
-            } = &self.limits;
-            let reading = reading::read(&candidate, *reader, nearest, room, pool).await;
-            self.bytes += reading.len();
-            unread.done += 1;
-            let looked = Looked { candidate, reading };
-            if let Some(slot) = place.and_then(|place| self.looked.get_mut(place)) {
-                *slot = looked;
-            } else {
-                self.places
-                    .insert(looked.candidate.token, self.looked.len());
-                self.looked.push(looked);
-            }
+            self.scratch.unread.pop_front();
             // A fetch of thousands of partitions must not starve other tasks.
             coop::consume_budget().await;
         }
-        unread.done = tokens.len();
+    }
+
+    /// Gives back the bytes of the token's last result.
+    fn room_for(&mut self, token: usize) -> Room {
+        self.bytes -= self
+            .scratch
+            .result_of(token)
+            .map_or(0, |it| it.reading.len());
+        Room {
+            bytes: self.limits.bytes_max.saturating_sub(self.bytes),
+            empty_answer: self.bytes == 0,
+        }
+    }
+
+    /// A full fetch has a new session, so each of its results is news.
+    fn note(&mut self, looked: Looked) {
+        self.bytes += looked.reading.len();
+        if let Some(earlier) = self.scratch.result_of(looked.candidate.token) {
+            *earlier = looked;
+        } else if looked.is_news() {
+            self.scratch.push(looked);
+        }
     }
 
     /// Whether there is enough to respond before the timeout.
@@ -158,83 +185,76 @@ impl Pass {
         };
         self.limits.bytes_min <= self.bytes
             || self.limits.bytes_max <= self.bytes
-            || self.looked.iter().any(is_urgent)
+            || self.scratch.looked.iter().any(is_urgent)
     }
 
     /// Waits until a partition may have changed. Returns `false` if it is time to respond instead.
     ///
     /// A follower's high watermark waits only briefly. If the follower becomes the leader, that
     /// offset decides how soon consumers can continue.
-    /// A notification of `end` counts as the deadline.
-    pub(crate) async fn wait(&mut self, deadline: Instant, end: &tokio::sync::Notify) -> bool {
+    pub(crate) async fn wait(&mut self, deadline: Instant) -> bool {
         if self.lingers_until.is_none()
             && self.is_follower()
-            && self.looked.iter().any(Looked::is_news)
+            && self.scratch.looked.iter().any(Looked::is_news)
         {
             self.lingers_until = Some(Instant::now() + HIGH_WATERMARK_LINGER);
         }
-        let (session, lingers_until) = (&self.session, self.lingers_until);
-        tokio::select! {
-            biased; // Records first.
-            () = session.interest.marked() => true,
-            () = session.linger.until(lingers_until.unwrap_or(deadline)),
-                if lingers_until.is_some() => false,
-            () = sleep_until(deadline) => false,
-            () = end.notified() => false,
-        }
+        let deadline = self.lingers_until.map_or(deadline, |it| it.min(deadline));
+        poll_fn(
+            |context| match self.session.interest.poll_marked(self.number, context) {
+                Poll::Ready(()) => Poll::Ready(true),
+                Poll::Pending => self
+                    .scratch
+                    .timer
+                    .poll_until(deadline, context)
+                    .map(|()| false),
+            },
+        )
+        .await
     }
 
     const fn is_follower(&self) -> bool {
         matches!(self.limits.reader, Reader::Follower(_))
     }
 
-    /// Ends the collection, and stores the response's offsets in the session.
-    ///
-    /// An incremental response leaves out unchanged partitions.
-    pub(crate) fn answer(mut self, incremental: bool) -> Vec<Looked> {
-        self.answered = true;
-        let mut looked = std::mem::take(&mut self.looked);
-        self.put_back(&looked);
+    /// Ends the collection, and stores the response's offsets in the session. Unchanged partitions
+    /// are left out.
+    pub(crate) fn answer(&mut self) -> Drain<'_, Looked> {
+        self.put_back(Reading::is_unfinished);
         let mut subscription = self.session.subscription.lock();
-        looked.retain(|looked| {
+        self.scratch.looked.retain(|looked| {
             subscription.note_told(looked.candidate.token, looked.reading.told());
-            looked.is_news() || !incremental
+            looked.is_news()
         });
-        drop(subscription);
-        looked
+        self.scratch.looked.drain(..)
     }
 
-    fn put_back(&self, looked: &[Looked]) {
-        // Only the first partition with records may exceed the limits, so starved ones go first.
-        let starved = looked.iter().filter(|looked| looked.reading.starved);
-        let starved = starved.map(|looked| looked.candidate.token);
-        self.session.interest.put_first(starved);
-        let unfinished = looked
-            .iter()
-            .filter(|looked| !self.answered || looked.reading.is_unfinished())
-            .map(|looked| looked.candidate.token);
-        self.session.interest.put_back(unfinished);
-    }
-}
-
-impl Drop for Pass {
-    fn drop(&mut self) {
-        if !self.answered {
-            self.put_back(&self.looked);
+    fn put_back(&self, is_due: impl Fn(&Reading) -> bool) {
+        let Scratch { looked, unread, .. } = &self.scratch;
+        if looked.is_empty() && unread.is_empty() {
+            return;
         }
+        // Only the first partition with records may exceed the limits, so starved ones go first.
+        let starved = looked.iter().filter(|it| it.reading.starved);
+        self.session
+            .interest
+            .put_first(starved.map(|it| it.candidate.token));
+        let due = looked.iter().filter(|it| is_due(&it.reading));
+        let due = due.map(|it| it.candidate.token);
+        self.session
+            .interest
+            .put_back(unread.iter().copied().chain(due));
     }
 }
 
-/// Puts back the tokens that were taken but not read, if the fetch is dropped.
-struct Unread<'a> {
-    session: &'a Session,
-    tokens: &'a [usize],
-    done: usize,
-}
-
-impl Drop for Unread<'_> {
+impl Drop for Pass<'_> {
     fn drop(&mut self) {
-        let rest = self.tokens.get(self.done..).unwrap_or_default();
-        self.session.interest.put_back(rest.iter().copied());
+        self.put_back(|_| true);
+        self.scratch.unread.clear();
+        self.scratch.looked.clear();
+        if RESULTS_KEPT < self.scratch.looked.capacity() {
+            self.scratch.looked = Vec::new();
+        }
+        mem::swap(&mut self.scratch, &mut self.session.scratch.lock());
     }
 }

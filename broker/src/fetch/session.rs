@@ -20,7 +20,7 @@ use std::{
 use odradek_protocol::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 
-use super::{interest::Interest, linger::LingerTimer, subscription::Subscription};
+use super::{interest::Interest, pass::Scratch, subscription::Subscription};
 use crate::{diagnostics::gauge::Gauge, machine::random::Random};
 
 /// When the cache is full, a session that was idle for this long may be evicted for a new one.
@@ -42,7 +42,8 @@ pub(crate) struct Session {
     pub(crate) id: i32,
     pub(crate) interest: Arc<Interest>,
     pub(crate) subscription: Mutex<Subscription>,
-    pub(crate) linger: LingerTimer,
+    /// Empty while a fetch uses it.
+    pub(super) scratch: Mutex<Scratch>,
     /// Whether its requests name topics by id; a session never mixes the two (KIP-516).
     by_topic_id: bool,
     /// The follower that owns the session. `None` for a client.
@@ -62,7 +63,7 @@ impl Session {
             id,
             subscription: Mutex::new(Subscription::new(Arc::clone(&interest))),
             interest,
-            linger: LingerTimer::default(),
+            scratch: Mutex::default(),
             by_topic_id,
             follower,
             hurried: AtomicBool::new(false),
@@ -90,14 +91,6 @@ impl Session {
         *next = if epoch == i32::MAX { 1 } else { epoch + 1 };
         Ok(())
     }
-}
-
-/// The session of one fetch request.
-#[derive(Debug)]
-pub(crate) struct Opened {
-    pub(crate) session: Arc<Session>,
-    /// Whether the request is incremental, so that the response may omit unchanged partitions.
-    pub(crate) incremental: bool,
 }
 
 /// The sessions of this broker, at most `max.incremental.fetch.session.cache.slots`.
@@ -229,7 +222,7 @@ impl SessionCache {
         by_topic_id: bool,
         follower: Option<BrokerId>,
         now_ms: i64,
-    ) -> Result<Opened, ErrorCode> {
+    ) -> Result<Arc<Session>, ErrorCode> {
         if epoch == FINAL_EPOCH || epoch == INITIAL_EPOCH {
             if id != 0 {
                 self.remove(id);
@@ -241,10 +234,7 @@ impl SessionCache {
             };
             let session =
                 session.unwrap_or_else(|| Session::new(0, by_topic_id, follower, now_ms).into());
-            return Ok(Opened {
-                session,
-                incremental: false,
-            });
+            return Ok(session);
         }
         let session = self.sessions.lock().by_id.get(&id).cloned();
         let session = session
@@ -255,10 +245,7 @@ impl SessionCache {
         }
         session.advance(epoch)?;
         session.used_ms.store(now_ms, Ordering::Relaxed);
-        Ok(Opened {
-            session,
-            incremental: true,
-        })
+        Ok(session)
     }
 
     /// Updates a session's partition count. If the total would exceed the limit, closes the session
@@ -341,7 +328,6 @@ mod tests {
         cache
             .open(SessionId(0), INITIAL_EPOCH, true, None, now_ms)
             .unwrap()
-            .session
             .id
     }
 
@@ -350,12 +336,7 @@ mod tests {
         let cache = SessionCache::new(10, Random::System);
         let id = started(&cache, 0);
         assert!(0 < id);
-        assert!(
-            cache
-                .open(SessionId(id), 1, true, None, 0)
-                .unwrap()
-                .incremental
-        );
+        assert_eq!(cache.open(SessionId(id), 1, true, None, 0).unwrap().id, id);
         assert_eq!(
             cache.open(SessionId(id), 1, true, None, 0).err(),
             Some(ErrorCode::InvalidFetchSessionEpoch)
@@ -392,7 +373,6 @@ mod tests {
         let second = cache
             .open(SessionId(first), INITIAL_EPOCH, true, None, 0)
             .unwrap()
-            .session
             .id;
         assert_eq!(
             cache.open(SessionId(first), 1, true, None, 0).err(),
@@ -401,7 +381,7 @@ mod tests {
         let last = cache
             .open(SessionId(second), FINAL_EPOCH, true, None, 0)
             .unwrap();
-        assert_eq!((last.session.id, cache.len()), (0, 0));
+        assert_eq!((last.id, cache.len()), (0, 0));
     }
 
     #[test]
@@ -427,7 +407,7 @@ mod tests {
         assert!(0 < started(&cache, EVICTION_IDLE_MS_MIN) && 0 < started(&cache, late));
         assert!(
             cache
-                .open(SessionId(opened.session.id), 1, true, follower, late)
+                .open(SessionId(opened.id), 1, true, follower, late)
                 .is_ok()
         );
     }
@@ -440,7 +420,6 @@ mod tests {
             cache
                 .open(SessionId(0), INITIAL_EPOCH, true, None, 0)
                 .unwrap()
-                .session
         };
         let (first, second) = (open(), open());
         assert!(cache.keep(&first, PARTITIONS_MAX - 10));

@@ -157,43 +157,28 @@ impl Subscription {
         self.entries.len()
     }
 
-    /// The partitions to read for these tokens, in order. Tokens of forgotten entries are skipped.
-    /// A partition that was not found before, or was deleted since, is looked up again.
-    pub(crate) fn candidates(&mut self, tokens: &[usize], resolve: Resolve) -> Vec<Candidate> {
-        let Self {
-            interest, entries, ..
-        } = self;
-        let mut candidates = Vec::with_capacity(tokens.len());
-        for &token in tokens {
-            let Some(entry) = entries.get_mut(token) else {
-                continue;
-            };
-            if entry
-                .watched
-                .as_ref()
-                .is_some_and(|watched| watched.partition.is_deleted())
-            {
-                entry.watched = None;
-            }
-            let partition = match &entry.watched {
-                Some(watched) => Ok(Arc::clone(&watched.partition)),
-                None => resolve(&entry.key).inspect(|partition| {
-                    let key = partition.watch(Arc::clone(interest) as _, token);
-                    entry.watched = Some(Watched {
-                        partition: Arc::clone(partition),
-                        key,
-                    });
-                }),
-            };
-            candidates.push(Candidate {
-                token,
-                key: entry.key.clone(),
-                partition,
-                wanted: entry.wanted,
-                told: entry.told,
-            });
-        }
-        candidates
+    /// The partition to read for a token; `None` if it was forgotten. A partition that was not
+    /// found before, or was deleted since, is looked up again.
+    pub(crate) fn candidate(&mut self, token: usize, resolve: Resolve) -> Option<Candidate> {
+        let entry = self.entries.get_mut(token)?;
+        entry.watched.take_if(|it| it.partition.is_deleted());
+        let partition = match &entry.watched {
+            Some(watched) => Ok(Arc::clone(&watched.partition)),
+            None => resolve(&entry.key).inspect(|partition| {
+                let key = partition.watch(Arc::clone(&self.interest) as _, token);
+                entry.watched = Some(Watched {
+                    partition: Arc::clone(partition),
+                    key,
+                });
+            }),
+        };
+        Some(Candidate {
+            token,
+            key: entry.key.clone(),
+            partition,
+            wanted: entry.wanted,
+            told: entry.told,
+        })
     }
 
     /// Stores the offsets that a response reported for a partition. `None` after an error, so that
@@ -234,8 +219,8 @@ mod tests {
         let unknown: Resolve<'_> = &|_| Err(ErrorCode::UnknownTopicId);
         for (epoch, expected) in [(1, told), (2, None)] {
             subscription.want(key.clone(), wanted(epoch));
-            let candidates = subscription.candidates(&[0], unknown);
-            assert_eq!(candidates[0].told, expected);
+            let candidate = subscription.candidate(0, unknown);
+            assert_eq!(candidate.map(|it| it.told), Some(expected));
         }
     }
 }

@@ -39,6 +39,11 @@ pub(super) async fn sound_part(
     }
 }
 
+/// Whether [`verify_gaps`] needs the disk.
+pub(super) fn may_have_gaps(partition: &Partition, offset: i64, slice: &LogSlice) -> bool {
+    slice.first_offset != offset || partition.is_compacted_at(offset)
+}
+
 /// Verifies a slice for a follower at `offset`, if the slice may have gaps. Returns whether it is
 /// verified. A follower accepts no other gap, because a changed base offset looks the same.
 pub(super) async fn verify_gaps(
@@ -48,7 +53,7 @@ pub(super) async fn verify_gaps(
     pool: &DiskPool,
 ) -> Result<bool, ErrorCode> {
     let follows = slice.first_offset == offset;
-    if follows && !partition.is_compacted_at(offset) {
+    if !may_have_gaps(partition, offset, slice) {
         return Ok(false);
     }
     let (view, end) = (partition.view().clone(), slice.end_offset);

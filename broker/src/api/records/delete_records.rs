@@ -156,8 +156,7 @@ async fn everywhere(
                 Some(low) if log_start <= low => return Ok(low),
                 Some(_) => {}
             }
-            news.marked().await;
-            news.take();
+            news.changed().await;
         }
     };
     let dropped = timeout_at(deadline, dropped).await;

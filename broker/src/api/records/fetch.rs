@@ -5,7 +5,7 @@
 //! connection that has identified its broker may fetch as a follower, because a follower's fetch
 //! offset commits records.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration, vec::Drain};
 
 use odradek_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Records,
@@ -26,7 +26,7 @@ use crate::{
         nearest::Nearest,
         pass::{Limits, Looked, MayRead, Pass},
         reading::{Reader, Reading},
-        session::{Opened, Session},
+        session::Session,
         subscription::{PartitionKey, TopicKey, Wanted},
     },
     replica::{FollowerIdentity, Partition, Replicas},
@@ -165,11 +165,8 @@ pub(crate) async fn answer(
         follower,
         parts.now_ms,
     );
-    let Opened {
-        session,
-        incremental,
-    } = match opened {
-        Ok(opened) => opened,
+    let session = match opened {
+        Ok(session) => session,
         Err(error_code) => return refused(error_code),
     };
     let resolve = |key: &PartitionKey| {
@@ -192,18 +189,22 @@ pub(crate) async fn answer(
     let asking = limits.reader;
     // Free the request now: it may be large, and the wait may be long.
     drop(request);
-    let mut pass = Pass::new(Arc::clone(&session), limits);
+    let mut pass = Pass::new(&session, limits);
     pass.look(&resolve, parts.may_read, parts.disk).await;
     let waiting = sessions.wait();
     while 0 < followed && !pass.is_enough() && !session.take_hurry() {
-        if !pass.wait(deadline, parts.end_poll).await {
+        let has_changed = tokio::select! {
+            biased; // Records first.
+            has_changed = pass.wait(deadline) => has_changed,
+            () = parts.end_poll.notified() => false,
+        };
+        if !has_changed {
             break;
         }
         pass.look(&resolve, parts.may_read, parts.disk).await;
     }
     drop(waiting);
-    let looked = pass.answer(incremental);
-    respond(session_id, looked, asking)
+    respond(session_id, pass.answer(), asking)
 }
 
 fn refused(error_code: ErrorCode) -> (FetchResponse, Vec<LogSlice>) {
@@ -305,27 +306,35 @@ fn wait_max(request: &FetchRequest) -> Duration {
     Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0))
 }
 
-fn limits(
-    parts: FetchParts<'_>,
+fn limits<'a>(
+    parts: FetchParts<'a>,
     reader: Result<Reader, ErrorCode>,
     request: &FetchRequest,
-) -> Limits {
+) -> Limits<'a> {
     let bytes_max = request.max_bytes.min(parts.response_bytes_max);
     let bytes_max = u32::try_from(bytes_max).unwrap_or(0);
     Limits {
         bytes_min: u32::try_from(request.min_bytes).unwrap_or(0).min(bytes_max),
         bytes_max,
         reader: reader.unwrap_or(Reader::ReadUncommitted),
-        nearest: parts.nearest.clone(),
+        nearest: parts.nearest,
         high_watermark_lingers: !parts.is_rack_aware,
     }
 }
 
-fn respond(session_id: i32, looked: Vec<Looked>, reader: Reader) -> (FetchResponse, Vec<LogSlice>) {
+fn respond(
+    session_id: i32,
+    looked: Drain<'_, Looked>,
+    reader: Reader,
+) -> (FetchResponse, Vec<LogSlice>) {
     let mut slices = Vec::new();
     // Only followers are throttled here. Our followers apply this time only to the throttled
     // partitions.
-    let held_back = looked.iter().map(|looked| looked.reading.held_back).max();
+    let held_back = looked
+        .as_slice()
+        .iter()
+        .map(|looked| looked.reading.held_back)
+        .max();
     let throttle_time_ms = held_back.unwrap_or_default().as_millis() as i32;
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
     let mut current: Option<TopicKey> = None;

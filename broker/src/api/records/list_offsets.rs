@@ -26,7 +26,7 @@ use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 use crate::{
     api::{context::RequestContext, error_code},
     diagnostics::error_chain::ErrorChain,
-    fetch::reading::stale_epoch,
+    fetch::checks::stale_epoch,
     replica::Partition,
     tier::Tier,
 };

@@ -14,7 +14,7 @@ use odradek_replication::Purpose;
 
 use crate::{
     api::{context::RequestContext, error_code},
-    fetch::reading::stale_epoch,
+    fetch::checks::stale_epoch,
 };
 
 /// Answers each partition, in the order of the request.

@@ -1,0 +1,173 @@
+//! Decides whether a reader gets records of one partition, and counts a follower's progress.
+//!
+//! The checks run in Kafka's order: leader epoch, diverging log, offset. None of them waits.
+
+use std::{cmp::Ordering, sync::Arc};
+
+use odradek_protocol::{ErrorCode, LeaderEpoch};
+use odradek_replication::{
+    Purpose,
+    log::{Comparison, compare},
+};
+use odradek_storage::leader_epoch::EpochEnd;
+use tokio::time::Instant;
+
+use super::{
+    nearest::Nearest,
+    reading::{Reader, Reading},
+    subscription::Wanted,
+};
+use crate::replica::{FollowerIdentity, FollowerRefused, Partition};
+
+/// A reader that gets records, if there are any.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Admitted {
+    /// No commit waits for this follower, so the throttle counts its bytes.
+    pub(super) is_far_behind: bool,
+}
+
+/// Sets the offsets of `reading`. `None` if that is complete without records.
+pub(super) fn admit(
+    partition: &Arc<Partition>,
+    wanted: &Wanted,
+    reader: Reader,
+    nearest: &Nearest,
+    reading: &mut Reading,
+) -> Result<Option<Admitted>, ErrorCode> {
+    let (epoch, offset) = (partition.leader_epoch(), wanted.fetch_offset);
+    if let Some(code) = stale_epoch(partition, wanted.current_leader_epoch) {
+        return Err(code);
+    }
+    if !serves(partition, reader, nearest, offset) {
+        return Err(refusal(partition, reader, offset));
+    }
+    reading.diverging = divergence(partition, wanted, reader)?;
+    if reading.diverging.is_some() {
+        reading.note_offsets(partition, reader);
+        return Ok(None);
+    }
+    let Reader::Follower(follower) = reader else {
+        reading.note_offsets(partition, reader);
+        reading.nearer = partition.nearest(nearest.nearer(), offset);
+        return Ok(reading.nearer.is_none().then_some(Admitted {
+            is_far_behind: false,
+        }));
+    };
+    let is_awaited = count(partition, epoch, follower, wanted)?;
+    // Read the offsets after `count`, which may have raised the high watermark.
+    reading.note_offsets(partition, reader);
+    let is_far_behind = !is_awaited && offset < reading.high_watermark;
+    if is_far_behind {
+        reading.held_back = partition.pause_of_sending();
+        if !reading.held_back.is_zero() {
+            partition.update(|it| it.held_back(follower.broker));
+            return Ok(None);
+        }
+    }
+    Ok(Some(Admitted { is_far_behind }))
+}
+
+/// The first offset that `reader` may read.
+fn first_offset(partition: &Partition, reader: Reader) -> i64 {
+    match reader {
+        Reader::Follower(_) => partition.local_start().0,
+        _ => partition.log_start(),
+    }
+}
+
+/// The error for an offset that this replica does not serve.
+fn refusal(partition: &Partition, reader: Reader, offset: i64) -> ErrorCode {
+    let is_client = matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted);
+    if is_client && partition.is_beyond_source(offset) {
+        return ErrorCode::OffsetOutOfRange;
+    }
+    ErrorCode::NotLeaderOrFollower
+}
+
+/// Whether this replica answers a fetch from `offset`. This broker led the partition at the lookup,
+/// but may have lost it during a long poll.
+fn serves(partition: &Partition, reader: Reader, nearest: &Nearest, offset: i64) -> bool {
+    let purpose = match reader {
+        Reader::Follower(_) => Purpose::Replication,
+        _ if nearest.reads_followers && !is_evicted(partition, offset) => {
+            Purpose::NearestFetch(offset)
+        }
+        _ => Purpose::Fetch(offset),
+    };
+    partition.serves(purpose).is_ok()
+}
+
+/// Whether `offset` may be in the history. Only the leader knows where that begins and ends.
+pub(super) fn is_evicted(partition: &Partition, offset: i64) -> bool {
+    offset < partition.local_start().0 && partition.is_tiered()
+}
+
+/// Records a follower's progress, after its log was found to match ours. Returns whether commits
+/// wait for this follower.
+fn count(
+    partition: &Arc<Partition>,
+    epoch: LeaderEpoch,
+    follower: FollowerIdentity,
+    wanted: &Wanted,
+) -> Result<bool, ErrorCode> {
+    let (view, log) = (partition.view(), wanted.follower_log());
+    let is_outside = log.end < view.local_start().0 || view.log_end_offset() < log.end;
+    // An empty log after a history has an epoch, which was compared.
+    if is_outside
+        || (wanted.last_fetched_epoch.is_none()
+            && partition.update(|it| it.send_back(follower.broker, log, view)))
+    {
+        return Err(ErrorCode::OffsetOutOfRange);
+    }
+    partition
+        .update(|it| it.follower_fetched(epoch, follower, log, Instant::now()))
+        .map_err(|refused| match refused {
+            // The metadata that assigns its replica has not arrived here yet. It will retry.
+            FollowerRefused::NoReplica => ErrorCode::UnknownLeaderEpoch,
+            FollowerRefused::OldIncarnation | FollowerRefused::EpochOver => {
+                ErrorCode::NotLeaderOrFollower
+            }
+        })
+}
+
+/// The error code for a reader whose leader epoch differs from ours (KIP-320).
+pub(crate) fn stale_epoch(
+    partition: &Partition,
+    believed: Option<LeaderEpoch>,
+) -> Option<ErrorCode> {
+    match believed?.cmp(&partition.leader_epoch()) {
+        Ordering::Less => Some(ErrorCode::FencedLeaderEpoch),
+        Ordering::Equal => None,
+        Ordering::Greater => Some(ErrorCode::UnknownLeaderEpoch),
+    }
+}
+
+/// Where the reader's log diverges from ours, if it sent the epoch of its last record.
+fn divergence(
+    partition: &Partition,
+    wanted: &Wanted,
+    reader: Reader,
+) -> Result<Option<EpochEnd>, ErrorCode> {
+    let Some(last_fetched_epoch) = wanted.last_fetched_epoch else {
+        return Ok(None);
+    };
+    if wanted.fetch_offset < first_offset(partition, reader) {
+        return Err(ErrorCode::OffsetOutOfRange);
+    }
+    let is_follower = matches!(reader, Reader::Follower(_));
+    match compare(
+        partition.view(),
+        wanted.fetch_offset,
+        last_fetched_epoch,
+        is_follower,
+    ) {
+        Comparison::Agrees => Ok(None),
+        Comparison::Diverges(end) => Ok(Some(end)),
+        Comparison::UnknownEpoch => {
+            let end = partition.state(|it| it.end_of_epoch(last_fetched_epoch, partition.view()));
+            let end = end.ok_or(ErrorCode::OffsetOutOfRange)?;
+            let diverges = end.epoch < last_fetched_epoch || end.end_offset < wanted.fetch_offset;
+            Ok(diverges.then_some(end))
+        }
+    }
+}
