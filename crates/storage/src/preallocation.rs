@@ -57,7 +57,7 @@ impl Preallocation {
     }
 
     /// Returns the range to preallocate before a write, if any. The write will make the file end at
-    /// `room.start`, and the segment will never be larger than `room.end`. The disk can spare
+    /// `room.start`, and nothing is preallocated beyond `room.end`. The disk can spare
     /// `spare_bytes`.
     pub(crate) fn before_write(
         &mut self,

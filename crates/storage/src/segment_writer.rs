@@ -173,7 +173,13 @@ impl SegmentWriter {
                 .iter()
                 .map(|batch| u64::from(batch.len()))
                 .sum::<u64>();
-        let size_max = u64::from(config.segment_bytes);
+        // A full segment then has no space to give back. A truncation can wait long for a busy disk,
+        // and the appends of other logs would wait with it.
+        let size_max = u64::from(
+            config
+                .segment_bytes
+                .saturating_sub(config.max_message_bytes),
+        );
         let preallocated = self
             .preallocation
             .before_write(end..size_max, spare_bytes, now_ms);

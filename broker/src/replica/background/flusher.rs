@@ -37,7 +37,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(2);
 const RUNNING_MIN: usize = 4;
 
 /// A round runs one more flush at a time whenever it has lasted this much longer.
-const WIDEN_EVERY: Duration = Duration::from_millis(50);
+const WIDEN_EVERY: Duration = Duration::from_millis(200);
 
 /// Flushes until `shutdown`. The manager flushes the rest when it stops.
 pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
