@@ -47,8 +47,8 @@ build_quick_programs() {
         --features odradek-broker/test-dependencies "$@"
 }
 
-# All tests together build librdkafka, and check the broker's system calls with strace. They run
-# the health checks for Argo CD in the version of Lua that Argo CD has.
+# All tests together build librdkafka, and count the broker's work with strace and valgrind. They
+# run the health checks for Argo CD in the version of Lua that Argo CD has.
 need_for_tests() {
     need cc "gcc libc6-dev"
     need c++ g++
@@ -56,6 +56,7 @@ need_for_tests() {
     need pkg-config pkg-config
     need python3 python3
     need strace strace
+    need valgrind valgrind
     need lua5.1 lua5.1
     pkg-config --exists zlib 2>/dev/null || [ -e /usr/include/zlib.h ] || missing="$missing zlib1g-dev"
 }

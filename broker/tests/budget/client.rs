@@ -39,12 +39,15 @@ const LENGTH_BYTES: usize = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Api {
     Produce,
+    /// Without a session.
     Fetch,
+    /// Each request of a window has its own session.
+    SessionFetch,
 }
 
 impl Api {
     /// In the order of a round, and of the columns of the budget.
-    pub(crate) const ALL: [Self; 2] = [Self::Produce, Self::Fetch];
+    pub(crate) const ALL: [Self; 3] = [Self::Produce, Self::Fetch, Self::SessionFetch];
 }
 
 /// A protocol and a size of requests, with its own rows in the budget.
@@ -67,12 +70,19 @@ impl Case {
     }
 
     /// The frames that write or read the record at `offset` of each partition.
-    fn window(self, api: Api, offset: i32) -> impl Iterator<Item = Vec<u8>> {
+    fn window(self, api: Api, offset: i32, session_ids: &[i32]) -> impl Iterator<Item = Vec<u8>> {
         let size = self.request_partitions as i32;
-        let ranges = (0..self.window_requests as i32).map(move |it| it * size..(it + 1) * size);
-        ranges.map(move |partitions| match api {
-            Api::Produce => encoded(&produce(partitions, offset)),
-            Api::Fetch => encoded(&fetch(partitions, offset)),
+        (0..self.window_requests as i32).map(move |number| {
+            let partitions = number * size..(number + 1) * size;
+            match api {
+                Api::Produce => encoded(&produce(partitions, offset)),
+                Api::Fetch => encoded(&fetch(partitions, offset)),
+                Api::SessionFetch => encoded(&FetchRequest {
+                    session_id: session_ids.get(number as usize).copied().unwrap_or(0),
+                    session_epoch: offset,
+                    ..fetch(partitions, offset)
+                }),
+            }
         })
     }
 
@@ -85,7 +95,7 @@ impl Case {
                 let found = partitions.map(|it| (it.error_code, it.base_offset));
                 (found.collect(), i64::from(offset))
             }
-            Api::Fetch => {
+            Api::Fetch | Api::SessionFetch => {
                 let response: FetchResponse = decoded(response);
                 let partitions = response.responses[0].partitions.iter();
                 let found = partitions.map(|it| (it.error_code, it.records.len() as i64));
@@ -106,6 +116,8 @@ pub(crate) struct Client {
     tls: Option<ClientConnection>,
     /// The size of every successful response. A window cannot read it from an encrypted frame.
     response_bytes: BTreeMap<Api, usize>,
+    /// For each request of a window.
+    session_ids: Vec<i32>,
 }
 
 impl Client {
@@ -119,6 +131,7 @@ impl Client {
             socket,
             tls,
             response_bytes: BTreeMap::new(),
+            session_ids: Vec::new(),
         };
         let deadline = Instant::now() + PATIENCE;
         while !(client.has_topic() && client.has_logs()) {
@@ -126,9 +139,14 @@ impl Client {
             thread::sleep(Duration::from_millis(10));
         }
         for api in Api::ALL {
-            for request in case.window(api, 0) {
+            for request in case.window(api, 0, &[]) {
                 let response = client.call(&request);
                 case.check(api, 0, &response);
+                if api == Api::SessionFetch {
+                    client
+                        .session_ids
+                        .push(decoded::<FetchResponse>(&response).session_id);
+                }
                 client
                     .response_bytes
                     .insert(api, LENGTH_BYTES + response.len());
@@ -151,7 +169,7 @@ impl Client {
     }
 
     fn has_logs(&mut self) -> bool {
-        self.case.window(Api::Fetch, 0).all(|request| {
+        self.case.window(Api::Fetch, 0, &[]).all(|request| {
             let response: FetchResponse = decoded(&self.call(&request));
             let mut partitions = response.responses[0].partitions.iter();
             partitions.all(|it| it.error_code == ErrorCode::None)
@@ -181,7 +199,7 @@ impl Client {
         offset: i32,
         count: impl FnOnce(&mut dyn FnMut()) -> T,
     ) -> T {
-        let mut requests: Vec<_> = self.case.window(api, offset).collect();
+        let mut requests: Vec<_> = self.case.window(api, offset, &self.session_ids).collect();
         if let Some(session) = &mut self.tls {
             for request in &mut requests {
                 *request = tls::encrypt(session, request);

@@ -1,17 +1,18 @@
-//! Counts the system calls and the allocations of one produce and of one fetch, and compares them
-//! with `budget.txt`: without and with TLS, for one partition and for 100.
+//! Counts the system calls, allocations and instructions of one produce and of one fetch, and
+//! compares them with `budget.txt`: without and with TLS, for one partition and for 100.
 //!
 //! A client sends its requests one after the other, in short windows. Timers and a busy machine add
 //! to the counts of some windows, but a cost of the request itself is in all of them. So the lowest
 //! count of any window is compared with the budget.
 //!
 //! - [`client`], [`tls`]: the requests.
-//! - [`trace`]: a broker under strace.
+//! - [`trace`]: a broker under strace; [`callgrind`]: under callgrind.
 //! - [`verdict`]: the comparison with the budget.
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 #![expect(clippy::print_stdout, reason = "the tests report their counts")]
 
+mod callgrind;
 mod client;
 #[path = "../../../tests/harness/src/skip.rs"]
 pub mod skip;
@@ -30,6 +31,7 @@ use rustls::ClientConnection;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use crate::{
+    callgrind::Callgrind,
     client::{Api, Case, Client},
     trace::TracedBroker,
     verdict::{Counts, Verdict},
@@ -118,17 +120,23 @@ fn a_produce_and_a_fetch_stay_within_their_budget_of_system_calls() {
     assert_within_budget(&verdicts);
 }
 
+/// Measures a broker in this process.
+fn measure_here(case: Case, count: impl FnMut(&mut dyn FnMut()) -> Counts) -> Verdict {
+    let directory = tempfile::tempdir().unwrap();
+    let (settings, session) = set_up(case, directory.path());
+    let loaded = config::load(None, &settings, &Surroundings::default()).unwrap();
+    let broker = Broker::start(loaded.config, Instant::now()).unwrap();
+    let client = Client::connect(broker.listening_on().next().unwrap(), case, session);
+    let verdict = measure(case, client, count);
+    broker.stop();
+    verdict
+}
+
 #[test]
 fn a_produce_and_a_fetch_stay_within_their_budget_of_allocations() {
     let _turn = TURN.lock();
-    let mut verdicts = Vec::new();
-    for case in Case::all() {
-        let directory = tempfile::tempdir().unwrap();
-        let (settings, session) = set_up(case, directory.path());
-        let loaded = config::load(None, &settings, &Surroundings::default()).unwrap();
-        let broker = Broker::start(loaded.config, Instant::now()).unwrap();
-        let client = Client::connect(broker.listening_on().next().unwrap(), case, session);
-        verdicts.push(measure(case, client, |window| {
+    let verdicts = Case::all().map(|case| {
+        measure_here(case, |window| {
             let region = Region::new(ALLOCATOR);
             window();
             let change = region.change();
@@ -136,8 +144,25 @@ fn a_produce_and_a_fetch_stay_within_their_budget_of_allocations() {
             counts.add("allocations", "new", change.allocations);
             counts.add("allocations", "resized", change.reallocations);
             counts
-        }));
-        broker.stop();
-    }
-    assert_within_budget(&verdicts);
+        })
+    });
+    assert_within_budget(&verdicts.collect::<Vec<_>>());
+}
+
+/// Without TLS, because the instructions of a cipher depend on the CPU.
+#[test]
+fn a_produce_and_a_fetch_stay_within_their_budget_of_instructions() {
+    let _turn = TURN.lock();
+    let Some(mut callgrind) = Callgrind::enter() else {
+        return;
+    };
+    let cases = Case::all().filter(|it| it.protocol == "PLAINTEXT");
+    let verdicts = cases.map(|case| {
+        measure_here(case, |window| {
+            let counts = callgrind.instructions_during(window);
+            counts.assert_each_request_has(callgrind::KIND, case);
+            counts
+        })
+    });
+    assert_within_budget(&verdicts.collect::<Vec<_>>());
 }

@@ -97,12 +97,12 @@ impl fmt::Display for Verdict {
             out,
             "{protocol}, partitions in a request: {request_partitions}"
         )?;
-        writeln!(out, "request  kind              count  budget")?;
+        writeln!(out, "request      kind              count  budget")?;
         for (key @ (api, kind), named) in &self.cheapest {
             let (count, budget) = (per_request(named, self.case), self.budget[key]);
             let mark = if budget < count { "OVER" } else { "" };
             let api = format!("{api:?}");
-            write!(out, "{api:<8} {kind:<17} {count:>5} {budget:>7} {mark:<4}")?;
+            write!(out, "{api:<12} {kind:<17} {count:>5} {budget:>7} {mark:<4}")?;
             for (name, count) in named {
                 write!(
                     out,
