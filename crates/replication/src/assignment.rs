@@ -40,13 +40,6 @@ pub struct Assignment {
 }
 
 impl Assignment {
-    /// Whether this is the only one of several replicas that is known to have all committed records.
-    pub fn is_irreplaceable(&self) -> bool {
-        self.is_electable
-            && !self.others.is_empty()
-            && !self.others.iter().any(|it| it.in_sync || it.is_electable)
-    }
-
     /// The assignment for the process `me`; `None` if the partition is gone. `min_in_sync` is the
     /// topic's `min.insync.replicas` on that broker.
     pub fn of(

@@ -286,7 +286,8 @@ fn a_salvaged_log_keeps_every_other_batch_whatever_bit_has_changed() {
             flip(&place, batch, byte, 1 << ((byte + 3 * number) % 8));
             let what = format!("batch {batch}, byte {byte}, {stop:?}");
             let options = place.options(stop, BATCHES);
-            if Log::open(&place.context(), options.clone()).is_ok() {
+            if let Ok((log, _)) = Log::open(&place.context(), options.clone()) {
+                assert_eq!(log.view().log_end_offset(), BATCHES, "{what}");
                 assert_eq!(
                     fs::read(segment(&place)).unwrap().len(),
                     sound.len(),

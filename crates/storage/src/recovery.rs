@@ -249,7 +249,16 @@ impl Opening<'_> {
             };
             end_offset = header.next_offset();
         }
-        if !is_regular && end_offset != self.options.recovery_point {
+        let synced_end = self.options.recovery_point;
+        if let Some(last) =
+            last_batch.filter(|it| it.header.base_offset < synced_end && synced_end < end_offset)
+        {
+            // The disk may have changed the number of its offsets.
+            walk.back_to(&last);
+            walk.verify_checksums();
+            walk.next_batch()?;
+        }
+        if !is_regular && end_offset != synced_end {
             return Err(walk.corrupt(MISSING).into());
         }
         self.check_not_short(active, active.size(), end_offset)?;

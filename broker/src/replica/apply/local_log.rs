@@ -36,6 +36,8 @@ pub(super) struct LogToOpen {
     /// The partition's offsets in the checkpoint files; zeros for a new partition.
     pub(super) stored: StoredOffsets,
     pub(super) assignment: Assignment,
+    /// Whether no other replica can lead in its place.
+    pub(super) is_irreplaceable: bool,
 }
 
 impl LogToOpen {
@@ -195,7 +197,7 @@ fn recover(
     log: &LogToOpen,
     options: &OpenOptions,
 ) -> Result<(Log, Recovery), OpenLogError> {
-    let is_irreplaceable = log.assignment.is_irreplaceable();
+    let is_irreplaceable = log.is_irreplaceable;
     let open = || match Log::open(&logs.context, options.clone()) {
         Err(OpenError::Corrupt { .. }) if is_irreplaceable => {
             Ok(Log::salvage(&logs.context, options)?)

@@ -40,7 +40,9 @@ use std::{
     sync::Arc,
 };
 
-use odradek_metadata::{ConfigMap, Duty, MetadataImage, Phase, TopicImage};
+use odradek_metadata::{
+    ConfigMap, Duty, MetadataImage, Phase, TopicImage, decide::leaderless::is_irreplaceable,
+};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, assignment::Assignment, follower::FollowerIdentity};
 use odradek_storage::{config::LogConfig, recovery::Recovery, retention::PendingDeletion};
@@ -470,6 +472,7 @@ impl Applier {
             },
             config: self.log_config(&image, topic),
             assignment: self.assignment(&image, place)?,
+            is_irreplaceable: is_irreplaceable(&image, topic.partition(index)?, me),
         })
     }
 

@@ -72,7 +72,7 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 reason,
                 needs_space: error.is_no_space(),
                 is_damaged: error.is_damage(),
-                may_salvage: error.is_damage() && !to_open.assignment.is_irreplaceable(),
+                may_salvage: error.is_damage() && !to_open.is_irreplaceable,
                 is_behind_leader: false,
                 open_in: None,
                 stored: to_open.stored,

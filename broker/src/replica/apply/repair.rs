@@ -5,9 +5,9 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, decide::leaderless::is_irreplaceable};
 use odradek_protocol::TopicPartition;
-use odradek_replication::{Failure, ReplicaState, assignment::Assignment};
+use odradek_replication::{Failure, ReplicaState};
 use odradek_storage::retention::PendingDeletion;
 
 use super::{
@@ -149,14 +149,14 @@ impl Applier {
             // The disk may have been full without any append noticing it. Then no event reports the
             // new space, so logs that lacked space are retried here too.
             let is_low = self.replicas.space().is_low();
-            self.retry(|offline, assignment| {
+            self.retry(|offline, is_irreplaceable| {
                 !(offline.is_damaged || offline.needs_space && is_low)
-                    || offline.may_salvage && assignment.is_irreplaceable()
+                    || offline.may_salvage && is_irreplaceable
             });
         }
     }
 
-    fn retry(&self, is_due: impl Fn(&OfflinePartition, &Assignment) -> bool) {
+    fn retry(&self, is_due: impl Fn(&OfflinePartition, bool) -> bool) {
         let state = &mut *self.state.lock();
         for (partition, offline) in self.replicas.offline() {
             let Some(topic) = state.image.topic(&partition.topic).cloned() else {
@@ -166,8 +166,14 @@ impl Applier {
                 topic,
                 index: partition.partition,
             };
-            let assignment = self.assignment(&state.image, &place);
-            if assignment.is_some_and(|it| is_due(&offline, &it)) {
+            let (me, known) = (
+                self.replicas.config.node_id,
+                place.topic.partition(place.index),
+            );
+            if is_due(
+                &offline,
+                known.is_some_and(|it| is_irreplaceable(&state.image, it, me)),
+            ) {
                 state.logs.arriving.push(place);
             }
         }

@@ -210,6 +210,29 @@ pub fn obstacle(image: &MetadataImage, partition: &PartitionImage) -> Option<Obs
     })
 }
 
+/// Whether a replicated partition can serve again only with the log of the replica on `broker`.
+pub fn is_irreplaceable(
+    image: &MetadataImage,
+    partition: &PartitionImage,
+    broker: BrokerId,
+) -> bool {
+    if partition.isr.is_empty() && partition.elr.is_empty() {
+        // After a power loss, another log may turn out to have all committed records.
+        return compares_logs(image, partition)
+            && LogComparison::of(image, partition).was_complete(broker)
+            && matches!(
+                obstacle(image, partition),
+                Some(Obstacle::LogsLost | Obstacle::Diverged)
+            );
+    }
+    1 < partition.replicas.len()
+        && partition
+            .isr
+            .iter()
+            .chain(&partition.elr)
+            .all(|id| *id == broker)
+}
+
 /// An election that may lose committed records of other replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UncleanElection {

@@ -214,7 +214,7 @@ impl<'a> LogComparison<'a> {
         }
     }
 
-    fn was_complete(&self, id: BrokerId) -> bool {
+    pub(super) fn was_complete(&self, id: BrokerId) -> bool {
         self.is_eligible(id)
             || self.partition.recovery().last_known_elr.contains(&id)
             || self.partition.last_known_leader == Some(id)

@@ -143,6 +143,29 @@ fn a_lost_disk_and_a_power_loss_of_the_others_need_no_person() {
 }
 
 #[test]
+fn an_unreadable_log_is_irreplaceable_once_the_election_has_found_no_other() {
+    let irreplaceable = |cluster: &Cluster| {
+        [1, 2].map(|id| {
+            crate::decide::leaderless::is_irreplaceable(
+                &cluster.image,
+                cluster.partition(0),
+                BrokerId(id),
+            )
+        })
+    };
+    let mut cluster = Cluster::new(2, &[&[1, 2]]);
+    cluster.rules.min_insync_replicas = 1;
+    assert_eq!(irreplaceable(&cluster), [false, false]);
+    cluster.fence(2);
+    assert_eq!(irreplaceable(&cluster), [true, false]);
+    cluster.fence(1);
+    reboot(&mut cluster, 1, log(&[], -1, 0));
+    assert_eq!(irreplaceable(&cluster), [false, false]);
+    reboot(&mut cluster, 2, log(&[(0, 0)], 10, 10));
+    assert_eq!(irreplaceable(&cluster), [true, false]);
+}
+
+#[test]
 fn an_outdated_replica_does_not_replace_a_lost_disk_by_itself() {
     let mut cluster = Cluster::new(2, &[&[1, 2]]);
     cluster.rules.min_insync_replicas = 1;

@@ -150,14 +150,19 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    pub(crate) fn encode(self) -> [u8; 24] {
-        let mut bytes = [0; 24];
+    const BYTES: usize = 24;
+
+    /// Two copies, because a log without its mark loses its entries.
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let mut bytes = [0; Self::BYTES];
         seal(&mut bytes, MARK_MAGIC, [self.id, self.sequence], 0);
-        bytes
+        bytes.repeat(2)
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let ([id, sequence], _) = unseal(bytes, MARK_MAGIC, |_| 0)?;
+        let ([id, sequence], _) = bytes
+            .chunks(Self::BYTES)
+            .find_map(|it| unseal(it, MARK_MAGIC, |_| 0))?;
         Some(Self { id, sequence })
     }
 }

@@ -133,6 +133,10 @@ fn each_changed_byte_costs_no_record_or_is_reported() {
             let end = log.view().log_end_offset();
             assert_filled(log.view(), 0, end);
             assert!(end == 4 || !recovery.was_synced, "{path:?} at {position}");
+            assert!(
+                end == 4 || path == Path::new(JOURNAL),
+                "the mark at {position}"
+            );
             reports += usize::from(!recovery.was_synced);
         }
     }
