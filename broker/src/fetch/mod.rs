@@ -9,7 +9,7 @@
 //! - [`moved`]: sends a follower past the tiered records
 //! - [`nearest`]: whether a consumer should read elsewhere (KIP-392)
 //! - [`pass`]: the results of one fetch, and whether they are enough
-//! - [`timer`]: ends the waits of a session
+//! - [`scratch`], [`timer`]: the lists and the timer that the fetches of a session reuse
 //!
 //! **Invariant:** the cost of a fetch depends on the number of changed partitions, not on the size
 //! of the session. A response refers to file ranges, and holds no records.
@@ -21,6 +21,7 @@ mod moved;
 pub(crate) mod nearest;
 pub(crate) mod pass;
 pub(crate) mod reading;
+pub(crate) mod scratch;
 pub(crate) mod session;
 pub(crate) mod subscription;
 mod timer;

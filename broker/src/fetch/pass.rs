@@ -4,7 +4,7 @@
 //! is larger (KIP-74). Every token taken from the session is put back unless the partition had
 //! nothing to report, also if the client disconnects during the fetch.
 
-use std::{collections::VecDeque, future::poll_fn, mem, task::Poll, time::Duration, vec::Drain};
+use std::{future::poll_fn, mem, task::Poll, time::Duration, vec::Drain};
 
 use odradek_protocol::ErrorCode;
 use tokio::{task::coop, time::Instant};
@@ -13,9 +13,9 @@ use super::{
     lookup::{self, Read},
     nearest::Nearest,
     reading::{Reader, Reading, Room},
+    scratch::{Looked, Scratch},
     session::Session,
-    subscription::{Candidate, Resolve, TopicKey},
-    timer::Timer,
+    subscription::{Resolve, TopicKey},
 };
 use crate::disk::pool::DiskPool;
 
@@ -23,9 +23,6 @@ use crate::disk::pool::DiskPool;
 /// of its own would double the messages of a partition that gets single records. This is shorter
 /// than a failover, so that a new leader's high watermark is hardly older for it.
 pub(crate) const HIGH_WATERMARK_LINGER: Duration = Duration::from_millis(20);
-
-/// Between its fetches, a session keeps room for this many results.
-const RESULTS_KEPT: usize = 8;
 
 /// Checks the client's right to a topic. The error goes into the response.
 pub(crate) type MayRead<'a> = &'a (dyn Fn(&TopicKey) -> Result<(), ErrorCode> + Sync);
@@ -42,56 +39,6 @@ pub(crate) struct Limits<'a> {
     pub(crate) nearest: &'a Nearest,
     /// Whether a follower may learn of a commit a little later.
     pub(crate) high_watermark_lingers: bool,
-}
-
-/// A partition and the result of reading it.
-#[derive(Debug)]
-pub(crate) struct Looked {
-    pub(crate) candidate: Candidate,
-    pub(crate) reading: Reading,
-}
-
-impl Looked {
-    /// Whether the result has anything that the session's earlier responses did not have.
-    fn is_news(&self) -> bool {
-        self.reading.is_unfinished() || self.reading.told() != self.candidate.told
-    }
-
-    /// Whether at most the high watermark differs from the session's last response.
-    fn has_only_high_watermark(&self) -> bool {
-        let told = self.candidate.told;
-        !self.reading.is_unfinished()
-            && told.is_some_and(|it| it.log_start == self.reading.log_start)
-    }
-}
-
-/// The lists and the timer that each fetch of a session leaves to the next one.
-#[derive(Debug, Default)]
-pub(super) struct Scratch {
-    /// The tokens that were taken from the session, and are not read yet.
-    unread: VecDeque<usize>,
-    /// In the order in which the partitions first had something to report.
-    looked: Vec<Looked>,
-    /// By token: its index in `looked`, if the result there has that token. It is never cleared.
-    places: Vec<usize>,
-    timer: Timer,
-}
-
-impl Scratch {
-    fn result_of(&mut self, token: usize) -> Option<&mut Looked> {
-        let looked = self.looked.get_mut(*self.places.get(token)?)?;
-        (looked.candidate.token == token).then_some(looked)
-    }
-
-    fn push(&mut self, looked: Looked) {
-        let token = looked.candidate.token;
-        if self.places.len() <= token {
-            self.places.resize(token + self.unread.len(), 0);
-        }
-        self.places[token] = self.looked.len();
-        self.looked.reserve(self.unread.len());
-        self.looked.push(looked);
-    }
 }
 
 /// See the module's documentation.
@@ -250,11 +197,7 @@ impl<'a> Pass<'a> {
 impl Drop for Pass<'_> {
     fn drop(&mut self) {
         self.put_back(|_| true);
-        self.scratch.unread.clear();
-        self.scratch.looked.clear();
-        if RESULTS_KEPT < self.scratch.looked.capacity() {
-            self.scratch.looked = Vec::new();
-        }
+        self.scratch.clear();
         mem::swap(&mut self.scratch, &mut self.session.scratch.lock());
     }
 }

@@ -20,7 +20,7 @@ use std::{
 use odradek_protocol::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 
-use super::{interest::Interest, pass::Scratch, subscription::Subscription};
+use super::{interest::Interest, scratch::Scratch, subscription::Subscription};
 use crate::{diagnostics::gauge::Gauge, machine::random::Random};
 
 /// When the cache is full, a session that was idle for this long may be evicted for a new one.

@@ -1,8 +1,8 @@
 //! The one timer for all waits of a session's fetches.
 //!
 //! A new timer takes the runtime's lock twice, and costs two system calls if it is the earliest.
-//! This one stays set when its fetch ends. It usually fires too early for a later fetch, and is only
-//! then set again.
+//! This one stays set when its fetch ends. It usually fires too early for a later fetch, and is
+//! only then set again.
 
 use std::{
     pin::Pin,

@@ -19,7 +19,7 @@ use odradek_protocol::{LeaderEpoch, Offset};
 
 use crate::{
     aborted::AbortedTransactions,
-    error::{LogError, ReadError},
+    error::{LogError, OpenError, ReadError},
     leader_epoch::LeaderEpochCache,
     log::Log,
     producer_state::{ProducerLimits, ProducerState, ProducerSummary},
@@ -145,6 +145,24 @@ impl LogView {
 }
 
 impl Log {
+    /// Names the epoch of the record below `end`, if the first segment begins there. Replicas
+    /// cannot compare their logs if that epoch was lost with the epochs' file.
+    pub fn recall_history_epoch(&mut self, epoch: LeaderEpoch, end: i64) -> Result<(), OpenError> {
+        let state = &self.state;
+        if state.segments().first().base_offset() != end || self.view().epoch_at(end - 1).is_some()
+        {
+            return Ok(());
+        }
+        let mut epochs = LeaderEpochCache::default();
+        epochs.assign(epoch, end - 1);
+        for entry in state.epochs.read().entries() {
+            epochs.assign(entry.epoch, entry.start_offset);
+        }
+        epochs.save(&state.context, state.dir())?;
+        *state.epochs.write() = epochs;
+        Ok(())
+    }
+
     /// Drops all records, and continues at `offset` with the state of another replica.
     ///
     /// After a failure or a crash the log has a prefix of its old records, or it is empty and

@@ -14,6 +14,7 @@
 //! - `state`: the state that writer, readers and flusher share
 //! - [`flush`]: from the page cache to the disk; `synced`: whether each append went there
 //! - [`writeback`]: leaves a flush little to do; [`journal`]: one sync for the appends of many logs
+//! - `journaling`: a log's entries there, and their replay; `stray`: those of a log set aside
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
 //! - [`cleaner`]: compaction, which keeps the last record of each key
@@ -64,6 +65,7 @@ mod copy;
 mod expired;
 mod group;
 mod holes;
+mod journaling;
 mod open_options;
 mod pending_deletion;
 mod preallocation;
@@ -73,6 +75,7 @@ mod segment;
 mod segment_writer;
 mod segments;
 mod state;
+mod stray;
 mod swap;
 mod synced;
 mod truncate;

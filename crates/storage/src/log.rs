@@ -17,6 +17,7 @@ use crate::{
     config::LogConfig,
     error::{IoError, LogError, OpenError},
     flush::{LogFlusher, flush_for_writer, sync_to_unpin},
+    journal::of_log::JournaledLog,
     log_dir::{self, PartitionDir},
     pending_deletion::PendingDeletion,
     purge_point::PurgePoint,
@@ -52,7 +53,26 @@ impl Log {
         Self::open_with(context, options, Tolerance::MissingEnd)
     }
 
-    pub(crate) fn open_with(
+    /// Like [`open`](Self::open), but restores a flipped bit in the head of a batch, and passes
+    /// over other corrupt batches. [`Recovery::corrupt_from`] names the first of those.
+    pub fn salvage(
+        context: &LogContext,
+        options: &OpenOptions,
+    ) -> Result<(Self, Recovery), OpenError> {
+        let (mut tolerance, mut examined) = (Tolerance::None, Vec::new());
+        loop {
+            match Self::open_with(context, options.clone(), tolerance) {
+                Err(OpenError::Corrupt { path, .. }) if !examined.contains(&path) => {
+                    recovery::restore_bits(context, options, &path)?;
+                    examined.push(path);
+                    tolerance = Tolerance::CorruptBatches;
+                }
+                opened => return opened,
+            }
+        }
+    }
+
+    fn open_with(
         context: &LogContext,
         options: OpenOptions,
         tolerance: Tolerance,

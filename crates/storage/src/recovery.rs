@@ -32,6 +32,7 @@ use std::{ops::Range, sync::Arc};
 
 use odradek_protocol::records::{BatchError, HEADER_LEN};
 
+pub(crate) use self::salvage::restore_bits;
 use self::{
     epochs::learn_epochs,
     files::{SegmentFiles, find_segments},

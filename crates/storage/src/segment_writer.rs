@@ -173,8 +173,8 @@ impl SegmentWriter {
                 .iter()
                 .map(|batch| u64::from(batch.len()))
                 .sum::<u64>();
-        // A full segment then has no space to give back. A truncation can wait long for a busy disk,
-        // and the appends of other logs would wait with it.
+        // A full segment then has no space to give back. A truncation can wait long for a busy
+        // disk, and the appends of other logs would wait with it.
         let size_max = u64::from(
             config
                 .segment_bytes

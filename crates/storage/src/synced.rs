@@ -10,7 +10,7 @@ use std::{io::ErrorKind, path::PathBuf, sync::atomic::Ordering};
 use crate::{
     disk::{read_file, replace_file},
     error::{IoError, LogError, OpenError},
-    journal::Mark,
+    journal::{Mark, of_log::JournaledLog},
     log::Log,
     log_dir::PreviousStop,
     read::LogView,
@@ -93,7 +93,7 @@ impl Log {
             return Ok(());
         }
         if self.state.outlive_journal(i64::MAX)? {
-            self.state.forget_journaled();
+            self.state.journaled.forget();
             match self.write_mark() {
                 // A full disk must not stop a truncation.
                 Err(error) if error.is_no_space() => {}
@@ -111,7 +111,7 @@ impl Log {
         let (state, path) = (&self.state, self.mark_path());
         // The batches are synced even if a full disk keeps the recovery point from moving.
         state.outlive_journal(i64::MAX)?;
-        state.forget_journaled();
+        state.journaled.forget();
         match state.disk().remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(state.poison(IoError::on("remove", &path)(error)));

@@ -1,7 +1,7 @@
 //! Starts to write a part of a file to the disk, and waits for that, with `sync_file_range(2)`.
 //!
-//! Neither call makes anything durable. The safe `posix_fadvise` also starts writeback, but it drops
-//! the pages that followers and consumers are about to read, and nothing waits for it.
+//! Neither call makes anything durable. The safe `posix_fadvise` also starts writeback, but it
+//! drops the pages that followers and consumers are about to read, and nothing waits for it.
 
 use std::{
     ffi::{c_int, c_uint},

@@ -20,7 +20,8 @@ use crate::{
     },
 };
 
-/// `fdatasync` calls on segments and on the journal while `work` runs; `None` if tracing is not permitted.
+/// `fdatasync` calls on segments and on the journal while `work` runs; `None` if tracing is not
+/// permitted.
 fn syncs_during(broker: &Broker, work: impl FnOnce()) -> Option<usize> {
     let trace = Trace::begin(broker, "fdatasync,fsync")?;
     work();

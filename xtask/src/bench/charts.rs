@@ -82,7 +82,8 @@ pub(super) fn timeline(figures: &Figures) -> Option<String> {
         background(310),
         format!(
             "<text x='20' y='30' font-weight='bold'>{}: {TIMELINE}</text>\n\
-             <text x='70' y='292'>0 s</text><text x='660' y='292' text-anchor='end'>{seconds} s</text>\n",
+             <text x='70' y='292'>0 s</text>\
+             <text x='660' y='292' text-anchor='end'>{seconds} s</text>\n",
             bystander::TITLE
         ),
     ];

@@ -24,8 +24,9 @@ use crate::{
     fetch::{
         SessionCache, SessionId,
         nearest::Nearest,
-        pass::{Limits, Looked, MayRead, Pass},
+        pass::{Limits, MayRead, Pass},
         reading::{Reader, Reading},
+        scratch::Looked,
         session::Session,
         subscription::{PartitionKey, TopicKey, Wanted},
     },

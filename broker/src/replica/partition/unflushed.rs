@@ -5,7 +5,7 @@
 //! append wakes it.
 //!
 //! **Bound:** when `log.recovery.flush.bytes` are unflushed, the flusher starts, and appends
-//! continue. All appends wait at twice that size. Those of *heavy* topics wait a little earlier, and
+//! continue. All appends wait at twice that size. *Heavy* topics wait a little earlier, and
 //! also while the *backlog* of the [writeback](super::writeback) is above its limit. Each step of
 //! the disk then admits new bytes. A topic is light if it has far fewer unflushed bytes than the
 //! heaviest one.

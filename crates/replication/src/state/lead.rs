@@ -113,7 +113,7 @@ impl ReplicaState {
         self.commit();
     }
 
-    /// The records from this offset on must be synced before they are acknowledged, and are not yet.
+    /// The records from this offset on wait for a sync, which their acknowledgement needs.
     /// Followers may copy them meanwhile. Report this before their append, and in any role.
     pub fn awaits_sync_from(&mut self, offset: Option<i64>) {
         self.unsynced_from = offset;

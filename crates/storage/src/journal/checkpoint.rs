@@ -2,8 +2,8 @@
 
 use std::{mem, sync::Weak};
 
-use super::Journal;
-use crate::{error::LogError, state::LogState};
+use super::{Journal, of_log::JournaledLog};
+use crate::error::LogError;
 
 /// The frames up to one moment, and the logs that need them.
 #[derive(Debug)]
@@ -11,7 +11,7 @@ use crate::{error::LogError, state::LogState};
 pub struct JournalCheckpoint {
     tail: u64,
     /// Each with the end of its entries.
-    logs: Vec<(Weak<LogState>, i64)>,
+    logs: Vec<(Weak<dyn JournaledLog>, i64)>,
 }
 
 impl Journal {
@@ -30,8 +30,8 @@ impl Journal {
             queue.checkpoints += 1;
             (queue.ring.close(), mem::take(&mut queue.logs))
         };
-        let with_end = |log: Weak<LogState>| {
-            let end = log.upgrade().map_or(0, |it| it.journaled.end());
+        let with_end = |log: Weak<dyn JournaledLog>| {
+            let end = log.upgrade().map_or(0, |it| it.journaled().end());
             (log, end)
         };
         let logs: Vec<_> = logs.into_iter().map(with_end).collect();

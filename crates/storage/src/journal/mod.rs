@@ -8,7 +8,7 @@
 //! - `format`: the bytes; `ring`: their places; `file`: their writes.
 //! - `checkpoint`: frees the frames whose logs are flushed.
 //! - `start`, `scan`: the journal of the last process.
-//! - `of_log`: the side of one log, with the replay; `stray`: of a log that is set aside.
+//! - `of_log`: the side of one log.
 //!
 //! **Invariants:**
 //! - The entries of a log continue its synced records without a gap.
@@ -24,7 +24,6 @@ pub(crate) mod of_log;
 mod ring;
 mod scan;
 mod start;
-mod stray;
 #[cfg(test)]
 mod tests;
 
@@ -41,12 +40,11 @@ use parking_lot::Mutex;
 
 pub use self::checkpoint::JournalCheckpoint;
 pub(crate) use self::format::Mark;
-use self::{file::JournalFile, format::BLOCK_BYTES, ring::Ring, scan::Found};
+use self::{file::JournalFile, format::BLOCK_BYTES, of_log::JournaledLog, ring::Ring, scan::Found};
 use crate::{
     disk::Disk,
     error::{IoError, LogError},
     log_dir::DirHealth,
-    state::LogState,
 };
 
 /// The name of the journal in its log directory.
@@ -64,7 +62,7 @@ const SPARE_PARTS: u64 = 16;
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct Journal {
-    disk: Arc<dyn Disk>,
+    pub(crate) disk: Arc<dyn Disk>,
     path: PathBuf,
     health: Arc<DirHealth>,
     /// The id of the file, if this process creates it.
@@ -93,7 +91,7 @@ struct Stored {
 struct Queue {
     ring: Ring,
     /// The logs that have added entries since the last checkpoint began.
-    logs: Vec<Weak<LogState>>,
+    logs: Vec<Weak<dyn JournaledLog>>,
     /// The number of checkpoints that have begun.
     checkpoints: u64,
     /// Whether the file exists, and has no entry of the last process.

@@ -24,10 +24,10 @@ const SEQUENCE_GAP: u64 = 1 << 32;
 
 /// The entries of one log.
 #[derive(Debug)]
-pub(super) struct Inherited {
-    pub(super) entries: Vec<Entry>,
+pub(crate) struct Inherited {
+    pub(crate) entries: Vec<Entry>,
     /// Whether no synced entry can be missing.
-    pub(super) is_complete: bool,
+    pub(crate) is_complete: bool,
 }
 
 impl Journal {
@@ -91,7 +91,7 @@ impl Journal {
     }
 
     /// The entries that the last process has left for the log with this name and mark.
-    pub(super) fn inherited(&self, log: &[u8], mark: Mark) -> Result<Inherited, IoError> {
+    pub(crate) fn inherited(&self, log: &[u8], mark: Mark) -> Result<Inherited, IoError> {
         let stored = self.read()?;
         let header = stored.file.as_ref().map(|it| it.header);
         let header = header.filter(|it| it.id == mark.id);
@@ -110,7 +110,7 @@ impl Journal {
     }
 
     /// The batches of an [inherited](Self::inherited) entry.
-    pub(super) fn batches_of(&self, entry: &Entry) -> Result<Bytes, IoError> {
+    pub(crate) fn batches_of(&self, entry: &Entry) -> Result<Bytes, IoError> {
         let handle = self.stored.lock().file.as_ref().map(|it| it.handle.clone());
         let mut bytes = vec![0; (entry.positions.end - entry.positions.start) as usize];
         let read = handle.map(|it| it.read_exact_at(&mut bytes, entry.positions.start));

@@ -8,18 +8,13 @@
 
 use std::{io::IoSlice, ops::Range, path::Path, sync::Arc};
 
-use odradek_protocol::{
-    LeaderEpoch,
-    records::{BatchError, BatchHeader, HEADER_LEN},
-};
+use odradek_protocol::records::{BatchError, BatchHeader, HEADER_LEN};
 
-use super::{Opening, Recovery, Tolerance, files::find_segments};
+use super::{Opening, Tolerance, files::find_segments};
 use crate::{
     context::LogContext,
     disk::{DiskFile, OpenMode},
     error::{IoError, OpenError, ReadError},
-    leader_epoch::LeaderEpochCache,
-    log::Log,
     open_options::OpenOptions,
     scan::{BatchAt, BatchWalk},
     segment::{LOG_SUFFIX, Segment, segment_path},
@@ -30,45 +25,6 @@ const HEAD_BYTES: usize = 96;
 
 /// Each bit of the head costs one checksum of the batch.
 const BATCH_BYTES_MAX: u32 = 16 << 20;
-
-impl Log {
-    /// Like [`open`](Self::open), but restores a flipped bit in the head of a batch, and passes over
-    /// other corrupt batches. [`Recovery::corrupt_from`] names the first of those.
-    pub fn salvage(
-        context: &LogContext,
-        options: &OpenOptions,
-    ) -> Result<(Self, Recovery), OpenError> {
-        let (mut tolerance, mut examined) = (Tolerance::None, Vec::new());
-        loop {
-            match Self::open_with(context, options.clone(), tolerance) {
-                Err(OpenError::Corrupt { path, .. }) if !examined.contains(&path) => {
-                    restore_bits(context, options, &path)?;
-                    examined.push(path);
-                    tolerance = Tolerance::CorruptBatches;
-                }
-                opened => return opened,
-            }
-        }
-    }
-
-    /// Names the epoch of the record below `end`, if the first segment begins there. Replicas
-    /// cannot compare their logs if that epoch was lost with the epochs' file.
-    pub fn recall_history_epoch(&mut self, epoch: LeaderEpoch, end: i64) -> Result<(), OpenError> {
-        let state = &self.state;
-        if state.segments().first().base_offset() != end || self.view().epoch_at(end - 1).is_some()
-        {
-            return Ok(());
-        }
-        let mut epochs = LeaderEpochCache::default();
-        epochs.assign(epoch, end - 1);
-        for entry in state.epochs.read().entries() {
-            epochs.assign(entry.epoch, entry.start_offset);
-        }
-        epochs.save(&state.context, state.dir())?;
-        *state.epochs.write() = epochs;
-        Ok(())
-    }
-}
 
 impl Opening<'_> {
     /// The position and the offset after the synced damage that begins at `position` and `offset`,
@@ -140,7 +96,11 @@ fn batch_after(
 }
 
 /// Reads a whole segment, and durably restores the heads that one flipped bit has damaged.
-fn restore_bits(context: &LogContext, options: &OpenOptions, path: &Path) -> Result<(), OpenError> {
+pub(crate) fn restore_bits(
+    context: &LogContext,
+    options: &OpenOptions,
+    path: &Path,
+) -> Result<(), OpenError> {
     let (disk, dir) = (context.disk().as_ref(), &options.dir);
     let found = find_segments(disk, dir)?.into_iter();
     let mut found = found.skip_while(|it| segment_path(dir, it.base_offset, LOG_SUFFIX) != path);

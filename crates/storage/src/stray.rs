@@ -8,10 +8,10 @@ use std::{
     path::Path,
 };
 
-use super::{Journal, Mark};
 use crate::{
     disk::{OpenMode, read_file},
     error::{IoError, OpenError},
+    journal::{Journal, Mark},
     log::Log,
     synced,
 };
@@ -62,7 +62,7 @@ impl Journal {
 
 impl Log {
     /// Appends the batches that were [handed over](Journal::hand_over), and returns their bytes.
-    pub(super) fn replay_handed_over(&mut self, now_ms: i64) -> Result<u64, OpenError> {
+    pub(crate) fn replay_handed_over(&mut self, now_ms: i64) -> Result<u64, OpenError> {
         let path = self.state.dir().join(FILE_NAME);
         let batches = match read_file(self.state.disk(), &path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
