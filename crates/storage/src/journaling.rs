@@ -122,13 +122,10 @@ impl Log {
         Ok(replayed)
     }
 
+    /// The batches are synced even if a full disk keeps the recovery point from moving.
     pub(crate) fn flush_replayed(&mut self, now_ms: i64) -> Result<(), OpenError> {
-        let end = self.flush(now_ms);
-        let end = end.map_err(|error| self.replay_error(error.is_no_space(), error))?;
-        if end < self.state.log_end_offset() {
-            return Err(self.replay_error(true, AppendError::NoSpace));
-        }
-        Ok(())
+        let flushed = self.flush(now_ms).map(drop);
+        flushed.map_err(|error| self.replay_error(error.is_no_space(), error))
     }
 
     /// Appends the batches that continue the log, and returns their bytes.

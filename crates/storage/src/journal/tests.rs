@@ -285,6 +285,25 @@ fn a_folder_that_was_set_aside_comes_back_with_its_records_or_says_that_it_lacks
     }
 }
 
+#[test]
+fn a_log_that_has_its_journaled_records_opens_on_a_full_disk() {
+    let (process, mut log) = Process::with_entries();
+    // The next flush needs room for this epoch.
+    let mut context = from_client();
+    context.leader_epoch = context.leader_epoch.next();
+    assert!(
+        !log.append_group(&[request(batch(4, 1, 10))], context)
+            .flush_required
+    );
+    process.sync();
+    process.disk.fill();
+    let next = Process::on(process.disk.clone(), PreviousStop::ProcessDied);
+    assert!(next.open("t-0").0.view().has_unflushed());
+    next.disk.set_total_bytes(u64::MAX);
+    assert!(next.context.journal.resume(&[]).unwrap());
+    assert_filled(next.after_power_loss().open("t-0").0.view(), 0, 5);
+}
+
 /// A file whose reads fail if they include this position.
 #[derive(Debug)]
 struct BadSector(Arc<dyn DiskFile>, u64);
