@@ -3,27 +3,38 @@
 //! No thread and no log waits meanwhile. Followers copy the records during the leader's sync, and
 //! the appends that arrive during one sync share the next.
 //!
+//! A fetcher that a sync has released brings new records one round trip later. It would just miss
+//! the next sync, and wait for two. So that sync waits for it, for at most half a sync's time.
+//!
 //! **Invariant:** until its entry is synced, a record is not acknowledged, not committed by this
 //! replica, and not reported in a fetch of this replica.
 
-use std::sync::{Arc, Weak};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use odradek_replication::Failure;
 use odradek_storage::{
     error::AppendError as LogAppendError,
     journal::{Journal, Ticket},
 };
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::{sync::watch, time::Instant};
 
 use super::{Partition, PartitionServices, unflushed::Wake, writer::Answers};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
+
+/// A sync never waits longer for fetchers, however long the last one has lasted.
+const GATHER_MAX: Duration = Duration::from_millis(5);
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct JournalSyncs {
     journal: Arc<Journal>,
     state: Mutex<State>,
+    /// Notified when the last expected fetcher is back.
+    are_back: Condvar,
     /// Changes when waiting partitions have gone on. `false` once a sync has failed.
     is_working: watch::Sender<bool>,
 }
@@ -33,6 +44,42 @@ struct State {
     waiting: Vec<Waiting>,
     /// When the job for the next sync was scheduled, if there is one.
     busy_since: Option<Instant>,
+    fetchers: Fetchers,
+}
+
+/// The fetchers that wait for a sync, and the ones that the next sync waits for.
+#[derive(Debug, Default)]
+struct Fetchers {
+    waiting: Vec<Ticket>,
+    expected: usize,
+    expected_until: Option<Instant>,
+}
+
+impl Fetchers {
+    /// A sync has ended, which took this long.
+    fn release(&mut self, journal: &Journal, took: Duration, now: Instant) {
+        self.expected = self
+            .waiting
+            .extract_if(.., |it| journal.has_synced(*it))
+            .count();
+        self.expected_until = Some(now + GATHER_MAX.min(took / 2));
+    }
+
+    /// Returns whether this was the last expected one.
+    fn arrive(&mut self, ticket: Ticket) -> bool {
+        self.waiting.push(ticket);
+        let is_last = self.expected == 1;
+        self.expected = self.expected.saturating_sub(1);
+        is_last
+    }
+
+    /// How long the next sync may still wait.
+    fn time_left(&self, now: Instant) -> Option<Duration> {
+        let until = self
+            .expected_until
+            .filter(|it| 0 < self.expected && now < *it)?;
+        Some(until - now)
+    }
 }
 
 #[derive(Debug)]
@@ -48,12 +95,16 @@ impl JournalSyncs {
         Self {
             journal,
             state: Mutex::default(),
+            are_back: Condvar::new(),
             is_working: watch::Sender::new(true),
         }
     }
 
     /// Resolves when these entries are synced, or with `false` when they never will be.
     pub(crate) async fn until_synced(&self, ticket: Ticket) -> bool {
+        if *self.is_working.borrow() && self.state.lock().fetchers.arrive(ticket) {
+            self.are_back.notify_one();
+        }
         let is_decided = |is_working: &bool| !is_working || self.journal.has_synced(ticket);
         // Never fails: `self` has the sender.
         let _ = self.activity().wait_for(is_decided).await;
@@ -67,6 +118,14 @@ impl JournalSyncs {
 
     pub(super) fn busy_since(&self) -> Option<Instant> {
         self.state.lock().busy_since
+    }
+
+    /// Blocks until the expected fetchers are back, or late.
+    fn gather(&self) {
+        let mut state = self.state.lock();
+        if let Some(left) = state.fetchers.time_left(Instant::now()) {
+            self.are_back.wait_for(&mut state, left);
+        }
     }
 
     /// Lets the partitions go on whose entries are synced. After a failure, the others fail.
@@ -104,9 +163,10 @@ impl PartitionServices {
     }
 
     fn sync_journal_once(&self) {
-        let (syncs, began) = (&self.journal, Instant::now());
+        let syncs = &self.journal;
         syncs.release(false);
-        let has_work = syncs.journal.has_work();
+        syncs.gather();
+        let (has_work, began) = (syncs.journal.has_work(), Instant::now());
         let synced = syncs.journal.sync();
         match &synced {
             Ok(()) if has_work => self.metrics.log_flushed(began.elapsed()),
@@ -115,6 +175,12 @@ impl PartitionServices {
             }
             _ => {}
         }
+        let now = Instant::now();
+        syncs
+            .state
+            .lock()
+            .fetchers
+            .release(&syncs.journal, now - began, now);
         syncs.release(synced.is_err());
         if syncs.journal.needs_checkpoint() {
             self.unflushed.wake(Wake::FlushNow);

@@ -183,3 +183,33 @@ async fn a_second_crash_does_not_hide_records_that_the_first_start_has_cut() {
         assert!(!replica.state(odradek_replication::ReplicaState::is_synced));
     }
 }
+
+#[tokio::test]
+async fn a_sync_waits_briefly_for_the_fetchers_that_the_last_one_has_released() {
+    let broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_journal(true);
+    let reply = enqueue(&partition, records(&["x"]));
+    until(|| partition.view().awaited_ticket().is_some()).await;
+    let ticket = partition.view().awaited_ticket().unwrap();
+    broker.disk.hold_journal(false);
+    reply.await.unwrap().unwrap();
+
+    let (journal, now) = (
+        &broker.replicas().logs.context.journal,
+        super::Instant::now(),
+    );
+    let (mut fetchers, took) = (super::Fetchers::default(), super::GATHER_MAX);
+    fetchers.release(journal, took, now);
+    assert_eq!(
+        fetchers.time_left(now),
+        None,
+        "a broker that follows nobody"
+    );
+    assert_eq!([(); 2].map(|()| fetchers.arrive(ticket)), [false, false]);
+    fetchers.release(journal, took, now);
+    assert_eq!(fetchers.time_left(now), Some(took / 2));
+    assert_eq!(fetchers.time_left(now + took / 2), None);
+    assert_eq!([(); 2].map(|()| fetchers.arrive(ticket)), [false, true]);
+    assert_eq!(fetchers.time_left(now), None);
+}
