@@ -50,6 +50,15 @@ impl LogSlice {
         loop {
             let batch = match walk.next_batch() {
                 Ok(Some(batch)) => batch,
+                // The last batch overlaps the one after the slice.
+                Ok(None)
+                    if sound
+                        .zip(self.end_offset)
+                        .is_some_and(|(it, end)| end < it.1) =>
+                {
+                    sound = before_last.or(sound);
+                    break;
+                }
                 Ok(None) => return Ok(self),
                 Err(error) if sound.is_none() => return Err(error),
                 Err(_) => break,

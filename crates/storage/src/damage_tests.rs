@@ -347,3 +347,29 @@ fn a_log_without_local_records_keeps_the_recalled_epoch_of_its_history() {
     log.recall_history_epoch(LeaderEpoch(3), 10).unwrap();
     assert_eq!(log.view().epoch_of_last_record(), Some(LeaderEpoch(3)));
 }
+
+#[test]
+fn a_consumer_of_a_compacted_log_never_takes_a_raised_offset_for_a_gap() {
+    let (place, log) = filled();
+    let log = reopened(&place, log);
+    for (batch, wanted) in
+        (1..BATCHES).flat_map(|it| (it..=BATCHES).map(move |wanted| (it, wanted)))
+    {
+        flip(&place, batch, 7, 64);
+        let request = ReadRequest {
+            offset: 0,
+            upper_offset: BATCHES + 100,
+            max_bytes: 128 * wanted as u32,
+            at_least_one: true,
+        };
+        let Ok(Located::Slice(slice)) = log.view().locate_on_disk(&request) else {
+            panic!("the first batch is sound");
+        };
+        assert_eq!(
+            i64::from(slice.verified(true).unwrap().len),
+            128 * batch,
+            "{wanted}"
+        );
+        flip(&place, batch, 7, 64);
+    }
+}

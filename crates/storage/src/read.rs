@@ -391,6 +391,8 @@ fn find_end(
         let position = entry.position;
         end = start_of(segment, &BatchAt { position, header });
     }
+    // A raised base offset looks like a gap, and overlaps what follows.
+    let (mut before_gap, mut following) = (None, segment.positions.end());
     // An unreadable batch ends the slice. The error is reported when a read starts at that batch.
     while let Ok(Some(batch)) = walk.next_batch() {
         let next = start_of(segment, &batch);
@@ -399,13 +401,19 @@ fn find_end(
             if next == end {
                 segment.positions.remember_served(end, cuts);
             }
+            following = next;
             break;
         }
         if next.relative_offset < end.relative_offset {
+            following = next;
             break;
         }
+        before_gap = Some(end).filter(|it| *it != next);
         end = end_of(segment, &batch);
     }
+    let end = before_gap
+        .filter(|_| following.relative_offset < end.relative_offset)
+        .unwrap_or(end);
     let file = segment.handle()?;
     Ok(Located::Slice(slice(
         segment,
