@@ -13,6 +13,7 @@ use odradek_storage::leader_epoch::EpochEnd;
 use tokio::time::Instant;
 
 use super::{
+    moved,
     nearest::Nearest,
     reading::{Reader, Reading},
     subscription::Wanted,
@@ -155,6 +156,9 @@ fn divergence(
         return Err(ErrorCode::OffsetOutOfRange);
     }
     let is_follower = matches!(reader, Reader::Follower(_));
+    if is_follower && moved::cannot_compare(partition, wanted) {
+        return Err(ErrorCode::OffsetOutOfRange);
+    }
     match compare(
         partition.view(),
         wanted.fetch_offset,

@@ -24,13 +24,27 @@ pub(super) fn new_start(partition: &Partition, wanted: &Wanted, error: ErrorCode
     let local_start = partition.local_start().0;
     let must_move = match error {
         ErrorCode::None => log.end <= tiered_end,
-        ErrorCode::OffsetOutOfRange => is_blank || log.end < local_start,
+        ErrorCode::OffsetOutOfRange => {
+            is_blank || log.end < local_start || cannot_compare(partition, wanted)
+        }
         _ => false,
     };
     // Without the epoch of the last record, the follower would stay blank.
     let has_epoch = partition.view().epoch_at(tiered_end - 1).is_some();
     let is_local = (local_start..=partition.view().log_end_offset()).contains(&tiered_end);
     (must_move && is_local && has_epoch).then_some(tiered_end)
+}
+
+/// Whether a follower's log ends with a tiered record whose epoch this log has lost. The follower
+/// may have other records there, so it must not continue.
+pub(super) fn cannot_compare(partition: &Partition, wanted: &Wanted) -> bool {
+    let end = wanted.fetch_offset;
+    end == partition.local_start().0
+        && partition.view().epoch_at(end - 1).is_none()
+        && partition
+            .pointer()
+            .and_then(|it| it.history())
+            .is_some_and(|it| it.start < end && end < it.end)
 }
 
 /// The state that a follower installs at `offset`. Cancellation safe.

@@ -202,7 +202,11 @@ pub(crate) fn numbers(numbers: std::ops::Range<i64>) -> Vec<String> {
     numbers.map(|it| it.to_string()).collect()
 }
 
-fn offset_of(broker: &Broker, topic: &str, timestamp: i64) -> ListOffsetsPartitionResponse {
+pub(crate) fn offset_of(
+    broker: &Broker,
+    topic: &str,
+    timestamp: i64,
+) -> ListOffsetsPartitionResponse {
     let asked = ListOffsetsPartition {
         timestamp,
         ..Default::default()

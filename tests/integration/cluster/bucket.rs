@@ -4,11 +4,14 @@ use std::fs;
 
 use odradek_client::admin::topics::NewTopic;
 use odradek_harness::wait;
+use odradek_protocol::messages::list_offsets::LATEST_TIERED_TIMESTAMP;
 
 use super::{Cluster, NODES, place};
 use crate::{
     broker::admin_port::metric,
-    bucket::{Bucket, QUICK, TIERED, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
+    bucket::{
+        Bucket, QUICK, TIERED, cluster_id, offset_of, tier_when, wait_for_backup, wait_until_tiered,
+    },
     librdkafka::client::{read_to_end, send_all, values},
 };
 use crate::{bucket::files_in, cli::said};
@@ -239,6 +242,38 @@ async fn brokers_show_the_configs_of_the_active_controller_and_name_their_own() 
         (tiers.iter().all(|it| it["deletion"]["delay_ms"] == *delay) && warning.count() == 2)
             .then_some(())
     });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_last_replica_without_its_epochs_leads_and_accepts_no_log_that_it_cannot_compare() {
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket, &[("tier.backup.fold.ms", "100")]);
+    create(&cluster, &[1, 2]).await;
+    send_all(&cluster.producer(), "t", Some(0), &values("old", 20)).await;
+    wait_until_tiered(cluster.broker(1), "t", 20);
+    let keys = "min.insync.replicas=1,local.retention.ms=3600000";
+    let arguments = format!("configs --alter --topic t --add-config {keys}");
+    assert_eq!(said(cluster.broker(1), &arguments, "").0, 0);
+    assert!(cluster.broker_mut(2).stop().success());
+    send_all(&cluster.producer(), "t", Some(0), &values("new", 5)).await;
+    wait::until("the bucket has all records", || {
+        (offset_of(cluster.broker(1), "t", LATEST_TIERED_TIMESTAMP).offset == 24).then_some(())
+    });
+    assert!(cluster.broker_mut(1).stop().success());
+    let epochs = cluster
+        .broker(1)
+        .log_dir()
+        .join("t-0/leader-epoch-checkpoint");
+    fs::write(epochs, "corrupt").unwrap();
+
+    for node in [1, 2] {
+        cluster.broker_mut(node).start_again();
+    }
+    cluster.wait_for("t", |it| it.isr.len() == 2).await;
+    let after_history = format!("t-0/{:020}.log", 25);
+    assert!(cluster.broker(2).log_dir().join(after_history).exists());
+    let read = read_to_end(cluster.broker(1), "t", 0, &[]);
+    assert_eq!(read, [texts("old", 20), texts("new", 5)].concat());
 }
 
 async fn repair_from_a_follower(is_away: bool) {

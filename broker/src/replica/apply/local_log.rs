@@ -218,7 +218,7 @@ fn recover(
         }
         opened => opened?,
     };
-    if is_irreplaceable
+    if (is_irreplaceable || log.assignment.is_electable)
         && options.history_start.is_some()
         && let Some(pointer) = &log.assignment.in_bucket.pointer
         && let Some(epoch) = LeaderEpoch::from_wire(pointer.last_epoch)
@@ -281,11 +281,8 @@ pub(super) fn rename_to_stray(
     logs: &Logs,
     partition: &TopicPartition,
 ) -> Result<String, SetAsideError> {
-    if let Err(error) = logs
-        .context
-        .journal
-        .hand_over(&logs.dir.partition_path(partition))
-    {
+    let path = logs.dir.partition_path(partition);
+    if let Err(error) = logs.context.journal.hand_over(&path) {
         let error = ErrorChain(&error);
         tracing::warn!(%partition, %error, "a log is set aside without its records in the journal");
     }
