@@ -3,7 +3,6 @@
     clippy::struct_excessive_bools,
     reason = "independent fields of the API"
 )]
-
 #![expect(
     unreachable_pub,
     reason = "the derived schema repeats the structure in a function"
