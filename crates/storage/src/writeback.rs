@@ -49,14 +49,14 @@ impl DirtyRange {
         }
     }
 
-    /// Waits until the disk has the range. A failure has the same effect as that of a flush.
+    /// Waits until the disk has the range, unless a flush is doing so. A failure has the same
+    /// effect as that of a flush.
     pub fn wait(&self) {
         let (Some(log), Some(segment)) = (self.log.upgrade(), self.segment.upgrade()) else {
             return;
         };
         // The kernel reports a failure only once, so no sync may run meanwhile.
-        if segment.unsynced_handle(self.positions.end).is_some()
-            && let _flushing = log.flushing.lock()
+        if let Some(_flushing) = log.flushing.try_lock()
             && let Some(file) = segment.unsynced_handle(self.positions.end)
             && let Err(source) = file.await_writeback(self.positions())
         {
