@@ -34,7 +34,10 @@ impl Budgets {
         let keys = [
             ("queued.max.request.bytes", self.request_bytes),
             ("log.recovery.flush.bytes", self.unflushed_bytes),
-            ("log.journal.bytes", self.journal_bytes.or(Some(JOURNAL_BYTES))),
+            (
+                "log.journal.bytes",
+                self.journal_bytes.or(Some(JOURNAL_BYTES)),
+            ),
         ];
         keys.into_iter()
             .filter_map(|(key, value)| Some(format!("{key}={}", value?)))
