@@ -9,6 +9,8 @@ use odradek_text::Excerpt;
 
 /// The key with the URL.
 pub const URL: &str = "tier.url";
+/// The key with the URL for replication through a bucket.
+pub const RELAY_URL: &str = "tier.relay.url";
 const ENDPOINT: &str = "tier.endpoint";
 const ACCOUNT: &str = "tier.account";
 const CREDENTIALS: &str = "tier.credentials";
@@ -93,7 +95,9 @@ pub enum Credentials {
 /// The checked `tier.*` keys that reach a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreSettings {
-    /// `tier.url`.
+    /// [`URL`] or [`RELAY_URL`], for messages.
+    pub url_key: &'static str,
+    /// The value of that key.
     pub url: String,
     /// The kind of the store.
     pub provider: Provider,
@@ -120,6 +124,8 @@ pub struct StoreSettings {
 pub struct S3Settings {
     /// `tier.s3.checksum.enable`.
     pub has_checksums: bool,
+    /// Whether the signature of a request covers its body, which takes a SHA-256 too.
+    pub signs_payload: bool,
     /// `tier.s3.virtual.hosted.enable`.
     pub is_virtual_hosted: bool,
     /// `tier.s3.sse.kms.key.id`.
@@ -154,6 +160,7 @@ impl S3Settings {
         }
         Ok(Self {
             has_checksums: !is("tier.s3.checksum.enable", "false"),
+            signs_payload: true,
             is_virtual_hosted,
             kms_key: key("tier.s3.sse.kms.key.id"),
             sts_endpoint,
@@ -183,16 +190,40 @@ impl SettingError {
 impl StoreSettings {
     /// `None` if `tier.url` is not set.
     pub fn read(key: Lookup<'_>, variable: Lookup<'_>) -> Result<Option<Self>, SettingError> {
+        Self::read_at(URL, key, variable)
+    }
+
+    /// The store of `tier.relay.url`; `None` if that key is not set.
+    ///
+    /// The relay has its own CRC, so its uploads save the CPU time of SHA-256. The bucket of
+    /// `tier.url` keeps its settings, because it may have Object Lock.
+    pub fn read_relay(key: Lookup<'_>, variable: Lookup<'_>) -> Result<Option<Self>, SettingError> {
+        let Some(mut relay) = Self::read_at(RELAY_URL, key, variable)? else {
+            return Ok(None);
+        };
+        let tier = Self::read(key, variable).ok().flatten();
+        if tier.is_none_or(|it| it.provider != relay.provider || it.bucket != relay.bucket) {
+            relay.s3.has_checksums = false;
+            relay.s3.signs_payload = false;
+        }
+        Ok(Some(relay))
+    }
+
+    fn read_at(
+        url_key: &'static str,
+        key: Lookup<'_>,
+        variable: Lookup<'_>,
+    ) -> Result<Option<Self>, SettingError> {
         let filled =
             |value: Option<String>| Some(value?.trim().to_owned()).filter(|it| !it.is_empty());
         let (key, variable) = (
             |name: &str| filled(key(name)),
             |name: &str| filled(variable(name)),
         );
-        let Some(url) = key(URL) else {
+        let Some(url) = key(url_key) else {
             return Ok(None);
         };
-        let (provider, bucket, prefix) = parse_url(&url)?;
+        let (provider, bucket, prefix) = parse_url(url_key, &url)?;
         let (endpoint, account) = (key(ENDPOINT), key(ACCOUNT));
         if endpoint.as_deref().is_some_and(|it| !is_endpoint(it)) {
             let remedy = "write it as https://host or http://host:port, without a user";
@@ -211,7 +242,7 @@ impl StoreSettings {
             ));
         }
         Ok(Some(Self {
-            credentials: credentials(provider, &key, &variable).or_else(|error| {
+            credentials: credentials(url_key, provider, &key, &variable).or_else(|error| {
                 match error.remedy {
                     SET_BY_THE_CLOUD => Ok(Credentials::Incomplete(error)),
                     _ => Err(error),
@@ -221,6 +252,7 @@ impl StoreSettings {
             region: key("tier.region").or_else(|| variable("AWS_REGION")),
             ca_file: key(CA_FILE).map(PathBuf::from),
             endpoint: endpoint.map(|it| it.trim_end_matches('/').to_owned()),
+            url_key,
             url,
             provider,
             bucket,
@@ -245,10 +277,10 @@ fn has_ip_address(endpoint: &str) -> bool {
     host.starts_with('[') || host.parse::<Ipv4Addr>().is_ok()
 }
 
-fn parse_url(url: &str) -> Result<(Provider, String, String), SettingError> {
+fn parse_url(url_key: &'static str, url: &str) -> Result<(Provider, String, String), SettingError> {
     let remedy = "write s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or \
                   file:///FOLDER. The address of a server belongs in tier.endpoint";
-    let refuse = |what: &str| Err(SettingError::new(URL, what, remedy));
+    let refuse = |what: &str| Err(SettingError::new(url_key, what, remedy));
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let provider = match scheme.to_ascii_lowercase().as_str() {
         "s3" => Provider::S3,
@@ -271,6 +303,7 @@ fn parse_url(url: &str) -> Result<(Provider, String, String), SettingError> {
 }
 
 fn credentials(
+    url_key: &str,
     provider: Provider,
     key: Lookup<'_>,
     variable: Lookup<'_>,
@@ -293,7 +326,7 @@ fn credentials(
         (None, _) => {
             return Err(SettingError::new(
                 CREDENTIALS,
-                "tier.url needs this key",
+                format!("{url_key} needs this key"),
                 remedy,
             ));
         }
@@ -321,7 +354,7 @@ fn credentials(
             authority: variable("AZURE_AUTHORITY_HOST"),
         },
         (Some(other), _) => {
-            let what = format!("\"{}\" does not fit tier.url", Excerpt(other));
+            let what = format!("\"{}\" does not fit {url_key}", Excerpt(other));
             return Err(SettingError::new(CREDENTIALS, what, remedy));
         }
     })

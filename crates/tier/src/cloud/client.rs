@@ -20,7 +20,7 @@ use super::{
     http::{CONNECT_TIME_MAX, Connector, REQUEST_TIME_MAX},
     keys::Keys,
 };
-use crate::settings::{CA_FILE, Credentials, Provider, SettingError, StoreSettings, URL};
+use crate::settings::{CA_FILE, Credentials, Provider, SettingError, StoreSettings};
 
 /// The client repeats a request only briefly. The broker tries again later, and reports the failure
 /// meanwhile.
@@ -44,14 +44,18 @@ pub(super) fn build(
         Provider::S3 => s3(settings, keys, http).map(|it| Arc::new(it) as Arc<dyn ObjectStore>),
         Provider::Google => google(settings, keys, http),
         Provider::Azure => azure(settings, keys, http),
-        Provider::Folder => return folder(&settings.bucket),
+        Provider::Folder => return folder(settings),
     };
     built.map_err(|error| {
         let what = format!(
             "cannot make a client for the store: {}",
             super::describe(&error)
         );
-        SettingError::new(URL, what, "check the tier.* keys and the credentials")
+        SettingError::new(
+            settings.url_key,
+            what,
+            "check the tier.* keys and the credentials",
+        )
     })
 }
 
@@ -144,6 +148,7 @@ pub(super) fn s3(
         .into_iter()
         .filter_map(|(key, value)| Some((key, value?)));
     let mut builder = AmazonS3Builder::new()
+        .with_unsigned_payload(!own.signs_payload)
         .with_virtual_hosted_style_request(own.is_virtual_hosted)
         .with_bucket_name(&settings.bucket)
         .with_client_options(options(settings))
@@ -211,10 +216,11 @@ fn azure(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built
 
 /// The folder need not exist yet: the first write creates it, and a share that is not mounted must
 /// not stop the start.
-fn folder(path: &str) -> Result<Arc<dyn ObjectStore>, SettingError> {
+fn folder(settings: &StoreSettings) -> Result<Arc<dyn ObjectStore>, SettingError> {
+    let path = &settings.bucket;
     if fs::metadata(path).is_ok_and(|it| !it.is_dir()) {
         return Err(SettingError::new(
-            URL,
+            settings.url_key,
             format!("{path} is a file"),
             "name a folder",
         ));

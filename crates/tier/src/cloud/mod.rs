@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 use self::keys::Keys;
 use crate::{
     names::CHECKPOINTS,
-    settings::{Credentials, Provider, SettingError, StoreSettings, URL},
+    settings::{Credentials, Provider, SettingError, StoreSettings},
     store::{Call, Listed, Listing, Store, StoreError, Upload},
 };
 
@@ -91,7 +91,7 @@ impl CloudStore {
         };
         let prefix = Path::parse(prefix).map_err(|_| {
             SettingError::new(
-                URL,
+                settings.url_key,
                 "the path has an empty part, . or ..",
                 "write the plain path",
             )

@@ -6,7 +6,10 @@ use std::{
 };
 
 use super::*;
-use crate::owners;
+use crate::{
+    owners,
+    settings::{RELAY_URL, URL},
+};
 
 fn open(keys: &[(&str, &str)]) -> CloudStore {
     let find = |name: &str| {
@@ -14,7 +17,9 @@ fn open(keys: &[(&str, &str)]) -> CloudStore {
             .find(|it| it.0 == name)
             .map(|it| it.1.to_owned())
     };
-    CloudStore::open(&StoreSettings::read(&find, &|_| None).unwrap().unwrap()).unwrap()
+    let relay = StoreSettings::read_relay(&find, &|_| None).unwrap();
+    let tier = StoreSettings::read(&find, &|_| None).unwrap();
+    CloudStore::open(&relay.or(tier).unwrap()).unwrap()
 }
 
 #[tokio::test]
@@ -151,6 +156,18 @@ async fn a_refusal_that_never_ends_by_itself_names_its_cause() {
         error_of("403 Forbidden", "InvalidObjectState").await,
         StoreError::Archived("k".to_owned())
     );
+}
+
+#[tokio::test]
+async fn the_relay_hashes_its_uploads_only_for_the_bucket_of_the_backup() {
+    for (url, is_hashed) in [("s3://other/prefix", false), ("s3://bucket/other", true)] {
+        let keys = [(RELAY_URL, url)];
+        let (store, serving, _folder) = answering("403 Forbidden", "AccessDenied", &keys);
+        store.create("k", Bytes::new()).await.unwrap_err();
+        let head = serving.join().unwrap();
+        assert_eq!(head.contains("x-amz-checksum-sha256"), is_hashed, "{head}");
+        assert_eq!(head.contains("UNSIGNED-PAYLOAD"), !is_hashed, "{head}");
+    }
 }
 
 #[tokio::test]
