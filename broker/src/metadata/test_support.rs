@@ -45,7 +45,7 @@ pub(crate) async fn start_alone(
     let rules = ControllerRules {
         elections,
         internal_topics: Vec::new(),
-        policy: PolicyGuard::new(ConfigMap::new(), &mut Registry::default()),
+        policy: PolicyGuard::new(ConfigMap::new(), false, &mut Registry::default()),
     };
     let machine = Machine::real();
     Metadata::start(

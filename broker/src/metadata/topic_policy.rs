@@ -1,4 +1,5 @@
 //! Decides the requests of clients that the topic policy limits, and counts and logs its refusals.
+//! The same requests must pass [`zone_configs`].
 //!
 //! Mirrors, restores and the controller's own moves do not come through here, so they are exempt.
 
@@ -14,6 +15,7 @@ use odradek_metadata::{
         policy_rules::Violation,
         reassign_partitions::{Reassignment, reassign_partitions},
         topic_policy::TopicPolicy,
+        zone_configs,
     },
     records::Record,
 };
@@ -37,13 +39,14 @@ struct RuleLabels {
 #[derive(Debug)]
 pub(crate) struct PolicyGuard {
     file: ConfigMap,
+    has_relay_store: bool,
     refusals: Family<RuleLabels, Counter>,
     lines: KeyedLogLimiter,
 }
 
 impl PolicyGuard {
     /// `file` is the result of `Config::topic_policy`.
-    pub(crate) fn new(file: ConfigMap, registry: &mut Registry) -> Self {
+    pub(crate) fn new(file: ConfigMap, has_relay_store: bool, registry: &mut Registry) -> Self {
         let refusals = Family::<RuleLabels, Counter>::default();
         registry.register(
             "odradek_topic_policy_refusals",
@@ -52,6 +55,7 @@ impl PolicyGuard {
         );
         Self {
             file,
+            has_relay_store,
             refusals,
             lines: KeyedLogLimiter::default(),
         }
@@ -73,6 +77,7 @@ impl PolicyGuard {
         let decided = create_topics(image, topics, rules, || random.uuid());
         let each = decided.into_iter().map(|topic| {
             let topic = topic?;
+            zone_configs::check(image, &topic.records, self.has_relay_store)?;
             self.report(policy.check_creation(&topic)).map(|()| topic)
         });
         each.collect()
@@ -101,6 +106,7 @@ impl PolicyGuard {
         let decided = alter_configs(image, alterations, &Schema);
         let each = alterations.iter().zip(decided).map(|(asked, records)| {
             let records = records?;
+            zone_configs::check(image, &records, self.has_relay_store)?;
             let checked = policy.admit_configs(&asked.resource, &records);
             self.report(checked).map(|()| records)
         });

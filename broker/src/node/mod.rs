@@ -119,10 +119,11 @@ impl Node {
             let listed = static_quorum.as_ref().map(|it| it.own_address().to_owned());
             let addresses = voter_addresses(config, listed.unwrap_or(controller_address));
             joins_later = matches!(&founders, Founders::Voters(voters) if voters.is_empty());
+            let has_relay_store = config.relay.store.is_some();
             let rules = ControllerRules {
                 elections: config.topic_defaults.election_rules(),
                 internal_topics: internal_topic::all(config),
-                policy: PolicyGuard::new(config.topic_policy(), registry),
+                policy: PolicyGuard::new(config.topic_policy(), has_relay_store, registry),
             };
             let (path, dialler) = (dir.path(), dialler.clone());
             Metadata::start(machine, path, dialler, founders, addresses, rules).await

@@ -81,6 +81,13 @@ a topic does not set a key, it uses the value of the broker key. If the broker k
 the topic key has no effect either. Its value is still checked as in Kafka, stored and shown.
 The broker and the tools warn when you set such a key to another value than its default.
 
+Only Odradek has `replication.path` and `leader.racks`. Mirrors leave both alone, and a restore
+brings both back. A change to these values is refused below `metadata.version` 31, and also:
+
+- `replication.path=bucket`: on an internal topic, if the active controller has no bucket for it, or
+  if the registered brokers have fewer than two racks.
+- A list in `leader.racks`: if it names a rack twice, or no rack of a registered broker.
+
 | Key | Broker key or default |
 |---|---|
 ";

@@ -19,6 +19,7 @@
 //! - [`monitoring`]: the limits of metrics, and the detection of stalls.
 //! - [`audit`]: the audit log.
 //! - [`tier`]: the bucket, the backup and a restore.
+//! - [`relay`]: replication through a bucket.
 //! - [`mirror`]: the credentials and the pace of mirrors.
 //! - [`quorum`]: whether this node votes on the metadata, and with whom.
 //! - `roles`: the keys that differ on a controller-only node.
@@ -49,6 +50,7 @@ pub mod monitoring;
 pub mod problem;
 pub mod quorum;
 pub mod raw;
+pub mod relay;
 mod roles;
 pub mod schema;
 mod secrets;
@@ -121,6 +123,8 @@ pub struct Config {
     pub console: Option<ConsoleConfig>,
     /// The bucket and the backup.
     pub tier: TierConfig,
+    /// Replication through a bucket.
+    pub relay: relay::RelayConfig,
     /// The settings of all mirrors.
     pub mirror: mirror::MirrorConfig,
     /// Sockets, threads, and memory for requests in flight.

@@ -410,3 +410,45 @@ fn unbounded_and_automatic_values_become_none() {
     assert_eq!(config.network.send_buffer_bytes, None);
     assert_eq!(config.admin_listener, None);
 }
+
+#[test]
+fn the_relay_borrows_the_store_of_the_backup_except_in_a_rehearsal() {
+    let (tier, own) = ("tier.url=file:///a\n", "tier.relay.url=file:///b\n");
+    let rehearsal = "tier.restore.cluster.id=x\ntier.restore.rehearsal=true\n";
+    for (lines, expected) in [
+        (["", "", ""], None),
+        ([tier, "", ""], Some("/a")),
+        (["", own, ""], Some("/b")),
+        ([tier, own, ""], Some("/b")),
+        ([tier, "", rehearsal], None),
+        ([tier, own, rehearsal], Some("/b")),
+    ] {
+        let folder = config(&lines.concat()).relay.store.map(|it| it.bucket);
+        assert_eq!(folder.as_deref(), expected, "{lines:?}");
+    }
+    assert!(config(own).tier.store.is_none());
+}
+
+#[test]
+fn a_mistake_in_the_store_of_the_relay_names_its_key_once() {
+    check_refused("tier.relay.url=ftp://a", &["tier.relay.url", "unknown"]);
+    check_refused("tier.relay.url=s3://a", &["tier.relay.url needs"]);
+    check_refused(
+        "tier.relay.url=s3://a\ntier.url=s3://b",
+        &["tier.credentials"],
+    );
+}
+
+#[test]
+fn the_times_of_the_relay_stay_far_below_the_lag_limit() {
+    for (text, expected) in [
+        ("", (250, 1000)),
+        ("replica.lag.time.max.ms=1200", (100, 200)),
+    ] {
+        let found = config(text).relay;
+        assert_eq!(
+            (found.interval.as_millis(), found.wait.as_millis()),
+            expected
+        );
+    }
+}

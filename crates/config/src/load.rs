@@ -23,7 +23,9 @@ use crate::{
     monitoring::Monitoring,
     problem::{Problem, Problems, Warning},
     quorum::{self, QuorumRole},
-    raw, roles, secrets,
+    raw,
+    relay::RelayConfig,
+    roles, secrets,
     security::{self, ADMIN_LISTENER, Authorization, ListenerSecurity, Peers},
     settings::Settings,
     sizing::{self, Memory},
@@ -189,6 +191,7 @@ pub(super) fn build(
         security::resolve_http(&settings, "admin.ssl.enable", ADMIN_LISTENER, &mut problems);
     let console = console(&settings, listeners.as_ref(), &security, &mut problems);
     let tier = TierConfig::read(&settings, surroundings, &mut problems);
+    let relay = RelayConfig::read(&settings, surroundings, &tier, &mut problems);
     check_bootstrap(&settings, &quorum, listeners.as_ref(), &mut problems);
     let directory = data_folder(&settings, surroundings, &mut problems);
     let (Some(listeners), Some(directory), true) = (listeners, directory, problems.is_empty())
@@ -209,6 +212,7 @@ pub(super) fn build(
         admin_tls,
         console,
         tier,
+        relay,
         directory,
     };
     let config = Config::assemble(node, settings);
@@ -254,6 +258,7 @@ struct Node {
     admin_tls: Option<TlsSettings>,
     console: Option<ConsoleConfig>,
     tier: TierConfig,
+    relay: RelayConfig,
     directory: PathBuf,
 }
 
@@ -270,6 +275,7 @@ impl Config {
             admin_tls,
             console,
             tier,
+            relay,
             directory,
         } = node;
         Self {
@@ -284,6 +290,7 @@ impl Config {
             admin_tls,
             console,
             tier,
+            relay,
             admin_token_file: settings.text("admin.token.file").map(PathBuf::from),
             mirror: crate::mirror::MirrorConfig::new(&settings),
             monitoring: Monitoring::new(&settings),
@@ -320,6 +327,7 @@ impl Config {
             admin_tls: self.admin_tls.clone(),
             console: self.console.clone(),
             tier: self.tier.clone(),
+            relay: self.relay.clone(),
             directory: self.storage.directory.clone(),
         };
         Self::assemble(node, settings)

@@ -7,7 +7,13 @@
 
 use std::collections::BTreeMap;
 
-use odradek_metadata::{ConfigMap, decide::election::ElectionRules};
+use odradek_metadata::{
+    ConfigMap,
+    decide::{
+        election::ElectionRules,
+        zone_configs::{BUCKET, DEFAULT_REPLICATION_PATH, LEADER_RACKS, REPLICATION_PATH},
+    },
+};
 use odradek_protocol::records::{Compression, TimestampType, recompress::TargetCompression};
 use odradek_storage::config::{LogConfig, Retention, Tiering};
 
@@ -98,7 +104,7 @@ const fn own(name: &'static str, kind: Kind, default: &'static str) -> TopicKey 
     }
 }
 
-/// Every topic key of Kafka 4.3, and those for dead letters and late uploads, sorted by name.
+/// Every topic key of Kafka 4.3, and those for dead letters, late uploads and zones, by name.
 pub const TOPIC_KEYS: &[TopicKey] = &[
     key("cleanup.policy", "log.cleanup.policy"),
     key("compression.gzip.level", "compression.gzip.level"),
@@ -112,6 +118,7 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
     key("flush.ms", "log.flush.interval.ms"),
     own("follower.replication.throttled.replicas", Kind::List, ""),
     key("index.interval.bytes", "log.index.interval.bytes"),
+    own(LEADER_RACKS, Kind::List, ""),
     own("leader.replication.throttled.replicas", Kind::List, ""),
     key("local.retention.bytes", "log.local.retention.bytes"),
     key("local.retention.ms", "log.local.retention.ms"),
@@ -138,6 +145,7 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
     own(IS_COPY_DISABLED, Kind::Boolean, "false"),
     own("remote.log.delete.on.disable", Kind::Boolean, "false"),
     own(IS_TIERED, Kind::Boolean, "false"),
+    key(REPLICATION_PATH, DEFAULT_REPLICATION_PATH),
     key("retention.bytes", "log.retention.bytes"),
     key("retention.ms", "log.retention.ms"),
     key("segment.bytes", "log.segment.bytes"),
@@ -182,6 +190,10 @@ impl TopicKey {
             }
             Fallback::Own(..) if self.name == TAKES_DEAD_LETTERS => {
                 "Whether share groups may write their dead letters to this topic."
+            }
+            Fallback::Own(..) if self.name == LEADER_RACKS => {
+                "Odradek only: the racks in which the topic's leaders should be, the best first. \
+                 If none has an in-sync replica, a replica in another rack leads."
             }
             Fallback::Own(..) => {
                 "The throttled replicas, as partition:broker,…, or * for all. The broker key \
@@ -241,7 +253,12 @@ impl TopicKey {
             value: value.to_owned(),
             expected,
         };
+        let written = split_list(value);
         let value = self.kind().canonical(value).map_err(refuse)?;
+        // The order matters here, so a duplicate is a mistake.
+        if self.name == LEADER_RACKS && split_list(&value).ne(written) {
+            return Err(refuse("a list that names each rack once".to_owned()));
+        }
         if self.name.ends_with(".replication.throttled.replicas") && !is_replica_list(&value) {
             return Err(refuse(
                 "* or a list of replicas as partition:broker,partition:broker".to_owned(),
@@ -397,6 +414,13 @@ impl TopicDefaults {
             overrides,
         }
         .number("min.insync.replicas")
+    }
+
+    /// Whether a topic with these overrides asks for replication through the bucket. The caller
+    /// checks that the topic is not internal, and that the cluster can relay.
+    pub fn is_relayed(&self, overrides: &ConfigMap) -> bool {
+        let own = overrides.get(REPLICATION_PATH).map(|value| &**value);
+        own.or_else(|| self.get(REPLICATION_PATH)) == Some(BUCKET)
     }
 
     /// The log settings of a topic with these overrides. An invalid override, which [`check`] would
@@ -606,6 +630,26 @@ mod tests {
         );
         assert_eq!(config.segment_bytes, 2_000_000);
         assert_eq!(defaults.min_insync_replicas(&overrides), 2);
+    }
+
+    #[test]
+    fn a_topic_is_relayed_by_its_own_key_or_else_by_the_default() {
+        for (file, own, expected) in [
+            ("", None, false),
+            ("", Some("bucket"), true),
+            ("default.replication.path=bucket", None, true),
+            ("default.replication.path=bucket", Some("direct"), false),
+        ] {
+            let overrides: ConfigMap = own.map(|it| (REPLICATION_PATH, it)).into_iter().collect();
+            assert_eq!(defaults(file).is_relayed(&overrides), expected, "{own:?}");
+        }
+    }
+
+    #[test]
+    fn leader_racks_keep_their_order_and_have_no_duplicates() {
+        assert_eq!(check(LEADER_RACKS, " b , a,").unwrap(), "b,a");
+        assert_eq!(check(LEADER_RACKS, "").unwrap(), "");
+        assert!(check(LEADER_RACKS, "a,b, a").is_err());
     }
 
     #[test]

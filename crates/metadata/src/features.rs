@@ -98,6 +98,9 @@ pub const TOPIC_POLICIES: i16 = 31;
 /// The first level at which forwarded requests and the owners of dead letters have a user's groups.
 pub const GROUP_ACLS: i16 = 31;
 
+/// The first level at which every node obeys `replication.path` and `leader.racks`.
+pub const ZONES: i16 = 31;
+
 /// The number that the first versions of this program gave to the first level. It is still in their
 /// logs.
 const FIRST_AS_WRITTEN_ONCE: i16 = 1;

@@ -49,12 +49,14 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
         | "remote.storage.enable" => (Copy, Skip),
         // These keys are about the brokers and the bucket of one cluster.
         "follower.replication.throttled.replicas"
+        | "leader.racks"
         | "leader.replication.throttled.replicas"
         | "min.insync.replicas"
         | "remote.copy.lag.bytes"
         | "remote.copy.lag.ms"
         | "remote.log.copy.disable"
         | "remote.log.delete.on.disable"
+        | "replication.path"
         | "unclean.leader.election.enable"
         // See `redpanda_tiering`.
         | "redpanda.remote.delete"

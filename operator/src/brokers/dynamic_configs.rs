@@ -20,6 +20,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     (THROTTLED_RATES[1], "9223372036854775807"),
     ("audit.events", "login,change,denial"),
     ("broker.traffic.weight", "100"),
+    ("default.replication.path", "direct"),
     ("errors.deadletterqueue.auto.create.topics.enable", "false"),
     ("errors.deadletterqueue.topic.name.prefix", "dlq."),
     ("log.cleaner.backoff.ms", "15000"),

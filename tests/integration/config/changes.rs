@@ -344,6 +344,8 @@ fn type_name(number: i8) -> &'static str {
 /// The described keys that Kafka's list lacks, apart from those of the bucket.
 const OWN_KEYS: &[&str] = &[
     "errors.deadletterqueue.group.enable",
+    "leader.racks",
+    "replication.path",
     "admin.bootstrap",
     "admin.listener",
     "admin.ssl.enable",
@@ -375,6 +377,7 @@ const OWN_KEYS: &[&str] = &[
     "console.schema.registry.url",
     "console.ssl.enable",
     "controller.listener.plaintext",
+    "default.replication.path",
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "follower.replication.throttled.rate",
@@ -392,6 +395,9 @@ const OWN_KEYS: &[&str] = &[
     "metrics.topics.max",
     "mirror.config.dir",
     "mirror.sync.interval.ms",
+    "replication.bucket.interval.ms",
+    "replication.bucket.min.bytes",
+    "replication.bucket.wait.ms",
     "request.stall.timeout.ms",
     "sasl.oauthbearer.groups.claim.name",
     "share.coordinator.state.topic.prune.interval.ms",

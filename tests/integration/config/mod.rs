@@ -7,3 +7,4 @@ mod groups;
 mod loggers;
 mod startup;
 mod topic_policies;
+mod zones;

@@ -16,7 +16,7 @@ const TOPIC: &str = "configs --alter --entity-type topics --entity-name t";
 const CREATE: &str = "topics --create --topic t";
 
 /// Runs a tool. It must succeed if `refusal` is empty, and otherwise fail with that text.
-fn expect(broker: &Broker, command: &str, options: &str, refusal: &str) {
+pub(super) fn expect(broker: &Broker, command: &str, options: &str, refusal: &str) {
     let (code, out, error) = said(broker, &format!("{command} {options}"), "");
     let text = format!("{out}{error}");
     assert_eq!(code == 0, refusal.is_empty(), "{options}: {text}");

@@ -9,6 +9,7 @@ mod log;
 mod mirror;
 mod monitoring;
 mod quotas;
+mod relay;
 mod replication;
 mod schema_registry;
 mod security;
@@ -56,6 +57,7 @@ pub const SECTIONS: &[(&str, &[Key])] = &[
     ("Producers and consumers", CLIENTS),
     ("Quotas", quotas::KEYS),
     ("Replicas", replication::KEYS),
+    ("Replication through a bucket", relay::KEYS),
     ("Consumer groups", GROUPS),
     ("Groups with the consumer protocol", consumer_groups::KEYS),
     ("Share groups", share_groups::KEYS),

@@ -7,6 +7,7 @@
 //! - [`alter_configs`]: changes the configuration of topics and brokers
 //! - [`create_topics`], [`create_partitions`], [`delete_topics`]: create, extend and delete topics
 //! - [`topic_policy`]: the limits that an operator sets for topics; [`policy_rules`]: their keys
+//! - [`zone_configs`]: refuses a replication path or leader racks that the cluster cannot obey
 //! - `placement`: chooses the brokers of new partitions
 //! - [`producer_ids`]: blocks of ids for idempotent producers
 //! - [`acls`], [`scram`]: ACLs and SCRAM credentials
@@ -78,6 +79,7 @@ pub mod topic_restore;
 pub mod unreachable_leaders;
 pub mod unregistration;
 pub mod update_features;
+pub mod zone_configs;
 
 use odradek_protocol::ErrorCode;
 use thiserror::Error;

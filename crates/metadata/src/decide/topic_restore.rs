@@ -23,9 +23,10 @@ use crate::{
         Refusal,
         alter_configs::ConfigSchema,
         create_topics::{NewTopic, TopicRules, create_topics},
+        zone_configs,
     },
     features::{METADATA_VERSION, RESTORE_POINTS},
-    image::{MetadataImage, Phase, TopicImage},
+    image::{ConfigMap, MetadataImage, Phase, TopicImage},
     origin::Origin,
     records::Record,
     tier_records::{Hold, Pointer, RestoredEnd},
@@ -116,6 +117,7 @@ pub fn start(
     };
     let mut created =
         create_topics(image, &[new_topic(request, source)], rules, new_id).remove(0)?;
+    check_overrides(image, &created.name, &created.configs, source)?;
     check_space(image, &created.records, source)?;
     let mut pointers = Vec::new();
     for record in &mut created.records {
@@ -209,6 +211,24 @@ fn restored_end(source: &Source, old: &Pointer) -> RestoredEnd {
         aborted: ends.flat_map(|it| it.aborted.clone()).collect(),
         ..RestoredEnd::default()
     }
+}
+
+/// The configs of the backup come back in any cluster, but those that the request changes must fit.
+fn check_overrides(
+    image: &MetadataImage,
+    name: &str,
+    wanted: &ConfigMap,
+    source: &Source,
+) -> Result<(), Refusal> {
+    // The owner of a bucket can relay through it.
+    let has_store = true;
+    let old = source.image.configs.of_topic(&source.topic.name);
+    for (key, value) in wanted {
+        if old.get(key) != Some(value) {
+            zone_configs::check_topic(image, name, key, value, has_store)?;
+        }
+    }
+    Ok(())
 }
 
 fn new_topic(request: &NewRestore, source: &Source) -> NewTopic {

@@ -364,10 +364,12 @@ fn configs_follow_the_source_except_those_about_our_brokers() {
     const DEFAULT: i8 = 5;
     let source = [
         ("cleanup.policy", "delete", DEFAULT),
+        ("leader.racks", "", DEFAULT),
         ("local.retention.ms", "-2", DEFAULT),
         ("message.downconversion.enable", "false", SET_ON_TOPIC),
         ("message.format.version", "2.8-IV1", DEFAULT),
         ("min.insync.replicas", "3", SET_ON_TOPIC),
+        ("replication.path", "bucket", SET_ON_TOPIC),
         ("retention.ms", "-1", DEFAULT),
         ("segment.bytes", "14", SET_ON_TOPIC),
         ("segment.ms", "9", DEFAULT),
@@ -381,7 +383,13 @@ fn configs_follow_the_source_except_those_about_our_brokers() {
         },
     );
     let here = ConfigMap::from_iter(
-        ["local.retention.ms", "min.insync.replicas", "segment.ms"].map(|it| (it, "2")),
+        [
+            "leader.racks",
+            "local.retention.ms",
+            "min.insync.replicas",
+            "segment.ms",
+        ]
+        .map(|it| (it, "2")),
     );
     let found = compare(
         &source,
