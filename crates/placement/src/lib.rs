@@ -7,7 +7,8 @@
 //!
 //! The rules, in order of priority:
 //! 1. No broker gets two replicas of one partition.
-//! 2. Each partition has its replicas on as many racks as possible, evenly.
+//! 2. Each partition has its replicas on as many racks as possible, evenly. The racks of
+//!    [`LeaderRacks`] get theirs first, and the best of them leads.
 //! 3. Within a topic, all brokers lead about the same number of partitions, and have about the same
 //!    number of replicas. If one broker fails, different brokers take over its partitions, so that
 //!    no single one gets all its load.
@@ -25,6 +26,7 @@
 
 pub mod load;
 pub mod moves;
+mod pinning;
 mod racks;
 mod replacement;
 pub mod space;
@@ -32,6 +34,8 @@ pub mod space;
 use std::collections::BTreeMap;
 
 use thiserror::Error;
+
+pub use pinning::LeaderRacks;
 
 /// A broker that may get replicas, with its current load.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,6 +61,8 @@ pub struct NewPartitions<'a> {
     pub replication_factor: usize,
     /// The brokers of each partition that the topic has already, preferred leader first.
     pub existing: &'a [Vec<i32>],
+    /// The topic's `leader.racks`.
+    pub leader_racks: LeaderRacks<'a>,
 }
 
 /// There are fewer brokers than replicas, or no broker is active.
@@ -127,9 +133,9 @@ impl Placement {
                 brokers,
             });
         }
-        self.begin_topic(new.existing);
+        self.begin_topic(new.existing, new.leader_racks);
         let placed = (0..new.count).map(|_| {
-            let chosen = self.choose(new.replication_factor);
+            let chosen = self.choose(new.replication_factor, new.leader_racks);
             self.add_to_topic(&chosen);
             self.add_to_brokers(&chosen);
             let ids = chosen.iter().map(|at| self.candidates[*at].broker.id);
@@ -138,7 +144,7 @@ impl Placement {
         Ok(placed.collect())
     }
 
-    fn begin_topic(&mut self, existing: &[Vec<i32>]) {
+    fn begin_topic(&mut self, existing: &[Vec<i32>], leader_racks: LeaderRacks<'_>) {
         for candidate in &mut self.candidates {
             candidate.topic = TopicShare::default();
         }
@@ -152,24 +158,28 @@ impl Placement {
             .iter()
             .map(|replicas| replicas.iter().filter_map(position).collect())
             .collect();
-        for replicas in known {
+        for mut replicas in known {
+            leader_racks.put_first(&mut replicas, |at| {
+                self.candidates[at].broker.rack.as_deref()
+            });
             self.add_to_topic(&replicas);
         }
     }
 
     /// The positions of the brokers for one more partition, leader first.
-    fn choose(&self, replication_factor: usize) -> Vec<usize> {
+    fn choose(&self, replication_factor: usize, leader_racks: LeaderRacks<'_>) -> Vec<usize> {
         let count = self.candidates.len();
         let mut chosen: Vec<usize> = Vec::with_capacity(replication_factor);
         let mut on_rack = vec![0; count];
         while chosen.len() < replication_factor {
             let free = (0..count).filter(|at| !chosen.contains(at));
             let next = match chosen.first() {
-                None => free.min_by_key(|at| self.burden_of_leader(*at)),
+                None => free.min_by_key(|at| self.burden_of_leader(*at, leader_racks)),
                 Some(leader) => free.min_by_key(|at| {
                     let Candidate { broker, rack, .. } = &self.candidates[*at];
                     let burden = self.burden_of_follower(*leader, *at);
-                    (broker.is_away, on_rack[*rack], burden)
+                    let rank = leader_racks.rank_beside(broker.rack.as_deref(), on_rack[*rack]);
+                    (broker.is_away, on_rack[*rack], rank, burden)
                 }),
             };
             let next = next.expect("there are at least as many brokers as replicas");
@@ -186,10 +196,11 @@ impl Placement {
     }
 
     /// The sort key for choosing a leader. The smallest wins.
-    fn burden_of_leader(&self, at: usize) -> impl Ord + use<> {
+    fn burden_of_leader(&self, at: usize, leader_racks: LeaderRacks<'_>) -> impl Ord + use<> {
         let Candidate { broker, topic, .. } = &self.candidates[at];
         (
             broker.is_away,
+            leader_racks.rank(broker.rack.as_deref()),
             topic.leaders,
             topic.replicas,
             broker.leaders,

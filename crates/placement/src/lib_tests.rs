@@ -18,6 +18,7 @@ fn new_partitions(count: usize, replication_factor: usize) -> NewPartitions<'sta
         count,
         replication_factor,
         existing: &[],
+        leader_racks: LeaderRacks::default(),
     }
 }
 

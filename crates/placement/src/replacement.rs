@@ -2,23 +2,24 @@
 //!
 //! The other replicas of the partition do not move.
 
-use super::Placement;
+use super::{LeaderRacks, Placement};
 
 impl Placement {
     /// The broker that replaces `leaving` in the `replicas` of a partition; `None` if every running
     /// broker has a replica already. `of_topic` are the replicas of all partitions of the topic.
     ///
-    /// The rack with the fewest other replicas comes first, then the broker with the fewest
-    /// partitions of the topic, and then the one with the fewest partitions of all topics. Also
-    /// `None` if no broker of those racks `has_space`.
+    /// The rack with the fewest other replicas comes first, then a listed rack without a replica,
+    /// then the broker with the fewest partitions of the topic, and then the one with the fewest
+    /// partitions of all topics. Also `None` if no broker of those racks `has_space`.
     pub fn replace(
         &mut self,
         replicas: &[i32],
         leaving: i32,
         of_topic: &[Vec<i32>],
+        leader_racks: LeaderRacks<'_>,
         has_space: impl Fn(i32) -> bool,
     ) -> Option<i32> {
-        self.begin_topic(of_topic);
+        self.begin_topic(of_topic, leader_racks);
         let leads = replicas.first() == Some(&leaving);
         let others = || {
             self.candidates
@@ -33,6 +34,7 @@ impl Placement {
             let candidate = &self.candidates[*at];
             let on_rack =
                 others().filter(|it| it.rack == candidate.rack && it.broker.id != leaving);
+            let on_rack = on_rack.count();
             let (topic, broker) = (&candidate.topic, &candidate.broker);
             let leaders = if leads {
                 (topic.leaders, broker.leaders)
@@ -40,7 +42,8 @@ impl Placement {
                 (0, 0)
             };
             (
-                on_rack.count(),
+                on_rack,
+                leader_racks.rank_beside(broker.rack.as_deref(), on_rack),
                 !has_space(broker.id),
                 leaders.0,
                 topic.replicas,
@@ -61,7 +64,7 @@ impl Placement {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Broker, Placement};
+    use crate::{Broker, LeaderRacks, Placement};
 
     fn broker(id: i32, rack: &str, replicas: usize) -> Broker {
         Broker {
@@ -82,10 +85,22 @@ mod tests {
         ];
         let mut placement = Placement::new(brokers);
         let topic = [vec![1, 2]];
-        assert_eq!(placement.replace(&[1, 2], 2, &topic, |_| true), Some(4));
-        assert_eq!(placement.replace(&[1, 2], 1, &topic, |_| true), Some(3));
-        assert_eq!(placement.replace(&[1, 2], 1, &topic, |id| id != 3), Some(4));
-        assert_eq!(placement.replace(&[1, 2], 2, &topic, |id| id != 4), None);
+        assert_eq!(
+            placement.replace(&[1, 2], 2, &topic, LeaderRacks::default(), |_| true),
+            Some(4)
+        );
+        assert_eq!(
+            placement.replace(&[1, 2], 1, &topic, LeaderRacks::default(), |_| true),
+            Some(3)
+        );
+        assert_eq!(
+            placement.replace(&[1, 2], 1, &topic, LeaderRacks::default(), |id| id != 3),
+            Some(4)
+        );
+        assert_eq!(
+            placement.replace(&[1, 2], 2, &topic, LeaderRacks::default(), |id| id != 4),
+            None
+        );
     }
 
     #[test]
@@ -95,7 +110,7 @@ mod tests {
         let mut placement = Placement::new(brokers.take(3));
         let mut topic = vec![vec![4, 1]; 6];
         for at in 0..topic.len() {
-            let new = placement.replace(&topic[at], 4, &topic, |_| true);
+            let new = placement.replace(&topic[at], 4, &topic, LeaderRacks::default(), |_| true);
             topic[at][0] = new.unwrap_or_default();
         }
         let of = |id| topic.iter().filter(|replicas| replicas[0] == id).count();
@@ -109,6 +124,9 @@ mod tests {
             ..broker(3, "a", 0)
         };
         let mut placement = Placement::new([broker(1, "a", 0), broker(2, "a", 0), away]);
-        assert_eq!(placement.replace(&[1, 2], 1, &[], |_| true), None);
+        assert_eq!(
+            placement.replace(&[1, 2], 1, &[], LeaderRacks::default(), |_| true),
+            None
+        );
     }
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use crate::{
+    LeaderRacks,
     moves::{self, Goal, Host, Move, NoRoom},
     space::{Disk, Space},
 };
@@ -53,6 +54,8 @@ pub struct Partition {
     pub bytes: Option<u64>,
     /// `None` until its replicas have measured for long enough.
     pub traffic: Option<Traffic>,
+    /// The topic's `leader.racks`, which may prefer another leader than the first replica.
+    pub leader_racks: Option<String>,
 }
 
 /// The traffic of clients with one partition, in bytes per second.
@@ -106,6 +109,10 @@ pub struct Change {
 }
 
 impl Partition {
+    pub(super) fn pin(&self) -> LeaderRacks<'_> {
+        LeaderRacks::of(self.leader_racks.as_ref())
+    }
+
     /// Its move to these brokers.
     pub fn move_to(&self, to: Vec<i32>) -> Move<'_> {
         Move {
@@ -157,6 +164,7 @@ impl Cluster {
             replicas: it.replicas.clone(),
             bytes: it.bytes.unwrap_or(0),
             wanted: wanted(it),
+            leader_racks: it.pin(),
         });
         let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());
         moves::plan_within(&hosts, &partitions, goal, &self.space())
@@ -205,17 +213,25 @@ impl Cluster {
         };
         let mut all: BTreeMap<_, _> = self.brokers.iter().map(|it| (it.id, empty)).collect();
         let sum = |sum: Option<u64>, more: Option<u64>| Some(sum?.saturating_add(more?));
+        let rack_of = |id: i32| self.brokers.iter().find(|it| it.id == id)?.rack.as_deref();
         for partition in &self.partitions {
-            for (place, id) in partition.replicas.iter().enumerate() {
+            let leader = partition
+                .pin()
+                .preferred(partition.replicas.iter().copied(), rack_of);
+            for id in &partition.replicas {
                 let Some(usage) = all.get_mut(id) else {
                     continue;
                 };
-                let traffic = partition.traffic.map(|it| match place {
-                    0 => it.of_leader(partition.replicas.len()),
-                    _ => it.of_follower(),
+                let leads = leader == Some(*id);
+                let traffic = partition.traffic.map(|it| {
+                    if leads {
+                        it.of_leader(partition.replicas.len())
+                    } else {
+                        it.of_follower()
+                    }
                 });
                 usage.replicas += 1;
-                usage.leaders += usize::from(place == 0);
+                usage.leaders += usize::from(leads);
                 usage.bytes = sum(usage.bytes, partition.bytes);
                 usage.traffic = sum(usage.traffic, traffic);
             }

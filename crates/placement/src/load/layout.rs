@@ -50,6 +50,8 @@ struct Spot<'a> {
     partition: &'a Partition,
     /// Preferred leader first.
     hosts: Vec<usize>,
+    /// The preferred leader before the plan.
+    first_before: Option<usize>,
     leader: Load,
     follower: Load,
 }
@@ -76,6 +78,8 @@ pub(super) struct Transfer {
 pub(super) struct Layout<'a> {
     /// Sorted by id.
     pub(super) hosts: Vec<Host>,
+    /// The name of each host's rack.
+    rack_names: Vec<Option<&'a str>>,
     /// Sorted by topic and number.
     spots: Vec<Spot<'a>>,
 }
@@ -95,6 +99,7 @@ impl<'a> Layout<'a> {
         });
         let mut layout = Self {
             hosts: hosts.collect(),
+            rack_names: brokers.iter().map(|&it| it.rack.as_deref()).collect(),
             spots: Vec::with_capacity(cluster.partitions.len()),
         };
         let mut sorted: Vec<_> = cluster.partitions.iter().collect();
@@ -116,9 +121,14 @@ impl<'a> Layout<'a> {
     fn add(&mut self, partition: &'a Partition, traffic: Traffic, is_measured: bool) {
         let position = |id: &i32| self.hosts.binary_search_by_key(id, |it| it.id).ok();
         let (bytes, replicas) = (partition.bytes.unwrap_or(0) as f64, &partition.replicas);
+        let mut hosts: Vec<usize> = replicas.iter().filter_map(position).collect();
+        partition
+            .pin()
+            .put_first(&mut hosts, |host| self.rack_names[host]);
         let spot = Spot {
             partition,
-            hosts: replicas.iter().filter_map(position).collect(),
+            first_before: hosts.first().copied(),
+            hosts,
             leader: [bytes, traffic.of_leader(replicas.len()) as f64],
             follower: [bytes, traffic.of_follower() as f64],
         };
@@ -182,8 +192,10 @@ impl<'a> Layout<'a> {
 
     pub(super) fn allows(&self, Transfer { kind, at, from, to }: Transfer) -> bool {
         let (hosts, target) = (self.hosts_of(at), &self.hosts[to]);
+        let pin = self.spots[at].partition.pin();
+        let keeps_pin = pin.rank(self.rack_names[from]) == pin.rank(self.rack_names[to]);
         match kind {
-            _ if !target.is_open => false,
+            _ if !target.is_open || !keeps_pin => false,
             Kind::Leadership => hosts[0] == from && hosts[1..].contains(&to),
             Kind::Replica => {
                 hosts.contains(&from)
@@ -234,7 +246,8 @@ impl<'a> Layout<'a> {
         let changed = self.spots.iter().filter_map(|spot| {
             let from = &spot.partition.replicas;
             let to: Vec<_> = spot.hosts.iter().map(|at| self.hosts[*at].id).collect();
-            let differs = from.first() != to.first() || to.iter().any(|id| !from.contains(id));
+            let differs = spot.first_before.as_ref() != spot.hosts.first()
+                || to.iter().any(|id| !from.contains(id));
             (differs && from.len() == to.len()).then(|| spot.partition.move_to(to))
         });
         changed.collect()

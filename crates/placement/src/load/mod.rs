@@ -10,6 +10,7 @@
 //!
 //! **Invariants:**
 //! - Only open brokers give and take. No partition's spread over racks gets worse.
+//! - No replica and no leadership enters or leaves a rack of its topic's `leader.racks`.
 //! - The moves fit the disks in any order ([`space`](crate::space)).
 //! - A plan is empty unless it clearly relieves a broker that is above the tolerance.
 //! - After a plan is carried out, the next plan is empty, unless it needs the freed disk space.

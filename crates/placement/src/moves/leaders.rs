@@ -63,7 +63,8 @@ fn exchanges(spread: &Spread<'_>, scope: Scope) -> Exchanges {
         }
         let leads = |host: usize| spread.share_of_topic(at, host).leaders;
         for follower in followers.iter().filter(|host| spread.is_open(**host)) {
-            if scope != Scope::All || leads(*follower) < leads(*leader) {
+            let keeps_pin = spread.rank(at, *follower) == spread.rank(at, *leader);
+            if keeps_pin && (scope != Scope::All || leads(*follower) < leads(*leader)) {
                 exchanges.entry((*leader, *follower)).or_insert(at);
             }
         }

@@ -8,7 +8,8 @@
 //!
 //! The rules, in order of priority:
 //! 1. Every partition gets its target number of replicas, on different brokers with enough space.
-//! 2. Replicas stay on as many racks as possible, evenly.
+//! 2. Replicas stay on as many racks as possible, evenly. The racks of [`LeaderRacks`] get theirs
+//!    first, and the best of them leads.
 //! 3. Within a topic, all brokers hold and lead about the same number of partitions.
 //! 4. Rule 3 also holds for all topics together.
 //! 5. Nothing moves unless it must. If several partitions could move, the plan takes the one whose
@@ -29,7 +30,10 @@ use thiserror::Error;
 pub use pace::take_next;
 use spread::Spread;
 
-use crate::space::{PERCENT_MAX, Space};
+use crate::{
+    LeaderRacks,
+    space::{PERCENT_MAX, Space},
+};
 
 /// A broker that may hold replicas. Replicas on all other brokers move away.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,6 +61,8 @@ pub struct Partition<'a> {
     /// The target number of replicas, at least 1. With `None` the partition never changes, and only
     /// counts as load of its brokers.
     pub wanted: Option<usize>,
+    /// The topic's `leader.racks`, which may prefer another leader than the first replica.
+    pub leader_racks: LeaderRacks<'a>,
 }
 
 /// The goal of a plan.

@@ -22,6 +22,7 @@ fn topic<'a>(name: &'a str, replicas: &[&[i32]]) -> Vec<Partition<'a>> {
         replicas: replicas.to_vec(),
         bytes: 1,
         wanted: Some(replicas.len()),
+        leader_racks: LeaderRacks::default(),
     };
     (0..).zip(replicas).map(partition).collect()
 }
@@ -154,6 +155,7 @@ fn new_topics_are_even_from_the_start() {
                 count,
                 replication_factor,
                 existing: &[],
+                leader_racks: LeaderRacks::default(),
             };
             let placed = placement.place(new).unwrap();
             let placed: Vec<&[i32]> = placed.iter().map(Vec::as_slice).collect();
@@ -197,6 +199,7 @@ fn any_partitions() -> impl Strategy<Value = Vec<Partition<'static>>> {
             replicas: ids.into_iter().take(count).collect(),
             bytes,
             wanted,
+            leader_racks: LeaderRacks::default(),
         });
         partitions.collect()
     })

@@ -34,6 +34,7 @@ pub(super) fn complete(spread: &mut Spread<'_>) -> Result<(), NoRoom> {
             };
             spread.join(at, next);
         }
+        spread.follow_pin(at);
         if spread.spots[at].needs_leader {
             let hosts = spread.spots[at].hosts.iter().copied();
             let least_busy = hosts.min_by_key(|host| burden_of_leader(spread, at, *host));
@@ -49,7 +50,13 @@ fn burden_of_leader(spread: &Spread<'_>, at: usize, host: usize) -> impl Ord + u
     let leads_it = i64::from(spread.spots[at].hosts.first() == Some(&host));
     let of_topic = spread.share_of_topic(at, host).leaders - leads_it;
     let of_all = spread.share(Scope::All, host).leaders - leads_it;
-    (!spread.is_open(host), of_topic, of_all, host)
+    (
+        spread.rank(at, host),
+        !spread.is_open(host),
+        of_topic,
+        of_all,
+        host,
+    )
 }
 
 /// The sort key for the replicas of this partition. The smallest broker is added first, and the
@@ -71,6 +78,7 @@ fn most_suitable(spread: &Spread<'_>, at: usize) -> Option<usize> {
         let is_full = !spread.fits(at, *host);
         (
             spread.on_rack_of(at, *host),
+            spread.rank_of_replica(at, *host),
             is_full,
             burden(spread, at, *host),
         )
@@ -78,13 +86,14 @@ fn most_suitable(spread: &Spread<'_>, at: usize) -> Option<usize> {
 }
 
 /// Chooses the replica to remove from a partition. On the fullest rack, it prefers a broker that is
-/// not open, and then a follower.
+/// not open, and then a follower. The only replicas of listed racks go last.
 fn most_dispensable(spread: &Spread<'_>, at: usize) -> usize {
     let hosts = spread.spots[at].hosts.iter().enumerate();
     let dispensable = hosts.max_by_key(|(place, host)| {
         let (on_rack, is_follower) = (spread.on_rack_of(at, **host), *place != 0);
         let burden = burden(spread, at, **host);
-        (on_rack, !spread.is_open(**host), is_follower, burden)
+        let rank = spread.rank_of_replica(at, **host);
+        (on_rack, rank, !spread.is_open(**host), is_follower, burden)
     });
     let (_, host) = dispensable.expect("it has more replicas than it shall have");
     *host
@@ -104,7 +113,8 @@ pub(super) fn even_out(spread: &mut Spread<'_>) {
     }
 }
 
-/// Moves replicas from racks that hold several replicas of a partition to racks that hold fewer.
+/// Moves replicas from racks that hold several replicas of a partition to racks that hold fewer,
+/// and to listed racks that hold none.
 fn use_racks(spread: &mut Spread<'_>) -> bool {
     let mut has_moved = false;
     for at in 0..spread.spots.len() {
@@ -122,9 +132,11 @@ fn use_racks(spread: &mut Spread<'_>) -> bool {
 fn across_racks(spread: &Spread<'_>, at: usize) -> Option<(usize, usize)> {
     let hosts = spread.spots[at].hosts.iter().copied();
     let open = hosts.filter(|host| spread.is_open(*host));
-    let from = open.max_by_key(|host| burden(spread, at, *host))?;
+    let rank = |host: usize| spread.rank_of_replica(at, host);
+    let from = open.max_by_key(|host| (rank(*host), burden(spread, at, *host)))?;
     let to = most_suitable(spread, at).filter(|host| spread.fits(at, *host))?;
-    let is_better = spread.on_rack_of(at, to) + 1 < spread.on_rack_of(at, from);
+    let is_better =
+        spread.on_rack_of(at, to) + 1 < spread.on_rack_of(at, from) || rank(to) < rank(from);
     is_better.then_some((from, to))
 }
 

@@ -36,6 +36,8 @@ pub(super) struct Spot<'a> {
     pub(super) hosts: Vec<usize>,
     /// Whether its preferred leader is on a broker that must be emptied.
     pub(super) needs_leader: bool,
+    /// The id of its preferred leader before the plan.
+    leader_before: Option<i32>,
 }
 
 impl Spot<'_> {
@@ -111,10 +113,15 @@ impl<'a> Spread<'a> {
         let topic = self.topics.len() - 1;
         self.topics[topic].end = at + 1;
         let position = |id: &i32| self.hosts.binary_search_by_key(id, |host| host.id).ok();
-        let known: Vec<usize> = partition.replicas.iter().filter_map(position).collect();
+        let mut known: Vec<usize> = partition.replicas.iter().filter_map(position).collect();
+        partition
+            .leader_racks
+            .put_first(&mut known, |host| self.rack(host));
+        let leader_before = known.first().map(|host| self.id(*host));
         let leader = partition.replicas.first();
         self.spots.push(Spot {
             needs_leader: leader.and_then(position).is_none(),
+            leader_before,
             partition,
             topic,
             hosts: Vec::with_capacity(known.len()),
@@ -135,6 +142,33 @@ impl<'a> Spread<'a> {
 
     pub(super) fn id(&self, host: usize) -> i32 {
         self.hosts[host].id
+    }
+
+    fn rack(&self, host: usize) -> Option<&str> {
+        self.hosts[host].rack.as_deref()
+    }
+
+    /// The position of a broker's rack in the `leader.racks` of a partition.
+    pub(super) fn rank(&self, at: usize, host: usize) -> usize {
+        self.spots[at].partition.leader_racks.rank(self.rack(host))
+    }
+
+    /// The rank of a replica on this broker. It is the last if the rack has another replica.
+    pub(super) fn rank_of_replica(&self, at: usize, host: usize) -> usize {
+        let spot = &self.spots[at];
+        let others = self.on_rack_of(at, host) - usize::from(spot.hosts.contains(&host));
+        spot.partition
+            .leader_racks
+            .rank_beside(self.rack(host), others)
+    }
+
+    /// Puts the preferred leader first again, after the brokers of a partition have changed.
+    pub(super) fn follow_pin(&mut self, at: usize) {
+        let spot = &self.spots[at];
+        let (leader_racks, hosts) = (spot.partition.leader_racks, spot.hosts.iter().copied());
+        if let Some(host) = leader_racks.preferred(hosts, |host| self.rack(host)) {
+            self.lead(at, host);
+        }
     }
 
     /// Whether the broker has the partition on its disk, or has the space for it.
@@ -182,8 +216,11 @@ impl<'a> Spread<'a> {
     }
 
     /// Whether moving this replica from `from` to `to` keeps the partition's balance across racks.
+    /// The last replica of a listed rack may leave it only for a better one.
     pub(super) fn keeps_racks(&self, at: usize, from: usize, to: usize) -> bool {
-        self.racks[from] == self.racks[to] || self.on_rack_of(at, to) < self.on_rack_of(at, from)
+        self.racks[from] == self.racks[to]
+            || (self.on_rack_of(at, to) < self.on_rack_of(at, from)
+                && self.rank_of_replica(at, to) <= self.rank_of_replica(at, from))
     }
 
     /// Adds a replica at the end of a partition's list.
@@ -214,6 +251,7 @@ impl<'a> Spread<'a> {
         let leaders = i64::from(place == 0);
         self.count(at, from, -1, -leaders);
         self.count(at, to, 1, leaders);
+        self.follow_pin(at);
     }
 
     /// Makes `host` the preferred leader of a partition, by swapping it with the current one.
@@ -259,7 +297,7 @@ impl<'a> Spread<'a> {
             let before = &spot.partition.replicas;
             spot.partition.wanted.is_some()
                 && (before.len() != now.len()
-                    || before.first() != now.first()
+                    || spot.leader_before.as_ref() != now.first()
                     || before.iter().any(|id| !now.contains(id)))
         };
         // Counts the partitions for each pair of leader and first follower (its heir).

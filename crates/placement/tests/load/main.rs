@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod pinning;
 mod sample;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ fn cluster(brokers: i32, partitions: &[(&[i32], u64, u64)]) -> Cluster {
         replicas: it.0.to_vec(),
         moving_from: None,
         is_movable: true,
+        leader_racks: None,
         bytes: Some(it.1 * MB),
         traffic: Some(Traffic {
             produced: it.2 * MB,

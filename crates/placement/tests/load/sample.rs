@@ -56,6 +56,7 @@ impl Shape {
             replicas: (at..at + 3).map(|it| it % 3).map(broker).collect(),
             moving_from: None,
             is_movable: true,
+            leader_racks: None,
             bytes: Some(bytes),
             traffic: Some(Traffic {
                 produced,
