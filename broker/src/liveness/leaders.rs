@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use odradek_config::Liveness;
-use odradek_metadata::decide::unreachable_leaders::Unreachable;
+use odradek_metadata::decide::{elect_leaders::Restored, unreachable_leaders::Unreachable};
 use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -128,13 +128,14 @@ impl Leaders {
     /// Runs on the active controller until it is dropped. The next batch of leaders returns when
     /// the brokers have applied the last one, which `is_applied` tells for a metadata index.
     pub(super) async fn restore_preferred(&self, is_applied: impl Fn(u64) -> bool + Sync) {
-        let Some(interval) = self.config.preferred_leaders_interval else {
-            return;
+        let (topics, interval) = match self.config.preferred_leaders_interval {
+            Some(interval) => (Restored::All, interval),
+            None => (Restored::Pinned, self.config.pinned_leaders_interval),
         };
         self.review();
         loop {
             sleep(interval).await;
-            while let Some(index) = self.restore_batch(interval).await {
+            while let Some(index) = self.restore_batch(topics, interval).await {
                 let applied = async {
                     sleep(BATCH_PAUSE).await;
                     while !is_applied(index) {
@@ -147,10 +148,16 @@ impl Leaders {
     }
 
     /// Returns the index of the change, if more partitions may wait.
-    async fn restore_batch(&self, probation: Duration) -> Option<u64> {
+    async fn restore_batch(&self, topics: Restored, probation: Duration) -> Option<u64> {
+        if topics == Restored::Pinned && !self.metadata.image().has_pinned_topics() {
+            return None;
+        }
         self.review();
         let candidates = self.probation.lock().passed(probation, Instant::now());
-        let restored = self.metadata.restore_preferred_leaders(candidates).await;
+        let restored = self
+            .metadata
+            .restore_preferred_leaders(candidates, topics)
+            .await;
         let (has_more, index) = restored
             .inspect_err(|error| tracing::debug!(%error, "could not restore preferred leaders"))
             .ok()?;

@@ -52,6 +52,7 @@ impl Controller {
             heartbeat_interval: Duration::from_millis(50),
             session_timeout,
             preferred_leaders_interval: None,
+            pinned_leaders_interval: Duration::from_secs(10),
         };
         let observer = Observer::new(dialler(me), LISTENER.to_owned(), handle.clone(), config);
         let (observer, stop) = (Arc::new(observer), CancellationToken::new());
@@ -171,6 +172,7 @@ async fn all_preferred_leaders_return_in_one_check() {
 
     let config = Liveness {
         preferred_leaders_interval: Some(hour),
+        pinned_leaders_interval: hour,
         ..controller.observer.config
     };
     let leaders = Leaders::new(handle.clone(), config);

@@ -362,8 +362,8 @@ fn decide(
             let results = policy.reassign(image, partitions, may_change_factor, rules);
             Decided::each(results, reply)
         }
-        Request::RestorePreferredLeaders { candidates, reply } => {
-            restore_leaders(image, &candidates, rules, reply)
+        Request::RestorePreferredLeaders(candidates, topics, reply) => {
+            restore_leaders(image, &candidates, topics, rules, reply)
         }
         Request::ReplaceUnreachableLeader {
             leader,
@@ -435,11 +435,12 @@ fn elect(
 fn restore_leaders(
     image: &MetadataImage,
     candidates: &[BrokerId],
+    topics: elect_leaders::Restored,
     rules: ElectionRules,
     reply: Reply<bool>,
 ) -> Decided {
     let most = RESTORED_LEADERS_MAX;
-    let records = elect_leaders::restore_preferred_leaders(image, candidates, most, rules);
+    let records = elect_leaders::restore_preferred_leaders(image, candidates, topics, most, rules);
     let has_more = records.len() == most;
     Decided::new(records, has_more, reply)
 }

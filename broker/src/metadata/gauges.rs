@@ -4,7 +4,7 @@ use super::MetadataHandle;
 use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
-pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 9] {
+pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 10] {
     let (is_active, image) = (metadata.is_active_controller(), metadata.image());
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let offline = partitions.filter(|partition| partition.leader.is_none());
@@ -14,6 +14,7 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 9] {
         .flat_map(|it| &it.losses)
         .filter(|it| !it.is_dismissed);
     let (reports, records) = losses.fold((0, 0), |sum, it| (sum.0 + 1, sum.1 + it.records()));
+    let outside = is_active.then(|| image.leaders_outside_racks());
     [
         Gauge {
             name: "kafka_controller_kafkacontroller_activecontrollercount",
@@ -44,6 +45,11 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 9] {
             name: "odradek_fenced_controllers",
             help: "Controller-only nodes that have stopped, or do not answer",
             value: image.controllers.values().filter(|it| it.fenced).count() as u64,
+        },
+        Gauge {
+            name: "odradek_leaders_outside_racks",
+            help: "Partitions led outside their leader.racks; 0 on all but the active controller",
+            value: outside.unwrap_or(0) as u64,
         },
         Gauge {
             name: "odradek_lost_records",

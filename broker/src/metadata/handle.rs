@@ -15,7 +15,7 @@ use odradek_metadata::{
         create_partitions::Growth,
         create_topics::{CreatedTopic, NewTopic},
         delete_topics::{DeletedTopic, TopicReference},
-        elect_leaders::Election,
+        elect_leaders::{Election, Restored},
         producer_ids::lowest_usable,
         quotas::QuotaAlteration,
         reassign_partitions::Reassignment,
@@ -322,8 +322,9 @@ impl MetadataHandle {
     pub(crate) async fn restore_preferred_leaders(
         &self,
         candidates: Vec<BrokerId>,
+        topics: Restored,
     ) -> Result<(bool, u64), ChangeError> {
-        let request = |reply| Request::RestorePreferredLeaders { candidates, reply };
+        let request = |reply| Request::RestorePreferredLeaders(candidates, topics, reply);
         self.ask(request).await
     }
 

@@ -10,7 +10,7 @@ use odradek_metadata::decide::{
     create_partitions::Growth,
     create_topics::{CreatedTopic, NewTopic},
     delete_topics::{DeletedTopic, TopicReference},
-    elect_leaders::Election,
+    elect_leaders::{Election, Restored},
     quotas::QuotaAlteration,
     reassign_partitions::Reassignment,
     registration::Registration,
@@ -100,11 +100,8 @@ pub(super) enum Request {
         may_change_factor: bool,
         reply: Reply<Vec<Result<(), Refusal>>>,
     },
-    RestorePreferredLeaders {
-        candidates: Vec<BrokerId>,
-        /// Whether more partitions may wait.
-        reply: Reply<bool>,
-    },
+    /// Has the brokers that may lead again. The reply says whether more partitions may wait.
+    RestorePreferredLeaders(Vec<BrokerId>, Restored, Reply<bool>),
     ReplaceUnreachableLeader {
         leader: BrokerId,
         unreachable: Unreachable,

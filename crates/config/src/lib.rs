@@ -269,6 +269,8 @@ pub struct Liveness {
     pub session_timeout: Duration,
     /// `leader.imbalance.check.interval.seconds`; `None` without `auto.leader.rebalance.enable`.
     pub preferred_leaders_interval: Option<Duration>,
+    /// The same interval for topics with `leader.racks`, whose leaders always return.
+    pub pinned_leaders_interval: Duration,
 }
 
 /// Limits of fetches.

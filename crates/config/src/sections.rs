@@ -98,15 +98,15 @@ impl Cleaner {
 
 impl Liveness {
     pub(super) fn new(settings: &Settings) -> Self {
+        let seconds = settings.number("leader.imbalance.check.interval.seconds");
+        let interval = Duration::from_secs(seconds);
         Self {
             heartbeat_interval: settings.milliseconds("broker.heartbeat.interval.ms"),
             session_timeout: settings.milliseconds("broker.session.timeout.ms"),
-            preferred_leaders_interval: settings.boolean("auto.leader.rebalance.enable").then(
-                || {
-                    let seconds = settings.number("leader.imbalance.check.interval.seconds");
-                    Duration::from_secs(seconds)
-                },
-            ),
+            preferred_leaders_interval: settings
+                .boolean("auto.leader.rebalance.enable")
+                .then_some(interval),
+            pinned_leaders_interval: interval,
         }
     }
 }

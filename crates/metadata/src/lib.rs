@@ -16,6 +16,7 @@
 //! - [`loss`]: committed records that are gone, or may be
 //! - [`mirror`]: the records and the changes of mirrors
 //! - [`origin`]: where a restored topic came from
+//! - `preferred_leaders`: which replica should lead, with and without `leader.racks`
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
 //! - `wire_enum`: declares the enums inside records
 //!
@@ -33,6 +34,7 @@ pub mod image;
 pub mod loss;
 pub mod mirror;
 pub mod origin;
+mod preferred_leaders;
 pub mod records;
 pub mod tier_records;
 pub mod topic_name;

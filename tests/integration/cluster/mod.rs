@@ -27,6 +27,7 @@
 //! - [`protected`]: mutual TLS and an authorizer between the brokers.
 //! - [`quotas`]: quotas of forwarded requests, and none for brokers.
 //! - [`racks`]: consumers that read from the nearest replica.
+//! - [`pinning`]: leaders that stay in the racks of `leader.racks`.
 //! - [`static_quorum`]: voters that know each other only from `controller.quorum.voters`.
 //! - [`voters`]: controllers that come and go.
 //! - [`controllers`]: nodes that are only controllers.
@@ -60,6 +61,7 @@ mod monitoring;
 mod moves;
 mod operating;
 mod overload;
+mod pinning;
 mod power_loss;
 mod protected;
 mod proxy;

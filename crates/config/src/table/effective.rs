@@ -333,7 +333,7 @@ const CLUSTER: &[Key] = &[
         Kind::Boolean,
         Some("true"),
         "Whether the preferred replica of a partition (the first in its list) becomes the leader \
-         again when it is back in sync.",
+         again when it is back in sync. The leaders of topics with `leader.racks` always return.",
     ),
     key(
         "leader.imbalance.check.interval.seconds",

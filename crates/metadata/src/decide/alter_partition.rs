@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use super::{
     broker_change::registered,
-    election::{Brokers, ElectionRules, Event, next_state},
+    election::{Brokers, ElectionRules, Event, TopicElections, next_state},
     leaderless::compares_logs,
 };
 use crate::{
@@ -148,7 +148,7 @@ fn note_log(
     partition: &PartitionImage,
     sender: BrokerId,
     wanted: &PartitionRequest,
-    rules: ElectionRules,
+    rules: TopicElections<'_>,
 ) -> Result<PartitionImage, ErrorCode> {
     match wanted.leader_epoch.cmp(&partition.leader_epoch.0) {
         Ordering::Less => return Err(ErrorCode::FencedLeaderEpoch),

@@ -110,17 +110,18 @@ pub(super) fn grow(
     let replicas = topic
         .partition(0)
         .map_or(1, PartitionImage::replication_factor);
+    let racks = image.leader_racks(topic);
     let placed = if let Some(assignments) = &growth.assignments {
         check_assignments(image, added, replicas, assignments)?;
         assignments.clone()
     } else {
         let existing = topic.partitions.iter().map(|it| it.replicas.clone());
-        placer.place(&existing.collect::<Vec<_>>(), added, replicas as i16)?
+        placer.place(&existing.collect::<Vec<_>>(), added, replicas as i16, racks)?
     };
     Ok((present..)
         .zip(&placed)
         .map(|(partition, brokers)| {
-            placement::first_state(image, topic.id, partition, brokers).into()
+            placement::first_state(image, topic.id, partition, brokers, racks).into()
         })
         .collect())
 }

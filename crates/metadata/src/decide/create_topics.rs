@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     image::{ConfigMap, ConfigResource, MetadataImage, PartitionImage, config_record},
+    preferred_leaders::racks_in,
     records::{Record, TopicRecord},
     topic_name,
 };
@@ -91,7 +92,7 @@ pub fn create_topics(
             names.check(&topic.name)?;
             let configs = check_configs(topic, rules)?;
             tier::configs::check(image, &topic.name, &configs)?;
-            let placed = place(&mut placer, topic, rules, room)?;
+            let placed = place(&mut placer, topic, &configs, rules, room)?;
             let wanted = topic.ids.last().copied().into_iter();
             let id = wanted
                 .chain(std::iter::repeat_with(&mut new_id))
@@ -202,6 +203,7 @@ fn check_configs(topic: &NewTopic, rules: TopicRules<'_>) -> Result<ConfigMap, R
 fn place(
     placer: &mut Placer<'_>,
     topic: &NewTopic,
+    configs: &ConfigMap,
     rules: TopicRules<'_>,
     room: usize,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
@@ -232,7 +234,7 @@ fn place(
     } else {
         replicas
     };
-    placer.place(&[], partitions, replicas)
+    placer.place(&[], partitions, replicas, racks_in(configs))
 }
 
 /// Checks a manual assignment and puts it into the order of partitions.
@@ -293,7 +295,8 @@ fn create(
     };
     let mut records = vec![Record::from(topic)];
     for (brokers, partition) in placed.iter().zip(0..) {
-        records.push(placement::first_state(image, id, partition, brokers).into());
+        let state = placement::first_state(image, id, partition, brokers, racks_in(&configs));
+        records.push(state.into());
     }
     let resource = ConfigResource::topic(name);
     for (key, value) in &configs {

@@ -15,10 +15,20 @@ use crate::{
 /// The kind of election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Election {
-    /// Elects the preferred replica: the first one in the list.
+    /// Elects the preferred replica: the first one in the list, unless `leader.racks` chooses
+    /// another one.
     Preferred,
     /// If there is no leader, elects the most complete active replica, even if it lacks records.
     Unclean,
+}
+
+/// The topics whose preferred leaders are restored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Restored {
+    /// All topics, with `auto.leader.rebalance.enable`.
+    All,
+    /// Only the topics with `leader.racks`.
+    Pinned,
 }
 
 /// Elects a leader for a partition, or returns the reason why not.
@@ -31,17 +41,34 @@ pub fn change_leader(
 ) -> Result<Record, Refusal> {
     let (topic, present) = find(image, topic, partition)?;
     let rules = rules.of_topic(image, &topic.name);
-    let event = match election {
-        Election::Preferred => Event::PreferFirst,
-        Election::Unclean => Event::UncleanElection,
+    let preferred = image.preferred_leader(rules.leader_racks, present);
+    let (is_needless, event, unavailable) = match election {
+        Election::Preferred => {
+            let wanted = image
+                .better_leader_in(rules.leader_racks, present)
+                .or(preferred);
+            (
+                present.leader == preferred,
+                wanted.map_or(Event::Review, Event::Prefer),
+                ErrorCode::PreferredLeaderNotAvailable,
+            )
+        }
+        Election::Unclean => (
+            present.leader.is_some(),
+            Event::UncleanElection,
+            ErrorCode::EligibleLeadersNotAvailable,
+        ),
     };
-    if has_wanted(present, election) {
-        return Err(of_partition(present, election));
+    if is_needless {
+        return Err(refusal(ErrorCode::ElectionNotNeeded));
     }
     next_state(present, event, &Brokers::of(image), rules)
-        .filter(|next| has_wanted(next, election))
+        .filter(|next| match event {
+            Event::Prefer(wanted) => next.leader == Some(wanted),
+            _ => next.leader.is_some(),
+        })
         .map(|next| partition_record(topic.id, partition, &next).into())
-        .ok_or_else(|| of_partition(present, election))
+        .ok_or_else(|| refusal(unavailable))
 }
 
 /// Elects the preferred replicas on the brokers `candidates`, if they are in sync and do not lead.
@@ -50,25 +77,26 @@ pub fn change_leader(
 pub fn restore_preferred_leaders(
     image: &MetadataImage,
     candidates: &[BrokerId],
+    restored: Restored,
     partitions_max: usize,
     rules: ElectionRules,
 ) -> Vec<Record> {
-    let partitions = image.topics.iter().flat_map(|topic| {
+    let topics = image
+        .topics
+        .iter()
+        .map(|topic| (topic, image.leader_racks(topic)));
+    let topics = topics.filter(|(_, racks)| restored == Restored::All || !racks.is_empty());
+    let partitions = topics.flat_map(|(topic, racks)| {
         let partitions = (0..).zip(&topic.partitions);
-        partitions.map(move |(index, partition)| (topic, index, partition))
+        partitions.map(move |(index, partition)| (topic, racks, index, partition))
     });
     let brokers = Brokers::of(image);
     partitions
-        .filter(|(_, _, partition)| {
-            let first = partition
-                .replicas
-                .first()
-                .filter(|id| candidates.contains(id));
-            partition.leader.as_ref() != first && first.is_some_and(|id| partition.isr.contains(id))
-        })
-        .filter_map(|(topic, index, partition)| {
+        .filter_map(|(topic, racks, index, partition)| {
+            let better = image.better_leader_in(racks, partition);
+            let better = better.filter(|id| candidates.contains(id))?;
             let rules = rules.of_topic(image, &topic.name);
-            let next = next_state(partition, Event::PreferFirst, &brokers, rules)?;
+            let next = next_state(partition, Event::Prefer(better), &brokers, rules)?;
             Some(partition_record(topic.id, index, &next).into())
         })
         .take(partitions_max)
@@ -90,21 +118,7 @@ fn find<'a>(
     Ok((topic, found))
 }
 
-fn has_wanted(partition: &PartitionImage, election: Election) -> bool {
-    match election {
-        Election::Preferred => partition
-            .leader
-            .is_some_and(|leader| partition.replicas.first() == Some(&leader)),
-        Election::Unclean => partition.leader.is_some(),
-    }
-}
-
-fn of_partition(partition: &PartitionImage, election: Election) -> Refusal {
-    let code = match election {
-        _ if has_wanted(partition, election) => ErrorCode::ElectionNotNeeded,
-        Election::Preferred => ErrorCode::PreferredLeaderNotAvailable,
-        Election::Unclean => ErrorCode::EligibleLeadersNotAvailable,
-    };
+fn refusal(code: ErrorCode) -> Refusal {
     let message = match code {
         ErrorCode::ElectionNotNeeded => "Leader election not needed for topic partition.",
         ErrorCode::PreferredLeaderNotAvailable => "The preferred leader was not available.",
@@ -117,7 +131,11 @@ fn of_partition(partition: &PartitionImage, election: Election) -> Refusal {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::decide::sample_cluster::{Cluster, RULES};
+    use crate::{
+        decide::sample_cluster::{Cluster, RULES},
+        duty::DRAINED,
+        image::{ConfigResource, config_record, registration_record},
+    };
 
     fn ask(cluster: &Cluster, election: Election) -> Result<Record, ErrorCode> {
         change_leader(&cluster.image, "t", 0, election, RULES).map_err(|refusal| refusal.code)
@@ -133,7 +151,13 @@ mod tests {
         let unavailable = Err(ErrorCode::PreferredLeaderNotAvailable);
         assert_eq!(ask(&cluster, Election::Preferred), unavailable);
         let restore = |cluster: &Cluster, candidate, most| {
-            restore_preferred_leaders(&cluster.image, &[BrokerId(candidate)], most, RULES)
+            restore_preferred_leaders(
+                &cluster.image,
+                &[BrokerId(candidate)],
+                Restored::All,
+                most,
+                RULES,
+            )
         };
         assert_eq!(restore(&cluster, 1, 9), []);
 
@@ -164,6 +188,71 @@ mod tests {
         cluster.commit(vec![record]);
         assert_eq!(cluster.state(0), (Some(3), vec![3], vec![]));
         assert!(cluster.partition(0).is_recovering);
+    }
+
+    /// One partition on the brokers 1 to 4, whose racks are `r1` to `r4`. Broker 1 leads.
+    fn pinned(racks: &str) -> Cluster {
+        let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4]]);
+        for id in 1..=4 {
+            let mut record = registration_record(&cluster.image.brokers[&BrokerId(id)]);
+            record.rack = Some(format!("r{id}"));
+            cluster.commit(vec![record.into()]);
+        }
+        let pin = config_record(&ConfigResource::topic("t"), "leader.racks", Some(racks));
+        cluster.commit(vec![pin.into()]);
+        cluster
+    }
+
+    /// The leader after an automatic election without `auto.leader.rebalance.enable`.
+    fn restored(cluster: &mut Cluster, candidates: &[i32]) -> Option<i32> {
+        let candidates = BrokerId::list_from_wire(candidates);
+        let records =
+            restore_preferred_leaders(&cluster.image, &candidates, Restored::Pinned, 9, RULES);
+        cluster.commit(records);
+        cluster.state(0).0
+    }
+
+    #[test]
+    fn a_pinned_leader_fails_over_along_its_racks_and_returns_after_the_probation() {
+        let mut cluster = pinned("r4,r3");
+        assert_eq!(cluster.image.leaders_outside_racks(), 1);
+        assert_eq!(restored(&mut cluster, &[1, 2]), Some(1));
+        assert_eq!(restored(&mut cluster, &[4]), Some(4));
+        assert_eq!(
+            ask(&cluster, Election::Preferred),
+            Err(ErrorCode::ElectionNotNeeded)
+        );
+        cluster.begin_shutdown(4);
+        assert_eq!(cluster.state(0).0, Some(3));
+        assert_eq!(cluster.image.leaders_outside_racks(), 0);
+        cluster.fence(3);
+        cluster.unfence(3);
+        assert_eq!(restored(&mut cluster, &[3]), Some(1));
+        cluster.join(0, 3);
+        assert_eq!(restored(&mut cluster, &[3]), Some(3));
+    }
+
+    #[test]
+    fn a_drain_outranks_the_pin() {
+        let mut cluster = pinned("r4,r3");
+        let drain = config_record(&ConfigResource::broker(BrokerId(4)), DRAINED, Some("true"));
+        cluster.commit(vec![drain.into()]);
+        let topic = cluster.image.topic("t").unwrap();
+        assert_eq!(cluster.image.better_leader(topic, 0), Some(BrokerId(3)));
+        let record = ask(&cluster, Election::Preferred).unwrap();
+        cluster.commit(vec![record]);
+        assert_eq!(restored(&mut cluster, &[1, 2, 3, 4]), Some(3));
+        let unavailable = Err(ErrorCode::PreferredLeaderNotAvailable);
+        assert_eq!(ask(&cluster, Election::Preferred), unavailable);
+    }
+
+    #[test]
+    fn a_reassignment_that_removes_the_leader_follows_the_pin() {
+        for (racks, leader) in [("r4", 4), ("nowhere", 2), ("", 2)] {
+            let mut cluster = pinned(racks);
+            cluster.reassign(0, Some(&[2, 3, 4])).unwrap();
+            assert_eq!(cluster.state(0).0, Some(leader));
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@
 //!   leader, and when a replica is removed. The partition epoch grows with each change.
 //!   [`alter_partition`](super::alter_partition) raises the epochs in two more cases.
 //! - A drained broker leads a partition only if no other in-sync replica can.
+//! - `leader.racks` chooses among the other in-sync replicas when a new leader is needed.
 //! - A move to other brokers ends when all new replicas are in sync, and at least
 //!   `min.insync.replicas` of the target replicas are in sync.
 //!
@@ -17,6 +18,7 @@
 
 use std::str::FromStr;
 
+use odradek_placement::LeaderRacks;
 use odradek_protocol::BrokerId;
 use uuid::Uuid;
 
@@ -24,6 +26,7 @@ use super::leaderless::{self, Certainty, Unclean};
 use crate::{
     duty::{DRAINED, Duty, LEAVING},
     image::{ConfigMap, ConfigResource, MetadataImage, PartitionImage},
+    preferred_leaders::racks_in,
     records::ReplicaLog,
 };
 
@@ -58,6 +61,13 @@ impl<'a> Brokers<'a> {
     fn is_drained(&self, id: BrokerId) -> bool {
         self.drained.contains(&id)
     }
+
+    /// The in-sync replica that takes over a partition, unless all are on drained brokers.
+    fn successor(&self, isr: &[BrokerId], racks: LeaderRacks<'_>) -> Option<BrokerId> {
+        let mut usable = isr.iter().copied().filter(|id| !self.is_drained(*id));
+        let pinned = self.image.pinned_leader(racks, usable.clone());
+        pinned.or_else(|| usable.next())
+    }
 }
 
 /// The configuration of elections. The caller gives the defaults for values that neither the topic
@@ -71,12 +81,21 @@ pub struct ElectionRules {
     pub allow_unclean: bool,
 }
 
+/// The [`ElectionRules`] in force for one topic, and its `leader.racks`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct TopicElections<'a> {
+    pub(super) min_insync_replicas: usize,
+    pub(super) allow_unclean: bool,
+    pub(super) leader_racks: LeaderRacks<'a>,
+}
+
 impl ElectionRules {
     /// The rules for the partitions of one topic.
-    pub(super) fn of_topic(self, image: &MetadataImage, topic: &str) -> Self {
-        let of_topic = image.configs.of_topic(topic);
+    pub(super) fn of_topic<'a>(self, image: &'a MetadataImage, topic: &str) -> TopicElections<'a> {
+        let of_topic = image.configs.get(&ConfigResource::topic(topic));
         let of_cluster = image.configs.of(&ConfigResource::all_brokers());
-        let min_insync_replicas = value(&of_topic, MIN_INSYNC_REPLICAS).unwrap_or_else(|| {
+        let own = of_topic.and_then(|it| value(it, MIN_INSYNC_REPLICAS));
+        let min_insync_replicas = own.unwrap_or_else(|| {
             let everywhere = value(&of_cluster, MIN_INSYNC_REPLICAS);
             let everywhere = everywhere.unwrap_or(self.min_insync_replicas);
             // A broker may have a lower minimum of its own, and use it as a leader.
@@ -84,12 +103,14 @@ impl ElectionRules {
             let lowest = of_brokers.filter_map(|configs| value(configs, MIN_INSYNC_REPLICAS));
             lowest.fold(everywhere, usize::min)
         });
-        let allow_unclean = value(&of_topic, UNCLEAN_LEADER_ELECTION)
+        let allow_unclean = of_topic
+            .and_then(|it| value(it, UNCLEAN_LEADER_ELECTION))
             .or_else(|| value(&of_cluster, UNCLEAN_LEADER_ELECTION))
             .unwrap_or(self.allow_unclean);
-        Self {
+        TopicElections {
             min_insync_replicas,
             allow_unclean,
+            leader_racks: of_topic.map(racks_in).unwrap_or_default(),
         }
     }
 
@@ -114,8 +135,8 @@ fn value<T: FromStr>(configs: &ConfigMap, key: &str) -> Option<T> {
 pub(super) enum Event<'a> {
     /// The state of brokers or the configuration has changed.
     Review,
-    /// Elect the first replica, if it is active and in sync.
-    PreferFirst,
+    /// Elect this replica, if it is active and in sync.
+    Prefer(BrokerId),
     /// The leader reports its in-sync set, and whether it may still lack committed records.
     InSync {
         isr: &'a [BrokerId],
@@ -136,7 +157,7 @@ pub(super) fn next_state(
     partition: &PartitionImage,
     event: Event<'_>,
     brokers: &Brokers<'_>,
-    rules: ElectionRules,
+    rules: TopicElections<'_>,
 ) -> Option<PartitionImage> {
     follow_up(partition, partition, event, brokers, rules)
 }
@@ -147,7 +168,7 @@ pub(super) fn assign(
     partition: &PartitionImage,
     assigned: &PartitionImage,
     brokers: &Brokers<'_>,
-    rules: ElectionRules,
+    rules: TopicElections<'_>,
 ) -> Option<PartitionImage> {
     follow_up(partition, assigned, Event::Review, brokers, rules)
 }
@@ -157,9 +178,9 @@ fn follow_up(
     partition: &PartitionImage,
     event: Event<'_>,
     brokers: &Brokers<'_>,
-    rules: ElectionRules,
+    rules: TopicElections<'_>,
 ) -> Option<PartitionImage> {
-    let mut next = after_event(partition, event, brokers);
+    let mut next = after_event(partition, event, brokers, rules.leader_racks);
     let enough = rules
         .min_insync_replicas
         .clamp(1, partition.replication_factor().max(1));
@@ -200,6 +221,7 @@ fn after_event(
     partition: &PartitionImage,
     event: Event<'_>,
     brokers: &Brokers<'_>,
+    racks: LeaderRacks<'_>,
 ) -> PartitionImage {
     let (reported, is_recovering) = match event {
         Event::InSync { isr, is_recovering } => (isr, is_recovering),
@@ -237,7 +259,7 @@ fn after_event(
     }
     let last_leader = partition.leader.or(partition.last_known_leader);
     PartitionImage {
-        leader: in_sync_leader(partition, event, &isr, brokers),
+        leader: in_sync_leader(partition, event, &isr, brokers, racks),
         isr,
         elr: intact.filter(was_complete).collect(),
         last_known_leader: last_leader.filter(|id| Some(*id) != wiped),
@@ -249,7 +271,11 @@ fn after_event(
 
 /// Completes the move of a partition, if possible. Only the target replicas remain. Returns whether
 /// a move has ended.
-fn arrive(partition: &mut PartitionImage, brokers: &Brokers<'_>, rules: ElectionRules) -> bool {
+fn arrive(
+    partition: &mut PartitionImage,
+    brokers: &Brokers<'_>,
+    rules: TopicElections<'_>,
+) -> bool {
     let Some(moving) = &partition.moving else {
         return false;
     };
@@ -266,8 +292,8 @@ fn arrive(partition: &mut PartitionImage, brokers: &Brokers<'_>, rules: Election
     let replicas = moving.to.clone();
     partition.directories = directories(partition, &replicas);
     if !partition.leader.is_some_and(|leader| isr.contains(&leader)) {
-        let mut others = isr.iter().filter(|id| !brokers.is_drained(**id));
-        partition.leader = others.next().or_else(|| isr.first()).copied();
+        let successor = brokers.successor(&isr, rules.leader_racks);
+        partition.leader = successor.or_else(|| isr.first().copied());
     }
     partition.replicas = replicas;
     partition.isr = isr;
@@ -286,22 +312,26 @@ pub(super) fn directories(partition: &PartitionImage, replicas: &[BrokerId]) -> 
     replicas.iter().map(directory).collect()
 }
 
-/// Keeps the leader if possible. Otherwise the first in-sync replica leads. A drained broker leads
-/// only if all in-sync replicas are on drained brokers.
+/// Keeps the leader if possible. Otherwise its successor leads. A drained broker leads only if
+/// all in-sync replicas are on drained brokers.
 fn in_sync_leader(
     partition: &PartitionImage,
     event: Event<'_>,
     isr: &[BrokerId],
     brokers: &Brokers<'_>,
+    racks: LeaderRacks<'_>,
 ) -> Option<BrokerId> {
-    let first = partition.replicas.first().copied();
-    let preferred = first.filter(|_| matches!(event, Event::PreferFirst));
+    let preferred = match event {
+        Event::Prefer(id) => Some(id),
+        _ => None,
+    };
     let wanted = [preferred, partition.leader].into_iter().flatten();
-    let in_order = wanted
-        .filter(|id| isr.contains(id))
-        .chain(isr.iter().copied());
-    let mut leaders = in_order.clone().filter(|id| !brokers.is_drained(*id));
-    leaders.next().or_else(|| in_order.clone().next())
+    let mut wanted = wanted.filter(|id| isr.contains(id));
+    let usable = wanted.clone().find(|id| !brokers.is_drained(*id));
+    usable
+        .or_else(|| brokers.successor(isr, racks))
+        .or_else(|| wanted.next())
+        .or_else(|| isr.first().copied())
 }
 
 #[cfg(test)]

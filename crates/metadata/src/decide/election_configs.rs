@@ -8,7 +8,7 @@
 //! Controllers may have different configuration files. So each controller begins with
 //! [`review_all`].
 
-use super::election::{Brokers, ElectionRules, Event, next_state};
+use super::election::{Brokers, ElectionRules, Event, TopicElections, next_state};
 use crate::{
     duty::{DRAINED, LEAVING},
     image::{MetadataImage, TopicImage, partition_record},
@@ -64,7 +64,7 @@ pub fn review_partitions(
 }
 
 /// The records for the partitions of one topic whose state changes. `rules` are the topic's rules.
-fn review(topic: &TopicImage, brokers: &Brokers<'_>, rules: ElectionRules) -> Vec<Record> {
+fn review(topic: &TopicImage, brokers: &Brokers<'_>, rules: TopicElections<'_>) -> Vec<Record> {
     let partitions = (0..).zip(&topic.partitions);
     let changed = partitions.filter_map(|(index, partition)| {
         let next = next_state(partition, Event::Review, brokers, rules)?;

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     decide::{
-        elect_leaders::{Election, change_leader, restore_preferred_leaders},
+        elect_leaders::{Election, Restored::All, change_leader, restore_preferred_leaders},
         election_configs::review_partitions,
         sample_cluster::{Cluster, RULES, log},
     },
@@ -113,7 +113,7 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
         }
         Step::RestorePreferredLeaders => {
             let all: Vec<_> = cluster.image.brokers.keys().copied().collect();
-            let records = restore_preferred_leaders(&cluster.image, &all, 2, cluster.rules);
+            let records = restore_preferred_leaders(&cluster.image, &all, All, 2, cluster.rules);
             cluster.commit(records);
         }
         Step::ElectUncleanly(partition) => {

@@ -1,9 +1,9 @@
 //! Chooses the brokers of new partitions with `odradek-placement`, or checks those in the request.
-//! The first replica leads if it is active.
+//! The preferred replica leads if it is active.
 
 use std::collections::HashSet;
 
-use odradek_placement::{Broker, NewPartitions, Placement, TooFewBrokers};
+use odradek_placement::{Broker, LeaderRacks, NewPartitions, Placement, TooFewBrokers};
 use odradek_protocol::{BrokerId, ErrorCode};
 use uuid::Uuid;
 
@@ -50,6 +50,7 @@ impl<'a> Placer<'a> {
         existing: &[Vec<BrokerId>],
         count: i32,
         replication_factor: i16,
+        leader_racks: LeaderRacks<'_>,
     ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
         let numbers = |replicas: &Vec<BrokerId>| replicas.iter().map(|id| id.0).collect();
         let existing: Vec<Vec<i32>> = existing.iter().map(numbers).collect();
@@ -57,6 +58,7 @@ impl<'a> Placer<'a> {
             count: usize::try_from(count).unwrap_or(0),
             replication_factor: usize::try_from(replication_factor).unwrap_or(0),
             existing: &existing,
+            leader_racks,
         };
         let placement = self
             .placement
@@ -137,15 +139,18 @@ pub(super) fn check_brokers(
     Ok(())
 }
 
-/// A new partition: every active replica is in sync, the first of them leads.
+/// A new partition: every active replica is in sync, and the preferred one of them leads.
 pub(super) fn first_state(
     image: &MetadataImage,
     topic_id: Uuid,
     partition: i32,
     brokers: &[BrokerId],
+    leader_racks: LeaderRacks<'_>,
 ) -> PartitionRecord {
     let registered = |id: &BrokerId| image.brokers.get(id);
     let active = brokers.iter().filter(|id| image.is_active(**id));
+    let usable = active.clone().filter(|id| image.duty(**id) < Duty::Drained);
+    let pinned = image.pinned_leader(leader_racks, usable.copied());
     let isr: Vec<i32> = active.map(|id| id.0).collect();
     // A broker with several log directories chooses the directory itself.
     let directory = |id| match registered(id).map(|broker| broker.directories.as_slice()) {
@@ -157,7 +162,7 @@ pub(super) fn first_state(
         partition,
         replicas: BrokerId::list_to_wire(brokers),
         directories: brokers.iter().map(directory).collect(),
-        leader: isr.first().copied().unwrap_or(-1),
+        leader: pinned.map_or_else(|| isr.first().copied().unwrap_or(-1), |id| id.0),
         isr,
         ..Default::default()
     }
@@ -195,11 +200,22 @@ mod tests {
         image
             .apply(TopicRecord { name, topic_id }.into(), 2)
             .unwrap();
-        let partition = first_state(&image, topic_id, 0, &[1, 2].map(BrokerId));
+        let partition = first_state(
+            &image,
+            topic_id,
+            0,
+            &[1, 2].map(BrokerId),
+            LeaderRacks::default(),
+        );
         image.apply(partition.into(), 2).unwrap();
         let mut placer = Placer::new(&image);
         let placed: Vec<_> = (0..3)
-            .map(|_| placer.place(&[], 1, 1).unwrap().remove(0))
+            .map(|_| {
+                placer
+                    .place(&[], 1, 1, LeaderRacks::default())
+                    .unwrap()
+                    .remove(0)
+            })
             .collect();
         assert_eq!(placed, [[3], [2], [1]].map(|ids| ids.map(BrokerId)));
     }
@@ -213,10 +229,18 @@ mod tests {
             ..Default::default()
         };
         image.apply(stopping.into(), 2).unwrap();
-        let placed = Placer::new(&image).place(&[], 8, 2).unwrap();
+        let placed = Placer::new(&image)
+            .place(&[], 8, 2, LeaderRacks::default())
+            .unwrap();
         assert!(!placed.iter().flatten().any(|id| *id == BrokerId(2)));
         // A request may still name it. It joins the ISR when it is back and has caught up.
-        let named = first_state(&image, Uuid::nil(), 0, &[2, 1].map(BrokerId));
+        let named = first_state(
+            &image,
+            Uuid::nil(),
+            0,
+            &[2, 1].map(BrokerId),
+            LeaderRacks::default(),
+        );
         assert_eq!((named.leader, named.isr), (1, vec![1]));
     }
 
@@ -226,9 +250,13 @@ mod tests {
         let cordoned = ConfigResource::broker(BrokerId(2));
         let record = config_record(&cordoned, CORDONED, Some("*"));
         image.apply(record.into(), 2).unwrap();
-        let placed = Placer::new(&image).place(&[], 8, 2).unwrap();
+        let placed = Placer::new(&image)
+            .place(&[], 8, 2, LeaderRacks::default())
+            .unwrap();
         assert!(!placed.iter().flatten().any(|id| *id == BrokerId(2)));
-        let refusal = Placer::new(&image).place(&[], 1, 3).unwrap_err();
+        let refusal = Placer::new(&image)
+            .place(&[], 1, 3, LeaderRacks::default())
+            .unwrap_err();
         assert!(refusal.message.contains("cordoned"), "{}", refusal.message);
     }
 
@@ -236,15 +264,18 @@ mod tests {
     fn a_topic_can_be_created_while_a_broker_is_away() {
         let image = cluster(3, 1);
         let mut placer = Placer::new(&image);
-        let two = placer.place(&[], 4, 2).unwrap();
+        let two = placer.place(&[], 4, 2, LeaderRacks::default()).unwrap();
         assert!(
             !two.iter().flatten().any(|id| *id == BrokerId(1)),
             "{two:?}"
         );
         // With too few active brokers it gets a replica too, which joins the ISR when it is back.
-        let three = placer.place(&[], 1, 3).unwrap().remove(0);
+        let three = placer
+            .place(&[], 1, 3, LeaderRacks::default())
+            .unwrap()
+            .remove(0);
         assert_eq!(three[2], BrokerId(1));
-        let partition = first_state(&image, Uuid::nil(), 0, &three);
+        let partition = first_state(&image, Uuid::nil(), 0, &three, LeaderRacks::default());
         assert_eq!(partition.isr.len(), 2);
     }
 
@@ -257,7 +288,7 @@ mod tests {
             (2, 1, "only 2 broker(s) are registered"),
         ] {
             let refusal = Placer::new(&cluster(brokers, fenced))
-                .place(&[], 1, 3)
+                .place(&[], 1, 3, LeaderRacks::default())
                 .unwrap_err();
             assert_eq!(refusal.code, ErrorCode::InvalidReplicationFactor);
             assert!(refusal.message.contains(part), "{}", refusal.message);

@@ -9,7 +9,7 @@ use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{
     Refusal,
-    election::{Brokers, ElectionRules, assign, directories},
+    election::{Brokers, ElectionRules, TopicElections, assign, directories},
     placement,
 };
 use crate::{
@@ -126,7 +126,7 @@ fn check_target(
     from: &[BrokerId],
     to: &[BrokerId],
     may_change_factor: bool,
-    rules: ElectionRules,
+    rules: TopicElections<'_>,
 ) -> Result<(), Refusal> {
     placement::check_brokers(image, index, to)?;
     if !may_change_factor && from.len() != to.len() {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub use odradek_placement::space::Survey;
 use odradek_placement::{
-    Placement,
+    LeaderRacks, Placement,
     space::{Replica, Space},
 };
 use odradek_protocol::BrokerId;
@@ -113,14 +113,25 @@ fn next_moves(
     }
     let mut placement = Placement::new(placement::brokers(image));
     let mut space = survey.map(|it| space(image, it)).unwrap_or_default();
-    let moves = concerned
-        .flat_map(|topic| moves_of(topic, leaving, room, &mut placement, survey, &mut space));
+    let moves = concerned.flat_map(|topic| {
+        let racks = image.leader_racks(topic);
+        moves_of(
+            topic,
+            racks,
+            leaving,
+            room,
+            &mut placement,
+            survey,
+            &mut space,
+        )
+    });
     moves.take(room).collect()
 }
 
 /// The moves of one topic, at most `moves_max`.
 fn moves_of(
     topic: &TopicImage,
+    racks: LeaderRacks<'_>,
     leaving: &[BrokerId],
     moves_max: usize,
     placement: &mut Placement,
@@ -141,8 +152,9 @@ fn moves_of(
         for leaving in leaving {
             let place = replicas.iter().position(|id| *id == leaving.0);
             if let Some(place) = place
-                && let Some(new) =
-                    placement.replace(&replicas, leaving.0, &all, |id| space.fits(id, bytes))
+                && let Some(new) = placement.replace(&replicas, leaving.0, &all, racks, |id| {
+                    space.fits(id, bytes)
+                })
             {
                 replicas[place] = new;
                 space.reserve(new, bytes);

@@ -1,5 +1,6 @@
 //! A small cluster for the tests of decisions. Every change is made by the real decision function.
 
+use odradek_placement::LeaderRacks;
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::alter_partition::{
@@ -70,7 +71,16 @@ impl Cluster {
         let mut records = vec![Record::from(topic)];
         for (index, replicas) in (0..).zip(partitions) {
             let replicas = BrokerId::list_from_wire(replicas);
-            records.push(first_state(&cluster.image, TOPIC, index, &replicas).into());
+            records.push(
+                first_state(
+                    &cluster.image,
+                    TOPIC,
+                    index,
+                    &replicas,
+                    LeaderRacks::default(),
+                )
+                .into(),
+            );
         }
         cluster.commit(records);
         cluster

@@ -11,7 +11,7 @@ use odradek_protocol::BrokerId;
 
 use super::{
     broker_change::with_brokers,
-    election::{Brokers, ElectionRules, Event, next_state},
+    election::{Brokers, ElectionRules, Event, TopicElections, next_state},
     fencing::as_fenced,
 };
 use crate::{
@@ -48,7 +48,7 @@ pub fn replace(
             if partition.leader != Some(leader) || !is_cut_off(partition, leader) {
                 continue;
             }
-            let rules = ElectionRules {
+            let rules = TopicElections {
                 allow_unclean: false,
                 ..rules.of_topic(image, &topic.name)
             };

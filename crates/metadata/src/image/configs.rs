@@ -95,6 +95,11 @@ impl ConfigsImage {
         self.by_resource.get(resource).cloned().unwrap_or_default()
     }
 
+    /// The configs set on `resource`, if there are any.
+    pub(crate) fn get(&self, resource: &ConfigResource) -> Option<&ConfigMap> {
+        self.by_resource.get(resource)
+    }
+
     /// The configs set on the topic `name`.
     pub fn of_topic(&self, name: &str) -> ConfigMap {
         self.of(&ConfigResource::topic(name))

@@ -117,13 +117,14 @@ pub fn next_entry(
         let internal = internal_topics.iter().find(|it| it.name == &*topic.name);
         let factor = factor(topic).max(internal.map_or(0, |it| it.replicas));
         let factor = factor.min(image.brokers.len()) as i16;
-        let placed = placer.place(&[], topic.partitions.len() as i32, factor)?;
+        let racks = backup.image.leader_racks(topic);
+        let placed = placer.place(&[], topic.partitions.len() as i32, factor, racks)?;
         let (name, topic_id) = (topic.name.to_string(), topic.id);
         records.push(TopicRecord { name, topic_id }.into());
         records.extend(topic_configs(backup, topic));
         for ((index, old), brokers) in (0..).zip(&topic.partitions).zip(&placed) {
             let leader_epoch = old.leader_epoch.0.saturating_add(EPOCHS_SKIPPED);
-            let new = first_state(image, topic_id, index, brokers);
+            let new = first_state(image, topic_id, index, brokers, racks);
             records.push(
                 PartitionRecord {
                     leader_epoch,
