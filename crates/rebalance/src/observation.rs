@@ -14,7 +14,7 @@ use odradek_placement::{
     space::Replica,
 };
 
-use crate::reports::Reports;
+use crate::{pinning::leader_racks, reports::Reports};
 
 /// The usual `age_min`. In a shorter time, clients may not have found a new leader yet.
 pub const AGE_MIN: Duration = Duration::from_mins(1);
@@ -38,6 +38,13 @@ pub async fn observe(admin: &Admin, age_min: Duration) -> Result<Cluster, Error>
     let mut moving = admin.list_reassignments(None).await?;
     let topics = admin.list_topics().await?;
     moving.extend(admin.list_reassignments(None).await?);
+    let has_racks = registered.values().any(|it| it.rack.is_some());
+    let names = topics
+        .keys()
+        .filter(|_| has_racks)
+        .map(ToString::to_string)
+        .collect();
+    let pinned = leader_racks(admin, names).await?;
     let loads = admin.describe_load(&serving).await;
     // A broker that fails to describe its disk is not open.
     configured.retain(|id, _| loads.get(id).is_some_and(Result::is_ok));
@@ -61,6 +68,7 @@ pub async fn observe(admin: &Admin, age_min: Duration) -> Result<Cluster, Error>
                 moving_from: ongoing.map(OngoingReassignment::origin),
                 bytes: reports.survey.bytes(&at.topic, it.index),
                 traffic: reports.take_traffic(&at),
+                leader_racks: pinned.get(&*topic.name).cloned(),
                 topic: at.topic,
                 index: it.index,
             });

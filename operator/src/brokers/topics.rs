@@ -8,6 +8,7 @@ use odradek_client::{
     admin::restores::TopicRestore,
     cluster::image::{Partition, Topic},
 };
+use odradek_placement::LeaderRacks;
 
 /// The maximum number of partitions of a cluster that move at the same time. Each move takes disk
 /// and network capacity from clients.
@@ -40,6 +41,8 @@ pub struct Existing {
     pub topics: BTreeMap<String, Topic>,
     /// Partitions that move.
     pub moving: BTreeSet<TopicPartition>,
+    /// The `leader.racks` of all topics that have it. Empty if no broker has a rack.
+    pub pinned: BTreeMap<String, String>,
     /// The configs of topics by name; only for the topics that were asked for.
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
     /// [`MIN_IN_SYNC`] of the same topics, whether they set it or inherit it.
@@ -58,6 +61,23 @@ impl Existing {
         self.topics.iter().flat_map(|(name, topic)| {
             let partitions = topic.partitions.iter();
             partitions.map(|(index, it)| (TopicPartition::new(name.as_str(), *index), it))
+        })
+    }
+
+    /// The racks that should lead a topic.
+    pub fn leader_racks(&self, topic: &str) -> LeaderRacks<'_> {
+        LeaderRacks::of(self.pinned.get(topic))
+    }
+
+    /// The preferred leader of a partition. `None` if it depends on the rack of an absent broker:
+    /// the controller restores the leaders of pinned topics by itself.
+    pub fn preferred_leader(&self, topic: &str, partition: &Partition) -> Option<i32> {
+        let (racks, replicas) = (self.leader_racks(topic), &partition.replicas);
+        if !racks.is_empty() && replicas.iter().any(|id| !self.brokers.contains_key(id)) {
+            return None;
+        }
+        racks.preferred(replicas.iter().copied(), |id| {
+            self.brokers.get(&id)?.as_deref()
         })
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use odradek_client::{TopicPartition, cluster::image::Topic};
 use odradek_placement::{
-    Broker, NewPartitions, Placement, TooFewBrokers,
+    Broker, LeaderRacks, NewPartitions, Placement, TooFewBrokers,
     moves::{self, Goal, Host, Partition},
 };
 use serde_json::Value;
@@ -157,15 +157,17 @@ impl Planner<'_> {
     fn create(&mut self, declared: &Declared) -> Step {
         let (spec, defaults) = (&declared.resource.spec, self.defaults);
         let replicas = spec.replication_factor;
+        let config = declared.config();
         let new = NewPartitions {
             count: spec.partitions.map_or(defaults.partitions, count),
             replication_factor: replicas.map_or(defaults.replication_factor, count),
             existing: &[],
+            leader_racks: LeaderRacks::of(config.get(LeaderRacks::KEY)),
         };
         match self.place(declared, new) {
             Ok(assignments) => Step::Create {
                 assignments,
-                config: declared.config(),
+                config,
             },
             Err(step) => step,
         }
@@ -185,7 +187,9 @@ impl Planner<'_> {
         if let Some(wanted) = other_replicas(declared, topic) {
             // Brokers never remove replicas below `min.insync.replicas`, so that changes first.
             if replicas(topic) < wanted || changes.is_empty() {
-                return self.change_replicas(topic, wanted);
+                let config = declared.config();
+                let racks = LeaderRacks::of(config.get(LeaderRacks::KEY));
+                return self.change_replicas(topic, wanted, racks);
             }
         } else if present < wanted {
             return self.grow(declared, topic, wanted);
@@ -197,10 +201,12 @@ impl Planner<'_> {
     fn grow(&mut self, declared: &Declared, topic: &Topic, wanted: usize) -> Step {
         let partitions = topic.partitions.values();
         let existing: Vec<_> = partitions.map(|it| it.replicas.clone()).collect();
+        let config = declared.config();
         let new = NewPartitions {
             count: wanted - existing.len(),
             replication_factor: replicas(topic),
             existing: &existing,
+            leader_racks: LeaderRacks::of(config.get(LeaderRacks::KEY)),
         };
         match self.place(declared, new) {
             Ok(assignments) => Step::Grow {
@@ -233,7 +239,7 @@ impl Planner<'_> {
     }
 
     /// Gives the partitions of a topic more replicas or fewer, some partitions at a time.
-    fn change_replicas(&self, topic: &Topic, wanted: usize) -> Step {
+    fn change_replicas(&self, topic: &Topic, wanted: usize, racks: LeaderRacks<'_>) -> Step {
         let (name, existing) = (&*topic.name, self.existing);
         let least = existing.min_in_sync.get(name).copied().unwrap_or(1);
         if wanted < least.min(replicas(topic)) {
@@ -243,6 +249,15 @@ impl Planner<'_> {
                 wanted.saturating_sub(1).max(1)
             );
             return Step::stall("BelowMinInSyncReplicas", message);
+        }
+        // The plan would move the replicas of a restarting broker, perhaps out of a listed rack.
+        let mut holders = topic.partitions.values().flat_map(|it| &it.replicas);
+        let is_away = |id: &&i32| self.defaults.stays(**id) && !existing.brokers.contains_key(*id);
+        if !racks.is_empty()
+            && let Some(id) = holders.find(is_away)
+        {
+            let message = format!("the broker {id} has replicas of this topic, and is not ready");
+            return Step::Wait { message };
         }
         let staying = existing.brokers.iter();
         let staying = staying.filter(|(id, _)| self.defaults.stays(**id));
@@ -259,6 +274,11 @@ impl Planner<'_> {
                 replicas: partition.replicas.clone(),
                 bytes: 0,
                 wanted: (other == name).then_some(wanted),
+                leader_racks: if other == name {
+                    racks
+                } else {
+                    existing.leader_racks(other)
+                },
             })
         });
         let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());

@@ -43,6 +43,7 @@ impl Loads for MemoryBrokers {
             Partition {
                 moving_from: is_moving
                     .then(|| load.origins.get(&at).unwrap_or(&it.replicas).clone()),
+                leader_racks: existing.pinned.get(&*at.topic).cloned(),
                 topic: at.topic,
                 index: it.index,
                 replicas: it.replicas.clone(),

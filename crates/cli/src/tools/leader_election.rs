@@ -24,6 +24,7 @@ pub(crate) struct Options {
     /// preferred: the first replica becomes the leader, if it is in sync. unclean: if a partition
     /// has no leader, any live replica can become the leader. Records that this replica lacks are
     /// lost.
+    /// For a topic with leader.racks, preferred elects the first replica in those racks.
     #[arg(long, value_enum, ignore_case = true, value_name = "TYPE")]
     election_type: Kind,
     /// The topic of the partition.

@@ -284,6 +284,7 @@ async fn generate(admin: &Admin, options: &Options) -> Result<(), Failure> {
         return Err(Failure::UnknownBroker(*unknown));
     }
     let current = replicas_of_topics(admin, &topics).await?;
+    let pinned = odradek_rebalance::leader_racks(admin, topics.into_iter().collect()).await?;
     let brokers = cluster
         .brokers
         .into_values()
@@ -292,7 +293,7 @@ async fn generate(admin: &Admin, options: &Options) -> Result<(), Failure> {
         let rack = broker.rack.filter(|_| !options.disable_rack_aware);
         (broker.id, rack)
     });
-    let proposed = placement::spread(&current, &brokers.collect::<Vec<_>>())?;
+    let proposed = placement::spread(&current, &pinned, &brokers.collect::<Vec<_>>())?;
     let current = with_directories(admin, current).await?;
     output::line("Current partition replica assignment");
     output::line(&current.to_json());

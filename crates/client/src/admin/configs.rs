@@ -183,10 +183,21 @@ impl Admin {
         resources: &[ConfigResource],
         detail: ConfigDetail,
     ) -> ByResource<Result<Vec<ConfigValue>, Error>> {
+        self.describe_config_keys(resources, &[], detail).await
+    }
+
+    /// Returns only these keys of the resources, or every key if `keys` is empty. Brokers leave out
+    /// the keys that they do not know.
+    pub async fn describe_config_keys(
+        &self,
+        resources: &[ConfigResource],
+        keys: &[String],
+        detail: ConfigDetail,
+    ) -> ByResource<Result<Vec<ConfigValue>, Error>> {
         let mut described = BTreeMap::new();
         for (broker, resources) in by_broker(resources) {
             let request = DescribeConfigsRequest {
-                resources: resources.iter().map(|it| described_whole(it)).collect(),
+                resources: resources.iter().map(|it| question(it, keys)).collect(),
                 include_synonyms: detail.synonyms,
                 include_documentation: detail.documentation,
             };
@@ -320,11 +331,11 @@ fn by_broker<'a>(
     brokers
 }
 
-fn described_whole(resource: &ConfigResource) -> DescribeConfigsResource {
+fn question(resource: &ConfigResource, keys: &[String]) -> DescribeConfigsResource {
     DescribeConfigsResource {
         resource_type: resource.kind().number(),
         resource_name: resource.name(),
-        configuration_keys: None,
+        configuration_keys: (!keys.is_empty()).then(|| keys.to_vec()),
     }
 }
 

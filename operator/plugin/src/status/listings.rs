@@ -24,10 +24,12 @@ pub(super) struct Partition {
     /// `orders-3`
     pub(super) name: String,
     pub(super) leader: Option<i32>,
-    /// The preferred leader comes first.
+    /// The preferred leader comes first, unless the topic is pinned.
     pub(super) replicas: Vec<i32>,
     pub(super) isr: Vec<i32>,
     pub(super) min_isr: usize,
+    /// Whether its topic has `leader.racks`.
+    pub(super) is_pinned: bool,
 }
 
 /// The sums over the partitions of a consumer group.
@@ -51,7 +53,7 @@ impl Partition {
 
 /// Reads `kafka-topics.sh --describe`.
 pub(super) fn partitions(printed: &str) -> Vec<Partition> {
-    let mut min_isr = 1;
+    let (mut min_isr, mut is_pinned) = (1, false);
     let partition = |line: &str| {
         let field = |name: &str| {
             let mut fields = line.split('\t');
@@ -59,6 +61,10 @@ pub(super) fn partitions(printed: &str) -> Vec<Partition> {
         };
         if let Some(configs) = field("Configs") {
             let mut configs = configs.split(',');
+            let racks = configs
+                .clone()
+                .find_map(|it| it.strip_prefix("leader.racks="));
+            is_pinned = racks.is_some_and(|it| !it.is_empty());
             let value = configs.find_map(|it| it.strip_prefix("min.insync.replicas="));
             min_isr = value.and_then(|it| it.parse().ok()).unwrap_or(1);
         }
@@ -69,6 +75,7 @@ pub(super) fn partitions(printed: &str) -> Vec<Partition> {
             replicas: ids(field("Replicas")?),
             isr: ids(field("Isr")?),
             min_isr,
+            is_pinned,
         })
     };
     printed.lines().filter_map(partition).collect()

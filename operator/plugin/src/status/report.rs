@@ -163,6 +163,9 @@ pub(super) fn partitions(snapshot: &Snapshot, brokers: &[Broker]) -> Vec<String>
     }
     if snapshot.partitions.is_empty() {
         lines.push("There are no topics.".to_owned());
+    } else if lines.len() == 1 && snapshot.partitions.iter().any(|it| it.is_pinned) {
+        // The listing has no racks, so it does not tell the preferred leaders of pinned topics.
+        lines.push(format!("{all}, all in sync."));
     } else if lines.len() == 1 {
         lines.push(format!("{all}, all in sync and with the preferred leader."));
     }
@@ -184,7 +187,7 @@ impl Trouble {
             Some(Self::Offline)
         } else if partition.behind().next().is_none() {
             let is_preferred = partition.leader == partition.replicas.first().copied();
-            (!is_preferred).then_some(Self::OtherLeader)
+            (!is_preferred && !partition.is_pinned).then_some(Self::OtherLeader)
         } else if partition.isr.len() < partition.min_isr {
             Some(Self::UnderMinIsr)
         } else {

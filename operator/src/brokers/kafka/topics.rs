@@ -54,6 +54,10 @@ pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, E
         ..Existing::default()
     };
     read_configs(admin, topics, &mut existing).await?;
+    if existing.brokers.values().any(Option::is_some) {
+        let names = existing.topics.keys().cloned().collect();
+        existing.pinned = odradek_rebalance::leader_racks(admin, names).await?;
+    }
     Ok(existing)
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn next_elections(
     skew_percent: usize,
 ) -> BTreeSet<TopicPartition> {
     let preferring = existing.partitions().filter(|(at, it)| {
-        it.replicas.first() == Some(&broker)
+        existing.preferred_leader(&at.topic, it) == Some(broker)
             && it.isr.contains(&broker)
             && !existing.moving.contains(at)
     });
@@ -54,12 +54,12 @@ pub(crate) fn next_elections(
 
 /// The next partitions that get another preferred leader, so that all brokers lead equally many.
 pub(super) fn next_reorderings(existing: &Existing) -> BTreeMap<TopicPartition, Vec<i32>> {
-    let host = |id: &i32| Host {
+    let host = |(id, rack): (&i32, &Option<String>)| Host {
         id: *id,
-        rack: None,
+        rack: rack.clone(),
         is_open: true,
     };
-    let hosts: Vec<_> = existing.brokers.keys().map(host).collect();
+    let hosts: Vec<_> = existing.brokers.iter().map(host).collect();
     let all: Vec<_> = existing.partitions().collect();
     let partitions = all.iter().map(|(at, it)| {
         let is_free = !existing.moving.contains(at)
@@ -73,6 +73,7 @@ pub(super) fn next_reorderings(existing: &Existing) -> BTreeMap<TopicPartition, 
             replicas: it.replicas.clone(),
             bytes: 0,
             wanted: is_free.then_some(it.replicas.len()),
+            leader_racks: existing.leader_racks(&at.topic),
         }
     });
     let moves = plan(&hosts, &partitions.collect::<Vec<_>>(), Goal::EvenLeaders);
@@ -80,4 +81,45 @@ pub(super) fn next_reorderings(existing: &Existing) -> BTreeMap<TopicPartition, 
     moves
         .map(|it| (TopicPartition::new(it.topic, it.index), it.to))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use odradek_client::{Uuid, cluster::image};
+
+    use super::*;
+
+    /// Six partitions with this leader, pinned to the rack of their last replica.
+    fn led_by(leader: i32) -> Existing {
+        let partition = |index| image::Partition {
+            index,
+            leader: Some(leader),
+            leader_epoch: None,
+            replicas: vec![0, 1, 2],
+            isr: vec![0, 1, 2],
+            offline: Vec::new(),
+        };
+        let topic = image::Topic {
+            name: "t".into(),
+            id: Uuid::from_u128(1),
+            internal: false,
+            partitions: (0..6).map(|index| (index, partition(index))).collect(),
+        };
+        Existing {
+            brokers: (0..3).map(|id| (id, Some(format!("r{id}")))).collect(),
+            topics: [("t".to_owned(), topic)].into(),
+            pinned: [("t".to_owned(), "r2".to_owned())].into(),
+            ..Existing::default()
+        }
+    }
+
+    #[test]
+    fn only_the_pinned_rack_gets_its_leaders_back() {
+        let counts =
+            |existing: &Existing| [0, 1, 2].map(|id| next_elections(existing, id, 0).len());
+        assert_eq!(counts(&led_by(1)), [0, 0, 6]);
+        assert_eq!(counts(&led_by(2)), [0; 3]);
+        assert_eq!(counts(&led_by(2).with_brokers(&[0, 1].into())), [0; 3]);
+        assert!(next_reorderings(&led_by(2)).is_empty());
+    }
 }

@@ -71,6 +71,7 @@ pub(crate) fn outlook(
                 .copied()
                 .unwrap_or(0),
             wanted: Some(partition.replicas.len()),
+            leader_racks: existing.leader_racks(name),
         })
     });
     let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());

@@ -53,7 +53,9 @@ impl Progress {
                             started: true,
                             ..planned.clone()
                         });
-                    } else if it.leader.as_ref() != planned.to.first() {
+                    } else if let Some(preferred) = existing.preferred_leader(&planned.topic, it)
+                        && it.leader != Some(preferred)
+                    {
                         progress.elections.insert(at);
                     }
                 }

@@ -3,8 +3,13 @@
 //! Only the error messages match Kafka's. Kafka's tool assigns all partitions again. Here a
 //! partition stays where it is unless it has to move.
 
+use std::collections::BTreeMap;
+
 use odradek_client::{TopicPartition, admin::offsets::ByPartition};
-use odradek_placement::moves::{Goal, Host, NoRoom, Partition, plan};
+use odradek_placement::{
+    LeaderRacks,
+    moves::{Goal, Host, NoRoom, Partition, plan},
+};
 
 /// A broker and its rack.
 pub(super) type Broker = (i32, Option<String>);
@@ -36,6 +41,7 @@ impl From<NoRoom> for PlacementError {
 /// The new replicas of each partition, preferred leader first. The replication factor is kept.
 pub(super) fn spread(
     current: &ByPartition<Vec<i32>>,
+    leader_racks: &BTreeMap<String, String>,
     brokers: &[Broker],
 ) -> Result<ByPartition<Vec<i32>>, PlacementError> {
     let with_rack = brokers.iter().filter(|(_, rack)| rack.is_some()).count();
@@ -53,6 +59,7 @@ pub(super) fn spread(
         replicas: replicas.clone(),
         bytes: 0,
         wanted: Some(replicas.len()),
+        leader_racks: LeaderRacks::of(leader_racks.get(&*at.topic)),
     });
     let hosts: Vec<_> = hosts.collect();
     let partitions: Vec<_> = partitions.collect();
@@ -66,8 +73,6 @@ pub(super) fn spread(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use std::collections::BTreeMap;
-
     use super::*;
 
     fn partitions(count: i32, replicas: &[i32]) -> ByPartition<Vec<i32>> {
@@ -83,7 +88,12 @@ mod tests {
 
     #[test]
     fn everybody_leads_and_follows_equally_often() {
-        let placed = spread(&partitions(12, &[8, 9]), &brokers(&[None; 4])).unwrap();
+        let placed = spread(
+            &partitions(12, &[8, 9]),
+            &BTreeMap::new(),
+            &brokers(&[None; 4]),
+        )
+        .unwrap();
         for broker in 1..=4 {
             let leads = placed.values().filter(|it| it[0] == broker).count();
             let has = placed.values().filter(|it| it.contains(&broker)).count();
@@ -94,7 +104,10 @@ mod tests {
     #[test]
     fn what_is_even_stays_as_it_is() {
         let even = partitions(1, &[1, 2, 3]);
-        assert_eq!(spread(&even, &brokers(&[None; 3])), Ok(even));
+        assert_eq!(
+            spread(&even, &BTreeMap::new(), &brokers(&[None; 3])),
+            Ok(even)
+        );
     }
 
     #[test]
@@ -104,13 +117,20 @@ mod tests {
             brokers: 1,
         };
         assert_eq!(
-            spread(&partitions(1, &[8, 9]), &brokers(&[None])),
+            spread(&partitions(1, &[8, 9]), &BTreeMap::new(), &brokers(&[None])),
             Err(too_few)
         );
         assert_eq!(
-            spread(&partitions(1, &[9]), &brokers(&[None, Some("a")])),
+            spread(
+                &partitions(1, &[9]),
+                &BTreeMap::new(),
+                &brokers(&[None, Some("a")])
+            ),
             Err(PlacementError::SomeRacks)
         );
-        assert_eq!(spread(&BTreeMap::new(), &[]), Ok(BTreeMap::new()));
+        assert_eq!(
+            spread(&BTreeMap::new(), &BTreeMap::new(), &[]),
+            Ok(BTreeMap::new())
+        );
     }
 }

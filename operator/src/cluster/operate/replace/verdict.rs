@@ -98,6 +98,7 @@ fn moves_of(partitions: &BTreeSet<TopicPartition>, facts: Facts<'_>) -> Verdict 
                 replicas: it.replicas.clone(),
                 bytes: 0,
                 wanted: is_moved.then_some(it.replicas.len()),
+                leader_racks: existing.leader_racks(name),
             }
         })
     });
