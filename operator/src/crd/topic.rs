@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -142,9 +143,22 @@ pub struct KafkaTopicSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,
+    /// How records reach followers in other zones: the topic config `replication.path`. `bucket`
+    /// needs the cluster's `relayBucket` or `bucket`, and adds latency. The default is the brokers'
+    /// `default.replication.path`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication_path: Option<ReplicationPath>,
+    /// The zones for the leaders, in order of preference: the topic config `leader.racks`. If none
+    /// of them has an in-sync replica, a broker in another zone leads.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 9),
+        inner(length(min = 1, max = 63), regex(pattern = "^[a-zA-Z0-9._-]+$"))
+    )]
+    pub leader_racks: Vec<String>,
     /// Topic configs, with Kafka's names. A config that is not set here has the brokers' default.
-    /// A value is a text, a number or a boolean. `min.insync.replicas` must not contradict
-    /// `minInSyncReplicas`.
+    /// A value is a text, a number or a boolean. It must not contradict `minInSyncReplicas`,
+    /// `replicationPath` or `leaderRacks`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     pub config: BTreeMap<String, Scalar>,
@@ -160,6 +174,16 @@ pub struct KafkaTopicSpec {
 
 fn delete() -> DeletionPolicy {
     DeletionPolicy::Delete
+}
+
+/// How records reach followers in other zones.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub enum ReplicationPath {
+    /// The leader sends them.
+    Direct,
+    /// The leader uploads them to a bucket, and the followers download them.
+    Bucket,
 }
 
 /// The observed state of a topic.

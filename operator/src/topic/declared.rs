@@ -13,6 +13,7 @@ use odradek_client::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::zones;
 use crate::{
     brokers::topics::MIN_IN_SYNC,
     crd::{
@@ -112,6 +113,9 @@ impl Declared {
         if let Some(replicas) = spec.min_in_sync_replicas {
             config.insert(MIN_IN_SYNC.to_owned(), replicas.to_string());
         }
+        for (_, key, value) in zones::settings(spec) {
+            config.insert(key.to_owned(), value);
+        }
         config
     }
 
@@ -190,6 +194,9 @@ impl Declared {
             ));
         }
         if let Some(mistake) = self.check_min_in_sync() {
+            return Some(mistake);
+        }
+        if let Some(mistake) = zones::contradiction(&self.resource.spec) {
             return Some(mistake);
         }
         let is_long = |(key, value): &(String, String)| {

@@ -2,6 +2,7 @@
 //! topics need only a few requests.
 //!
 //! - [`declared`], [`resources`]: one KafkaTopic, and all of them
+//! - `zones`: its replication path, and the racks of its leaders
 //! - [`owners`], `record`: the namespace of each topic, and the ConfigMap that keeps it
 //! - `claims`, `granted`: decide which resource manages each topic
 //! - [`defaults`], [`plan`]: decide the next step for each topic
@@ -37,6 +38,7 @@ mod restore;
 mod restore_rules;
 pub mod state;
 pub mod status;
+mod zones;
 
 use std::{collections::BTreeMap, time::Duration};
 

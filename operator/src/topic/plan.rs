@@ -18,11 +18,11 @@ use super::{
     declared::{Declared, Key},
     defaults::{Defaults, count},
     owners::Owners,
-    refusal, restore_rules,
+    refusal, restore_rules, zones,
 };
 use crate::{
     brokers::{
-        dynamic_configs::{THROTTLED_REPLICAS, means_the_same},
+        dynamic_configs::THROTTLED_REPLICAS,
         topics::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, Step},
     },
     cluster::model::names::Names,
@@ -402,7 +402,7 @@ fn changes(declared: &Declared, existing: &Existing) -> BTreeMap<String, Option<
     let (wanted, set) = (declared.config(), existing.configs.get(declared.topic()));
     let differs = |(key, value): &(&String, &String)| {
         let present = set.and_then(|set| set.get(*key));
-        present.is_none_or(|present| !means_the_same(value, present))
+        present.is_none_or(|present| !zones::is_same(key, value, present))
     };
     let new = wanted.iter().filter(differs);
     let new = new.map(|(key, value)| (key.clone(), Some(value.clone())));

@@ -4,7 +4,7 @@ use odradek_client::{Uuid, cluster::image::Partition, uuid_text};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::topic::status;
+use crate::{brokers::dynamic_configs::means_the_same, topic::status};
 
 const DEFAULTS: &Defaults = &Defaults {
     leaving: std::collections::BTreeSet::new(),

@@ -15,6 +15,7 @@ use super::{
     queue::Queue,
     recreation,
     refusal::REFUSED,
+    zones,
 };
 use crate::{
     brokers::topics::{Existing, MIN_IN_SYNC, Step},
@@ -57,7 +58,11 @@ pub fn status(
     let losses = declared.restore_status().and_then(|it| it.losses.as_ref());
     let losses = losses.map(|it| Warning::new("RestoreIncomplete", it));
     let recreated = recreated_at.as_deref().map(recreation::warning);
-    let all: Vec<_> = [recreated, losses, warning].into_iter().flatten().collect();
+    let rack = topic.and_then(|topic| zones::missing_rack(topic, existing));
+    let all: Vec<_> = [recreated, losses, warning, rack]
+        .into_iter()
+        .flatten()
+        .collect();
     let status = KafkaTopicStatus {
         recreated_at,
         ..bare(declared, progress, Some(warnings::finding(&all)), now)
