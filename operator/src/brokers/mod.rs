@@ -351,6 +351,9 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         bootstrap: &str,
     ) -> impl Future<Output = Result<BTreeMap<String, i16>, Error>> + Send;
 
+    /// Whether a broker can replicate through a bucket, once its features are finalized.
+    fn supports_relay(&self, bootstrap: &str) -> impl Future<Output = Result<bool, Error>> + Send;
+
     /// Raises features to these levels. The controller refuses unless every broker supports them.
     fn finalize(
         &self,

@@ -29,6 +29,7 @@ pub(super) fn decide(gathered: &Gathered, survey: Survey, new_token: &str) -> De
     plan.obstacles.extend(survey.held_brokers);
     let (mut plan, awaited) = gathered.security.restrict(&cluster.names, observed, plan);
     plan.obstacles.extend(survey.held_pools);
+    plan.obstacles.extend(survey.held_relay);
     Decision {
         cluster,
         plan,

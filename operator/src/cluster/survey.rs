@@ -16,6 +16,7 @@ use super::{
     resources::{
         checks, copies, disruption_budget, ephemeral, maintenance, members,
         placement::{self, Placement},
+        relay_support,
     },
     tls::security::Security,
 };
@@ -30,6 +31,8 @@ pub(super) struct Survey {
     pub(super) held_brokers: Option<Obstacle>,
     /// Why the controller pools get no pods yet.
     pub(super) held_pools: Option<Obstacle>,
+    /// Why the brokers do not get `spec.relayBucket` yet.
+    pub(super) held_relay: Option<Obstacle>,
     /// The mistake in a Secret of the bucket.
     pub(super) bad_secret: Option<Obstacle>,
 }
@@ -45,6 +48,11 @@ pub(super) async fn survey<B: Brokers>(
         .await
         .unzip();
     let resource = reduced.as_ref().unwrap_or(resource);
+    let held_relay = relay_support::obstacle(&context.brokers, resource, observed).await;
+    let without_relay = held_relay
+        .is_some()
+        .then(|| relay_support::without_relay(resource));
+    let resource = without_relay.as_deref().unwrap_or(resource);
     let mut cluster = match check(context, resource, observed, security) {
         Ok(cluster) => cluster,
         Err(mistake) => return Ok(Err(mistake)),
@@ -68,6 +76,7 @@ pub(super) async fn survey<B: Brokers>(
         placement,
         held_brokers,
         held_pools,
+        held_relay,
         bad_secret,
     }))
 }
@@ -96,10 +105,15 @@ async fn read_bucket_secrets<B>(
     context: &Context<B>,
     cluster: &mut ValidCluster,
 ) -> Result<Option<Obstacle>, ReconcileError> {
-    let Some(bucket) = cluster.startup.bucket() else {
+    let Some(bucket) = cluster.startup.store() else {
         return Ok(None);
     };
-    let checked = bucket_secrets::check(&context.client, &cluster.names, bucket).await;
+    let field = if cluster.startup.bucket().is_some() {
+        "spec.bucket"
+    } else {
+        "spec.relayBucket"
+    };
+    let checked = bucket_secrets::check(&context.client, &cluster.names, field, bucket).await;
     let checked = checked.map_err(ReconcileError::read)?;
     let noted = checked.map(|authorities| {
         let expiry = authorities.as_ref().and_then(|it| it.first_expiry);

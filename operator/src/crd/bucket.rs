@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::listener_options::{NAME, TrustedCertificates};
 
-/// The place in an object store for the backup of a cluster, and for old segments of its topics.
+/// The place of a cluster in an object store: for its backup and old segments, or for the relay.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(

@@ -151,6 +151,16 @@ pub struct KafkaClusterSpec {
     /// restore begins, and remove it afterwards without a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
+    /// The bucket for topics with `replicationPath: bucket`. It should keep no versions. The
+    /// default is `bucket`; beside that field, only `url` may differ. A change restarts the
+    /// brokers, one at a time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relay_bucket: Option<Bucket>,
+    /// Whether a consumer whose `client.rack` is its zone reads from a replica there. The default
+    /// is true with `relayBucket`. `replica.selector.class` in `config` takes precedence. A change
+    /// restarts the brokers, one at a time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rack_aware_reads: Option<bool>,
     /// The ports for clients. The default is `[{name: plaintext, port: 9092}]`: inside Kubernetes,
     /// without encryption or authentication. A change restarts the brokers, one at a time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -89,6 +89,8 @@ pub(crate) struct MemoryBrokers {
     unregistered: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// Whether the controller refuses to unregister a running broker, as an earlier version does.
     pub(crate) has_old_controller: Arc<Mutex<bool>>,
+    /// Whether their image is too old for the relay.
+    pub(crate) lack_relay: Arc<Mutex<bool>>,
     /// The ids that an unregistration has cordoned.
     pub(crate) cordoned: Arc<Mutex<BTreeSet<usize>>>,
     /// The orders that brokers follow.
@@ -143,7 +145,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors
+            nodes mirrors lack_relay
         }
     }
 
@@ -569,6 +571,10 @@ impl Brokers for MemoryBrokers {
 
     async fn newer_features(&self, _: &str) -> Result<BTreeMap<String, i16>, Error> {
         Ok(self.newer_features.lock().clone())
+    }
+
+    async fn supports_relay(&self, _: &str) -> Result<bool, Error> {
+        Ok(!*self.lack_relay.lock())
     }
 
     async fn finalize(&self, _: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {

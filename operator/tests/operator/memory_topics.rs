@@ -89,7 +89,7 @@ pub(crate) fn carry_out(
                     None => config.remove(&key),
                 };
             }
-            check_config(name, &config)?;
+            check_config(existing, name, &config)?;
             existing.configs.insert(name.to_owned(), config);
         }
         other => panic!("{name}: {other:?} is nothing to carry out"),
@@ -113,7 +113,7 @@ fn create(
         let message = "the name is illegal, or collides";
         return refuse(name, ErrorCode::InvalidTopicException, message);
     }
-    check_config(name, &config)?;
+    check_config(existing, name, &config)?;
     let topic = Topic {
         name: Arc::from(name),
         id: Uuid::from_u128(LAST_ID.fetch_add(1, Ordering::Relaxed).into()),
@@ -125,12 +125,20 @@ fn create(
     Ok(())
 }
 
-fn check_config(name: &str, config: &BTreeMap<String, String>) -> Result<(), Error> {
+fn check_config(
+    existing: &Existing,
+    name: &str,
+    config: &BTreeMap<String, String>,
+) -> Result<(), Error> {
     for (key, value) in config {
         let is_valid = match key.as_str() {
             "retention.ms" | "retention.bytes" | MIN_IN_SYNC => value.parse::<i64>().is_ok(),
             "min.cleanable.dirty.ratio" => value.parse::<f64>().is_ok(),
             "unclean.leader.election.enable" => value.parse::<bool>().is_ok(),
+            "leader.racks" => true,
+            "replication.path" => {
+                value == "direct" || existing.brokers.values().any(Option::is_some)
+            }
             "cleanup.policy" => value
                 .split(',')
                 .all(|it| ["compact", "delete"].contains(&it)),

@@ -34,6 +34,14 @@ impl RealBrokers {
 
     /// Like [`Self::start`], with more properties, which may name the temporary folder.
     pub(crate) async fn start_with(more: fn(&Path) -> String) -> (Self, KafkaBrokers) {
+        Self::start_in(&[], more).await
+    }
+
+    /// Like [`Self::start_with`], with the racks of the first brokers.
+    pub(crate) async fn start_in(
+        racks: &[&str],
+        more: fn(&Path) -> String,
+    ) -> (Self, KafkaBrokers) {
         let folder = TempDir::new().unwrap();
         let mut setup = Setup::default()
             .set("auto.create.topics.enable", "false")
@@ -43,7 +51,11 @@ impl RealBrokers {
             setup = setup.flags(&["--override", line]);
         }
         let plan = Plan::of([0, 1, 2].map(|id| (id, port::unused())));
-        let mut nodes = [0, 1, 2].map(|id| plan.launch_static(id, setup.clone()));
+        let mut racks = racks.iter();
+        let mut nodes = [0, 1, 2].map(|id| match racks.next() {
+            Some(rack) => plan.launch_static(id, setup.clone().set("broker.rack", rack)),
+            None => plan.launch_static(id, setup.clone()),
+        });
         let brokers = KafkaBrokers::new(broker::binary().to_owned());
         let brokers = brokers.with_access(Some(Arc::new(access(nodes[0].port()).await)));
         for node in &mut nodes {

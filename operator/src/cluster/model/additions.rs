@@ -78,7 +78,7 @@ impl Additions {
             ..Self::of_pod(pod)?
         };
         additions.check_env()?;
-        let bucket = spec.bucket.as_ref();
+        let bucket = spec.bucket.as_ref().or(spec.relay_bucket.as_ref());
         additions.check_volumes(bucket.is_some_and(|it| it.credentials.secret.is_some()))?;
         additions.check_spread()?;
         let warnings = additions.check_containers(network)?;

@@ -12,6 +12,7 @@
 //! - `listener_checks`: mistakes in the listeners
 //! - [`pod_revision`]: the settings that brokers start with
 //! - `field_keys`: the broker configs for the audit log and the topic policy
+//! - `relay`: the relay's bucket, and reads from a consumer's own zone
 //! - [`windows`]: the maintenance windows
 //! - [`restore`]: the settings and the stage of a restore from a backup
 //! - [`isolation`]: keeps a copy of a cluster away from its original
@@ -39,6 +40,7 @@ pub mod pod_revision;
 pub(crate) mod pool_checks;
 pub mod pools;
 mod quantities;
+pub(crate) mod relay;
 mod reserved_keys;
 pub mod restore;
 pub(crate) mod rollout;

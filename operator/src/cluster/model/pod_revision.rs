@@ -15,6 +15,7 @@ use super::{
     field_keys, listener_keys,
     network::{Network, TlsStage},
     pools::{MAIN, Pool, Pools},
+    relay,
     restore::RestoreSettings,
 };
 use crate::{
@@ -97,6 +98,8 @@ pub struct Specified {
     network: Network,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     bucket: Option<Bucket>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    relay_bucket: Option<Bucket>,
     /// The fingerprint of the certificates in the Secret of `bucket.authority`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     bucket_authorities: Option<String>,
@@ -150,6 +153,7 @@ impl Startup {
         let mut config = spec.config.clone();
         config.retain(|key, _| !topic_numbers::is_key(key));
         config.extend(field_keys::settings(spec));
+        config.extend(relay::selector(spec));
         if spec.durable_acks {
             config.insert(FLUSH_MESSAGES.to_owned(), Scalar::Number(1));
         }
@@ -169,6 +173,7 @@ impl Startup {
                 restart_at: spec.restart_at.clone(),
                 network: Network::new(spec, TlsStage::Required),
                 bucket: spec.bucket.clone(),
+                relay_bucket: spec.relay_bucket.clone(),
                 bucket_authorities: None,
                 restore: spec.restore.clone(),
             },
@@ -283,6 +288,7 @@ impl Startup {
         self.image() != running.image()
             || self.has_other_pods_than(running)
             || self.bucket() != running.bucket()
+            || self.relay_bucket() != running.relay_bucket()
             || self.specified.bucket_authorities != running.specified.bucket_authorities
             || self.network().needs_restart_of(running.network())
             || self.static_config().ne(running.static_config())
@@ -340,9 +346,19 @@ impl Startup {
         self.specified.network = network;
     }
 
-    /// The object store of the brokers.
+    /// The bucket for the backup and for old segments.
     pub fn bucket(&self) -> Option<&Bucket> {
         self.specified.bucket.as_ref()
+    }
+
+    /// The bucket of the relay, if it has one of its own.
+    pub fn relay_bucket(&self) -> Option<&Bucket> {
+        self.specified.relay_bucket.as_ref()
+    }
+
+    /// Either bucket, for the endpoint, the CAs and the credentials that both share.
+    pub fn store(&self) -> Option<&Bucket> {
+        self.bucket().or_else(|| self.relay_bucket())
     }
 
     /// Notes the fingerprint of the bucket's authorities, so that new ones restart the brokers.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::crd::scalar::Scalar;
 
 /// Keys, and what to do instead of setting one.
-const RESERVED: [(&[&str], &str); 9] = [
+const RESERVED: [(&[&str], &str); 10] = [
     (
         &[
             "node.id",
@@ -83,6 +83,7 @@ const RESERVED: [(&[&str], &str); 9] = [
         ],
         "use spec.restore",
     ),
+    (&["tier.relay.url"], "use spec.relayBucket"),
     (&["mirror.config.dir"], "use spec.source of a KafkaMirror"),
     (&[PROVIDERS], "write the values themselves"),
 ];

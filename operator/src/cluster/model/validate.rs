@@ -18,7 +18,7 @@ use super::{
     pod_revision::{FLUSH_MESSAGES, Startup},
     pool_checks,
     pools::{MAIN, Pool, Pools},
-    quantities, reserved_keys,
+    quantities, relay, reserved_keys,
     restore::RestoreStage,
     roster::Roster,
     storage_checks,
@@ -115,6 +115,7 @@ pub fn validate(
     pool_checks::check(&names, &pools).map_err(invalid)?;
     reserved_keys::check(&spec.config).map_err(invalid)?;
     field_keys::check(spec).map_err(invalid)?;
+    relay::check(spec).map_err(invalid)?;
     let flush_messages = spec.config.get(FLUSH_MESSAGES);
     if spec.durable_acks && flush_messages.is_some_and(|it| it.to_string().trim() != "1") {
         return Err(invalid(format!(

@@ -265,3 +265,18 @@ fn the_volume_name_bucket_is_taken_only_by_the_keys_of_a_bucket() {
     check(&with("{identity: instance}")).unwrap();
     assert_refused(&with("{secret: keys}"), "bucket, which is taken");
 }
+
+#[test]
+fn a_relay_bucket_needs_a_login_that_the_brokers_can_use() {
+    let bucket = "bucket: {url: 's3://a', credentials: {secret: k}}";
+    for (relay, expected) in [
+        ("url: 'gs://b', credentials: {secret: k}", "the scheme"),
+        ("url: 's3://b', credentials: {secret: l}", "in credentials"),
+    ] {
+        assert_refused(&format!("{bucket}, relayBucket: {{{relay}}}"), expected);
+    }
+    let relay = "relayBucket: {url: 's3://b', credentials: {identity: awsWebIdentity}}";
+    assert_refused(relay, "spec.pod.serviceAccountName");
+    check(&format!("{relay}, pod: {{serviceAccountName: a}}")).unwrap();
+    assert_refused("config: {tier.relay.url: x}", "use spec.relayBucket");
+}

@@ -1,4 +1,4 @@
-//! Reads the Secrets that `spec.bucket` names. A broker cannot start without their entries.
+//! Reads the Secrets that a bucket names. A broker cannot start without their entries.
 //!
 //! Invariant: no key leaves this file. The pods mount the Secret, and the brokers read it.
 
@@ -24,14 +24,20 @@ pub(crate) struct Authorities {
     pub(crate) first_expiry: Option<Timestamp>,
 }
 
-/// Checks the Secrets. Returns the authorities, if the bucket has any.
+/// Checks the Secrets. Returns the authorities, if the bucket in `field` has any.
 pub(crate) async fn check(
     client: &Client,
     names: &Names,
+    field: &str,
     bucket: &Bucket,
 ) -> kube::Result<Result<Option<Authorities>, Obstacle>> {
     if let Some(name) = &bucket.credentials.secret
-        && let Err(obstacle) = check_keys(bucket, name, read(client, names, name).await?.as_ref())
+        && let Err(obstacle) = check_keys(
+            field,
+            bucket,
+            name,
+            read(client, names, name).await?.as_ref(),
+        )
     {
         return Ok(Err(obstacle));
     }
@@ -39,7 +45,7 @@ pub(crate) async fn check(
         return Ok(Ok(None));
     };
     let secret = read(client, names, &authority.secret).await?;
-    Ok(authorities(authority, secret.as_ref()).map(Some))
+    Ok(authorities(field, authority, secret.as_ref()).map(Some))
 }
 
 async fn read(client: &Client, names: &Names, name: &str) -> kube::Result<Option<Value>> {
@@ -47,7 +53,12 @@ async fn read(client: &Client, names: &Names, name: &str) -> kube::Result<Option
     Ok(secret.map(|it| document(Kind::Secret, it)))
 }
 
-fn check_keys(bucket: &Bucket, name: &str, secret: Option<&Value>) -> Result<(), Obstacle> {
+fn check_keys(
+    field: &str,
+    bucket: &Bucket,
+    name: &str,
+    secret: Option<&Value>,
+) -> Result<(), Obstacle> {
     let is_missing = |key: &&str| {
         let value = secret.and_then(|it| entry(it, key));
         value.is_none_or(|it| it.trim().is_empty())
@@ -61,7 +72,7 @@ fn check_keys(bucket: &Bucket, name: &str, secret: Option<&Value>) -> Result<(),
         }
         None => format!(
             "there is no Secret {name}: create it with {missing}, or correct \
-             spec.bucket.credentials.secret"
+             {field}.credentials.secret"
         ),
     };
     Err(Obstacle::permanent(INVALID_SECRET, message))
@@ -70,12 +81,13 @@ fn check_keys(bucket: &Bucket, name: &str, secret: Option<&Value>) -> Result<(),
 /// The fingerprint changes with the certificates, which brokers read only at their start. Pods
 /// keep it across upgrades of the operator, so the hash (FNV-1a) must never change.
 fn authorities(
+    field: &str,
     TrustedCertificates { secret: name, key }: &TrustedCertificates,
     secret: Option<&Value>,
 ) -> Result<Authorities, Obstacle> {
     let Some(pem) = secret.and_then(|it| only_certificates(&entry(it, key)?)) else {
         let message = format!(
-            "spec.bucket.authority needs a Secret {name} with certificates in PEM in its entry \
+            "{field}.authority needs a Secret {name} with certificates in PEM in its entry \
              {key}: create or correct that Secret"
         );
         return Err(Obstacle::permanent(INVALID_SECRET, message));
@@ -106,7 +118,13 @@ mod tests {
         let lack = |url: &str| {
             let bucket = json!({ "url": url, "credentials": { "secret": "keys" } });
             let bucket = serde_json::from_value(bucket).unwrap();
-            check_keys(&bucket, "keys", Some(&json!({ "data": data }))).map_err(|it| it.message)
+            check_keys(
+                "spec.bucket",
+                &bucket,
+                "keys",
+                Some(&json!({ "data": data })),
+            )
+            .map_err(|it| it.message)
         };
         assert!(
             lack("s3://a")

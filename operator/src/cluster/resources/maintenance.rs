@@ -57,7 +57,7 @@ fn expiry(startup: &Startup) -> Option<Timestamp> {
         .provider_authorities
         .values()
         .map(|it| first_expiry(it));
-    let of_bucket = startup.bucket().and_then(|it| it.authority.as_ref());
+    let of_bucket = startup.store().and_then(|it| it.authority.as_ref());
     let of_bucket = of_bucket.map(|_| startup.chosen.bucket_authorities_expiry);
     of_providers.chain(of_bucket).min().flatten()
 }

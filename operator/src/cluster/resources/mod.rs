@@ -7,6 +7,7 @@
 //! - [`revision`]: the settings that brokers start with, and requests for a restart
 //! - `rollout`: keeps a change away from all brokers but the canary
 //! - `maintenance`: keeps a new CA away from all brokers until a maintenance window
+//! - `relay_support`: keeps the relay's bucket away from older images
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
 //! - `restore`: the settings of a restore, and the pods that lack them
 //! - [`build`]: the objects that the specification asks for
@@ -39,6 +40,7 @@ pub(crate) mod optional;
 pub mod placement;
 pub mod plan;
 pub(crate) mod recreate;
+pub(crate) mod relay_support;
 pub(crate) mod relocation;
 pub(crate) mod restore;
 pub(crate) mod retention;

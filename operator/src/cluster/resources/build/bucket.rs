@@ -1,4 +1,4 @@
-//! The keys, volumes and labels that brokers need for their bucket and for a restore.
+//! The keys, volumes and labels that brokers need for their buckets and for a restore.
 
 use k8s_openapi::api::core::v1::{Volume, VolumeMount};
 
@@ -18,7 +18,7 @@ const AUTHORITIES: (&str, &str) = ("/etc/odradek-bucket-authority", "ca.crt");
 
 /// The `tier.*` keys that the operator sets. A cluster without a bucket has none.
 pub(super) fn settings(startup: &Startup) -> Vec<(&'static str, String)> {
-    let Some(bucket) = startup.bucket() else {
+    let Some(bucket) = startup.store() else {
         return Vec::new();
     };
     let keys = bucket.credentials.secret.as_ref();
@@ -27,7 +27,11 @@ pub(super) fn settings(startup: &Startup) -> Vec<(&'static str, String)> {
     let (folder, file) = AUTHORITIES;
     let authorities = bucket.authority.as_ref();
     let mut settings = vec![
-        ("tier.url", Some(bucket.url.clone())),
+        ("tier.url", startup.bucket().map(|it| it.url.clone())),
+        (
+            "tier.relay.url",
+            startup.relay_bucket().map(|it| it.url.clone()),
+        ),
         ("tier.endpoint", bucket.endpoint.clone()),
         ("tier.region", bucket.region.clone()),
         ("tier.account", bucket.account.clone()),
@@ -71,7 +75,7 @@ const fn identity(identity: CloudIdentity) -> &'static str {
 /// The volumes with the keys and the authorities. The keys are a whole Secret, because an entry
 /// such as a session token may come and go.
 pub(super) fn volumes(startup: &Startup) -> Vec<(Volume, VolumeMount)> {
-    let Some(bucket) = startup.bucket() else {
+    let Some(bucket) = startup.store() else {
         return Vec::new();
     };
     let keys = bucket.credentials.secret.clone();
@@ -85,7 +89,7 @@ pub(super) fn volumes(startup: &Startup) -> Vec<(Volume, VolumeMount)> {
 
 /// The webhook of Azure gives a token only to pods with this label.
 pub(super) fn labels(startup: &Startup) -> Texts {
-    match startup.bucket().and_then(|it| it.credentials.identity) {
+    match startup.store().and_then(|it| it.credentials.identity) {
         Some(CloudIdentity::AzureWorkload) => one("azure.workload.identity/use", "true"),
         _ => Texts::new(),
     }

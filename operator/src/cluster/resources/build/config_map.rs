@@ -13,6 +13,7 @@ use crate::{
         names::{ADMIN_PORT, CLIENT_PORT, CONSOLE_PORT},
         pod_revision::Startup,
         pools::Roles,
+        relay::SELECTOR,
         validate::ValidCluster,
     },
     kubernetes::manifest::{Kind, Manifest},
@@ -177,6 +178,7 @@ fn add_console(settings: &mut BTreeMap<&str, String>, startup: &Startup) {
 /// Writes the first operator's settings, because its broker refuses newer keys.
 fn make_standalone(settings: &mut BTreeMap<&str, String>, host: &str) {
     settings.retain(|key, _| !key.starts_with("console.") && !key.starts_with("tier."));
+    settings.remove(SELECTOR);
     settings.remove("admin.bootstrap");
     settings.remove("admin.token.file");
     settings.remove("controller.quorum.bootstrap.servers");
