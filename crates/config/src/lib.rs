@@ -17,6 +17,7 @@
 //! - [`security`]: the TLS and SASL settings of each listener.
 //! - [`console`]: the settings of the web console.
 //! - [`monitoring`]: the limits of metrics, and the detection of stalls.
+//! - [`client_racks`]: the rack of a client, for the metrics of the traffic between racks.
 //! - [`audit`]: the audit log.
 //! - [`tier`]: the bucket, the backup and a restore.
 //! - [`relay`]: replication through a bucket.
@@ -36,6 +37,7 @@
 pub mod audit;
 mod bitnami;
 pub mod check;
+pub mod client_racks;
 pub mod console;
 pub mod deletion;
 pub mod document;
@@ -98,6 +100,8 @@ pub struct Config {
     pub quorum: QuorumRole,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `client.rack.subnets`.
+    pub client_racks: client_racks::ClientRacks,
     /// Where clients reach the broker.
     pub listeners: Listeners,
     /// The TLS and SASL settings of each listener, by listener name.

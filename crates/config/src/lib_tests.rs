@@ -46,6 +46,20 @@ fn check_refused(text: &str, words: &[&str]) {
 }
 
 #[test]
+fn a_bad_entry_of_the_subnets_is_named() {
+    for (entry, what) in [
+        ("10.1.0.0/16", "is not RACK=CIDR"),
+        ("b=10.1.0.0/16;c=10.2.0.0/16", "is not RACK=CIDR"),
+        ("b=10.1.0.0", "no valid CIDR"),
+        ("b=10.1.0.0/33", "no valid CIDR"),
+        ("b=10.9.9.9/8", "another rack"),
+    ] {
+        let text = format!("client.rack.subnets=a=10.0.0.0/8,{entry}");
+        check_refused(&text, &["entry 2", what]);
+    }
+}
+
+#[test]
 fn no_configuration_at_all_runs_a_laptop() {
     let loaded = load(None, &[], &surroundings()).unwrap();
     assert_eq!(loaded.warnings, []);

@@ -17,6 +17,7 @@ use crate::{
     Config, Fetch, Groups, Liveness, Loaded, Network, Offsets, QuotaWindows, Replication, Storage,
     Surroundings, Topics, Transactions,
     check::Checked,
+    client_racks::{self, ClientRacks},
     console::ConsoleConfig,
     group::{self, ConsumerGroups, GroupConfig, ShareGroups},
     listeners::{self, Address, Listeners},
@@ -172,6 +173,7 @@ pub(super) fn build(
     let node_id = node_id(&settings, &mut problems);
     check_session_timeouts(&settings, &mut problems);
     problems.extend(zookeeper::problem(&settings));
+    problems.extend(client_racks::problem(&settings));
     let mut listeners = listeners::resolve(&settings, &mut problems);
     let quorum = quorum::resolve(&settings, node_id, listeners.as_ref(), &mut problems);
     let add_jaas = |it| secrets::add_jaas_file(&mut settings, it, surroundings).err();
@@ -282,6 +284,7 @@ impl Config {
             node_id: id,
             quorum,
             rack: settings.text("broker.rack").map(str::to_owned),
+            client_racks: ClientRacks::new(&settings),
             listeners,
             security,
             peers,

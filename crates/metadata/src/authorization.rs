@@ -239,7 +239,7 @@ impl AccessRule {
 
 /// Whether an address matches the host of a rule: `*`, an address, or a range such as `10.0.0.0/8`
 /// (KIP-1276).
-fn is_from(host: &str, address: IpAddr) -> bool {
+pub fn is_from(host: &str, address: IpAddr) -> bool {
     if host == "*" {
         return true;
     }
@@ -261,7 +261,7 @@ fn is_from(host: &str, address: IpAddr) -> bool {
 
 /// Reads a CIDR range: its network, and the length of its prefix in bits. An IPv4 range in IPv6
 /// form is invalid, because the addresses of IPv4 clients never have that form here.
-pub(crate) fn address_range(host: &str) -> Option<(IpAddr, u32)> {
+pub fn address_range(host: &str) -> Option<(IpAddr, u32)> {
     let (network, len) = host.split_once('/')?;
     let (network, len) = (network.parse::<IpAddr>().ok()?, len.parse().ok()?);
     let len_max = if network.is_ipv4() { 32 } else { 128 };

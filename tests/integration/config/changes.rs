@@ -360,6 +360,7 @@ const OWN_KEYS: &[&str] = &[
     "broker.drained",
     "broker.leaving",
     "broker.traffic.weight",
+    "client.rack.subnets",
     "console.anonymous",
     "console.hosts",
     "console.kafka.listener",

@@ -25,6 +25,14 @@ pub(super) const KEYS: &[Key] = &[
          first. `0` keeps user names and client ids out of the metrics.",
     ),
     key(
+        "client.rack.subnets",
+        Kind::List,
+        None,
+        "Odradek only: the racks of clients by their addresses, for the metrics of the traffic \
+         between racks, as in `zone-a=10.0.0.0/20,zone-b=2001:db8:b::/48`. The longest prefix \
+         wins. A rack in a Fetch request, or `rack=NAME` in the client id, comes first.",
+    ),
+    key(
         "request.stall.timeout.ms",
         Kind::Int(100, i32::MAX),
         Some("15000"),
