@@ -11,6 +11,7 @@
 //! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
 //!   coordinators.
 //! - [`why_denied`]: explains the decisions of the authorizer.
+//! - [`zones`]: the traffic between racks, in `/metrics` and `/v1/zones`.
 
 pub(crate) mod brokers;
 mod cluster;
@@ -25,6 +26,7 @@ pub(crate) mod traffic;
 mod transaction_names;
 mod transactions;
 pub(crate) mod why_denied;
+pub(crate) mod zones;
 
 use std::{
     fmt, io,
@@ -50,7 +52,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use tokio::{runtime::Handle, sync::watch};
 
-use self::{gauges::Gauges, traffic::TrafficMetrics};
+use self::{gauges::Gauges, traffic::TrafficMetrics, zones::ZoneMetrics};
 use crate::{
     api::{context::Services, records::remote_ends},
     coordinator::lag::PartitionLag,
@@ -99,6 +101,7 @@ pub(crate) struct Observed {
     pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,
     /// The URL of the console, while one runs.
     pub(crate) console: Mutex<Option<String>>,
+    pub(crate) earlier_totals: Arc<zones::EarlierTotals>,
     /// The start time of the process.
     pub(crate) began: Instant,
 }
@@ -115,6 +118,7 @@ impl Observed {
         registry.register_collector(Box::new(Process));
         registry.register_collector(Box::new(Gauges(Arc::clone(&observed))));
         registry.register_collector(Box::new(TrafficMetrics(Arc::clone(&self.services))));
+        registry.register_collector(Box::new(ZoneMetrics(Arc::clone(&self.services))));
         registry.register_collector(Box::new(MirrorMetrics {
             coordinators: Arc::clone(&self.services.mirrors.coordinators),
             topics_max: self.services.config.monitoring.topics_max,
@@ -158,6 +162,7 @@ impl Observed {
         let site = Site {
             routes: admin_http::routes(admin)
                 .route("/v1/record-deletions", get(deletions))
+                .merge(zones::routes(Arc::clone(self)))
                 .merge(why_denied::routes(Arc::clone(&services))),
             cluster_id: services.identity.cluster_id.to_string(),
             audit: services.audit.clone(),

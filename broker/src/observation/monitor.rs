@@ -116,15 +116,18 @@ pub(crate) struct Monitor(Option<(mpsc::SyncSender<()>, JoinHandle<()>)>);
 impl Monitor {
     pub(crate) fn start(observed: &Observed) -> io::Result<Self> {
         let watchdog = Arc::clone(&observed.watchdog);
-        let metrics = Arc::clone(&observed.services.metrics);
+        let services = Arc::clone(&observed.services);
+        let earlier_totals = Arc::clone(&observed.earlier_totals);
         let interval = SAMPLE_INTERVAL.min(observed.services.config.monitoring.stall_timeout / 4);
         let (stop, stopped) = mpsc::sync_channel(0);
         let thread = threads::spawn("monitor".to_owned(), move || {
             while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
                 let now = Instant::now();
                 watchdog.check(now);
-                metrics.topics.advance(now.into());
-                metrics.clients.advance(now.into());
+                if services.metrics.topics.advance(now.into()) {
+                    earlier_totals.advance(&services);
+                }
+                services.metrics.clients.advance(now.into());
             }
         })?;
         Ok(Self(Some((stop, thread))))

@@ -49,7 +49,7 @@ fn rows<K>(usages: &[Usage<K>], key: fn(&K) -> Value) -> Value {
 }
 
 /// The existing topics, the busiest first.
-fn topics(services: &Services) -> Vec<Usage<TopicKey>> {
+pub(super) fn topics(services: &Services) -> Vec<Usage<TopicKey>> {
     let (image, mut topics) = (services.metadata.image(), services.metrics.topics.busiest());
     topics.retain(|Usage { key, .. }| image.topic(&key.0).is_some_and(|it| it.id == key.1));
     topics

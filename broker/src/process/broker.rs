@@ -501,6 +501,7 @@ fn observed(
         watchdog: monitor::watchdog(&node.services, &ports.network, readiness, runtime.handle()),
         addresses: ports.addresses.subscribe(),
         console: Mutex::default(),
+        earlier_totals: Arc::default(),
         began,
     })
 }

@@ -7,6 +7,7 @@
 //! earlier if the table has grown by [`GROWTH_MAX`] entries.
 
 use std::{
+    array,
     cmp::Reverse,
     collections::BTreeMap,
     sync::{
@@ -50,12 +51,34 @@ impl ClientKey {
     }
 }
 
-/// The counters of one topic or one client. Replication is not counted.
+/// Why record batches pass between this broker and another machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Replication,
+    Producer,
+    Consumer,
+}
+
+/// Bytes, with a [`Cause`] as the index.
+pub(crate) type ByCause = [u64; 3];
+
+/// Where a client or a follower is, as seen from this broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Distance {
+    SameRack,
+    OtherRack,
+    /// The rack of at least one side is unknown.
+    Unknown,
+}
+
+/// The counters of one topic or one client. Only the counters by cause include replication.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     bytes_in: AtomicU64,
     bytes_out: AtomicU64,
     messages_in: AtomicU64,
+    cross_rack: [AtomicU64; 3],
+    unknown_rack: [AtomicU64; 3],
 }
 
 impl Traffic {
@@ -68,11 +91,22 @@ impl Traffic {
         self.bytes_out.fetch_add(bytes, Relaxed);
     }
 
+    pub(crate) fn count_distance(&self, cause: Cause, distance: Distance, bytes: u64) {
+        let counters = match distance {
+            Distance::SameRack => return,
+            Distance::OtherRack => &self.cross_rack,
+            Distance::Unknown => &self.unknown_rack,
+        };
+        counters[cause as usize].fetch_add(bytes, Relaxed);
+    }
+
     pub(crate) fn counts(&self) -> Counts {
         Counts {
             bytes_in: self.bytes_in.load(Relaxed),
             bytes_out: self.bytes_out.load(Relaxed),
             messages_in: self.messages_in.load(Relaxed),
+            cross_rack: self.cross_rack.each_ref().map(|it| it.load(Relaxed)),
+            unknown_rack: self.unknown_rack.each_ref().map(|it| it.load(Relaxed)),
         }
     }
 }
@@ -83,6 +117,8 @@ pub(crate) struct Counts {
     pub(crate) bytes_in: u64,
     pub(crate) bytes_out: u64,
     pub(crate) messages_in: u64,
+    pub(crate) cross_rack: ByCause,
+    pub(crate) unknown_rack: ByCause,
 }
 
 impl Counts {
@@ -91,11 +127,13 @@ impl Counts {
         self.bytes_in + self.bytes_out
     }
 
-    const fn since(self, earlier: Self) -> Self {
+    pub(crate) fn since(self, earlier: Self) -> Self {
         Self {
             bytes_in: self.bytes_in - earlier.bytes_in,
             bytes_out: self.bytes_out - earlier.bytes_out,
             messages_in: self.messages_in - earlier.messages_in,
+            cross_rack: array::from_fn(|it| self.cross_rack[it] - earlier.cross_rack[it]),
+            unknown_rack: array::from_fn(|it| self.unknown_rack[it] - earlier.unknown_rack[it]),
         }
     }
 }
@@ -156,11 +194,11 @@ impl<K: Ord + Clone> TrafficTable<K> {
         Arc::clone(&table.entries.entry(key).or_default().traffic)
     }
 
-    /// Begins the next window if it is due.
-    pub(crate) fn advance(&self, now: Instant) {
+    /// Begins the next window if it is due, and returns whether it was.
+    pub(crate) fn advance(&self, now: Instant) -> bool {
         let mut table = self.0.lock();
         if now < table.current_window + WINDOW {
-            return;
+            return false;
         }
         (table.previous_window, table.current_window) = (table.current_window, now);
         table.entries.retain(|_, entry| {
@@ -168,6 +206,12 @@ impl<K: Ord + Clone> TrafficTable<K> {
             entry.before_current_window = entry.traffic.counts();
             entry.is_held() || entry.before_previous_window != entry.before_current_window
         });
+        true
+    }
+
+    /// When the period of the recent traffic began.
+    pub(crate) fn recent_since(&self) -> Instant {
+        self.0.lock().previous_window
     }
 
     /// All entries, sorted by their recent bytes, the highest first.
@@ -226,6 +270,23 @@ mod tests {
         let keys = keys(&table);
         assert!(keys.len() <= GROWTH_MAX + 1);
         assert_eq!(keys[0], 0);
+    }
+
+    #[test]
+    fn bytes_count_by_distance_and_cause_and_leave_the_window() {
+        let began = Instant::now();
+        let table = TrafficTable::new(began);
+        let topic = table.counters("orders");
+        topic.count_distance(Cause::Replication, Distance::OtherRack, 1);
+        assert!(table.advance(began + WINDOW));
+        topic.count_distance(Cause::Producer, Distance::OtherRack, 2);
+        topic.count_distance(Cause::Producer, Distance::SameRack, 4);
+        topic.count_distance(Cause::Consumer, Distance::Unknown, 8);
+        assert!(table.advance(began + 2 * WINDOW));
+        let usage = &table.busiest()[0];
+        assert_eq!(usage.total.cross_rack, [1, 2, 0]);
+        assert_eq!(usage.recent.cross_rack, [0, 2, 0]);
+        assert_eq!(usage.recent.unknown_rack, [0, 0, 8]);
     }
 
     #[test]

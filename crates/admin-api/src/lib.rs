@@ -6,6 +6,7 @@
 //! - [`duty`]: the document of `/v1/brokers/{id}`.
 //! - [`lost_records`]: the document of `/v1/lost-records`.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
+//! - [`zones`]: the document of `/v1/zones`.
 //!
 //! **Invariants:**
 //! - A field is never removed, renamed or retyped.
@@ -45,3 +46,6 @@ pub mod lost_records;
 pub mod restart_safety;
 #[cfg(test)]
 mod tests;
+pub mod zones;
+
+pub use zones::RelayStatus;

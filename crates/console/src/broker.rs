@@ -97,6 +97,8 @@ pub enum Document {
     Status(i32),
     /// The busiest topics and clients of this broker. The admin port has them as metrics.
     Traffic(i32),
+    /// `/v1/zones` of this broker.
+    Zones(i32),
     /// `/v1/brokers/{id}`.
     Duty(i32),
     /// `/v1/brokers/{id}/recovery`.

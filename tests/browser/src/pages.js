@@ -17,6 +17,7 @@ export function pages(groups, heldTopic, user) {
     "broker-configs": "/brokers/configs?broker=2&q=rack",
     balance: "/brokers/balance?by=disk",
     bucket: "/bucket",
+    zones: "/zones",
     mirrors: "/mirrors",
     topics: "/topics",
     "deleted-topics": "/topics/deleted",

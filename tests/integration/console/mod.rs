@@ -16,6 +16,7 @@ mod routes;
 mod tasks;
 mod upkeep;
 pub(crate) mod visitor;
+mod zones;
 
 use odradek_harness::{
     broker::{Broker, Setup},

@@ -39,6 +39,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("/brokers/configs", "DescribeConfigs --cluster", "broker=1"),
     ("/brokers/balance", "Describe --cluster", ""),
     ("/bucket", "Describe --cluster", ""),
+    ("/zones", "Describe --cluster", ""),
     ("/mirrors", "Describe --cluster", ""),
     ("/topics/deleted", "Describe --cluster", ""),
     ("/topic", "Describe --topic orders", "topic=orders"),

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::cli::said;
 
 const OPEN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
-const OTHER_PATHS: [&str; 9] = [
+const OTHER_PATHS: [&str; 10] = [
     "/v1/broker",
     "/v1/brokers/1",
     "/v1/bootstrap",
@@ -20,6 +20,7 @@ const OTHER_PATHS: [&str; 9] = [
     "/v1/groups/g",
     "/v1/record-deletions",
     "/v1/why-denied",
+    "/v1/zones",
     "/metrics/../v1/broker",
     "/not-yet-invented",
 ];

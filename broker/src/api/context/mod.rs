@@ -59,7 +59,7 @@ use crate::{
     telemetry::{
         log_limiter::{KeyedLogLimiter, LogLimiter},
         metrics::Metrics,
-        traffic::{ClientKey, Traffic},
+        traffic::{Cause, ClientKey, Distance, Traffic},
     },
     tier::Tier,
 };
@@ -197,6 +197,56 @@ impl RequestContext {
         });
         [&metrics.traffic, client]
     }
+
+    /// Where the client or the follower is. `stated_rack` is the rack in the request, or empty.
+    pub(crate) fn distance(&self, stated_rack: &str) -> Distance {
+        let (config, connection) = (&self.services.config, &self.connection);
+        let Some(own) = config.rack.as_deref() else {
+            return Distance::Unknown;
+        };
+        let to = |rack: Option<&str>| match rack {
+            Some(rack) if rack == own => Distance::SameRack,
+            Some(_) => Distance::OtherRack,
+            None => Distance::Unknown,
+        };
+        if !stated_rack.is_empty() {
+            return to(Some(stated_rack));
+        }
+        if let Some(distance) = connection.distance.get() {
+            return *distance;
+        }
+        let distance = if let Some(peer) = connection.broker.get() {
+            let image = self.services.metadata.image();
+            let broker = image.brokers.get(&peer.node_id);
+            let distance = to(broker.and_then(|it| it.rack.as_deref()));
+            // The registration of this process is still to come, and may have another rack.
+            if broker.is_none_or(|it| it.incarnation_id != peer.incarnation_id) {
+                return distance;
+            }
+            distance
+        } else {
+            let client_id = self.client_id.as_deref().unwrap_or_default();
+            to(config.client_racks.rack_of(client_id, connection.peer.ip()))
+        };
+        *connection.distance.get_or_init(|| distance)
+    }
+
+    /// Counts bytes by their distance, for a topic and in the broker's total. A broker without a
+    /// rack counts nothing.
+    pub(super) fn count_distance(
+        &self,
+        topic: &Traffic,
+        cause: Cause,
+        stated_rack: &str,
+        bytes: u64,
+    ) {
+        if self.services.config.rack.is_some() {
+            let distance = self.distance(stated_rack);
+            for traffic in [topic, &self.services.metrics.traffic] {
+                traffic.count_distance(cause, distance, bytes);
+            }
+        }
+    }
 }
 
 /// The state that all requests of one connection share.
@@ -238,6 +288,8 @@ pub(crate) struct ConnectionInfo {
     pub(super) accesses: Accesses,
     /// See [`RequestContext::traffic`].
     traffic: OnceLock<Arc<Traffic>>,
+    /// [`RequestContext::distance`] for the requests that state no rack.
+    distance: OnceLock<Distance>,
     /// Ends the share sessions that this connection has opened, when the connection ends.
     pub(super) share_sessions: OnceLock<SessionOwner>,
 }
@@ -271,6 +323,7 @@ impl ConnectionInfo {
             fetch_paid_at: Mutex::new(None),
             accesses: Accesses::default(),
             traffic: OnceLock::new(),
+            distance: OnceLock::new(),
             share_sessions: OnceLock::new(),
         }
     }

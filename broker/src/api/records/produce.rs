@@ -47,7 +47,7 @@ use crate::{
     },
     diagnostics::error_chain::ErrorChain,
     replica::{AppendError, AppendReply, Drains, Partition, PartitionError, RequiredAcks},
-    telemetry::traffic::Traffic,
+    telemetry::traffic::{Cause, Traffic},
 };
 
 /// From this version on, topics are named by id (KIP-516).
@@ -313,6 +313,8 @@ impl StartedTopic {
             let mut appended = match started.enqueued {
                 Ok(enqueued) => {
                     let partition = Arc::clone(&enqueued.partition);
+                    // A duplicate or a refused batch has crossed the network too.
+                    ctx.count_distance(partition.traffic(), Cause::Producer, "", enqueued.bytes);
                     let mut appended = enqueued.finish(&ctx.traffic(), acks, deadline).await;
                     if let Some(span) = started.span {
                         excuse_gap(gaps, span, &partition, &mut appended);

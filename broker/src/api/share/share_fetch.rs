@@ -25,6 +25,7 @@ use crate::{
         seat::Delivery,
         session::{CLOSE, Member, OPEN, PAUSE, Session},
     },
+    telemetry::traffic::{Cause, Distance},
 };
 
 /// The values of `share_acquire_mode` (KIP-1206).
@@ -101,6 +102,7 @@ async fn serve(
     };
     let (services, may_read) = (&ctx.services, |id| caller.rights.check(id));
     let fetched = services.queues.fetch(&session, wanted, may_read).await;
+    count_distance(ctx, &fetched);
     let (response, slices) = respond(ctx, &caller, acknowledged, fetched);
     throttle::after_fetch(ctx, &slices);
     let bytes = slices.iter().map(|it| u64::from(it.len)).sum();
@@ -108,6 +110,21 @@ async fn serve(
         traffic.count_fetched(bytes);
     }
     Ok((response, slices))
+}
+
+fn count_distance(ctx: &RequestContext, fetched: &Results<Delivery>) {
+    if ctx.services.config.rack.is_none() || ctx.distance("") == Distance::SameRack {
+        return;
+    }
+    let replicas = &ctx.services.replicas;
+    for (id, delivery) in fetched {
+        if let Ok(delivery) = delivery
+            && let Ok(partition) = replicas.partition_by_id(id.topic_id, id.partition)
+        {
+            let bytes = delivery.slices.iter().map(|it| u64::from(it.len)).sum();
+            ctx.count_distance(partition.traffic(), Cause::Consumer, "", bytes);
+        }
+    }
 }
 
 fn check(request: &ShareFetchRequest, asked: &Acknowledgements) -> Result<(), &'static str> {

@@ -10,7 +10,7 @@ use odradek_console::{Document, Sample};
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::broker_document::{
-        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, SAMPLES, STATUS, TRAFFIC,
+        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, SAMPLES, STATUS, TRAFFIC, ZONES,
     },
 };
 use serde::de::DeserializeOwned;
@@ -21,7 +21,7 @@ use super::samples::Samples;
 use crate::{
     api::context::{DocumentOrder, Services},
     coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC, transaction::markers::Lane},
-    observation::{self, Observed, brokers, traffic, why_denied},
+    observation::{self, Observed, brokers, traffic, why_denied, zones},
     telemetry::{admin_http::GroupDocument, broker_routes::Brokers, permission::Permission},
 };
 
@@ -62,6 +62,7 @@ impl Documents {
             Document::Status(id) | Document::RestartSafety(id) if is_unknown(id) => Value::Null,
             Document::Status(id) => self.read(BrokerId(id), STATUS, String::new()).await?,
             Document::Traffic(id) => self.read(BrokerId(id), TRAFFIC, String::new()).await?,
+            Document::Zones(id) => self.read(BrokerId(id), ZONES, String::new()).await?,
             Document::RestartSafety(id) => json!(self.observed.restart_safety(vec![id])),
             Document::Duty(id) => json!((self.brokers.duty)(id)),
             Document::Recovery(id) => json!((self.brokers.recovery)(id).await),
@@ -112,6 +113,7 @@ impl Documents {
             ErrorCode::CoordinatorLoadInProgress => {
                 Err(format!("broker {broker} is still loading its groups"))
             }
+            ErrorCode::InvalidRequest => Err(format!("broker {broker} runs an older version")),
             code => Err(format!("broker {broker} answers: {code}")),
         }
     }
@@ -146,6 +148,7 @@ impl Documents {
             STATUS => Ok(json!(self.observed.status_with_names(runtime).await)),
             SAMPLES => Ok(json!(self.samples.all())),
             TRAFFIC => Ok(traffic::document(&services)),
+            ZONES => Ok(json!(zones::document(&self.observed))),
             GROUP => match observation::group(services, runtime, request.name).await {
                 GroupDocument::Known(document) => Ok(document),
                 GroupDocument::Unknown => Ok(Value::Null),

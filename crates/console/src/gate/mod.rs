@@ -56,9 +56,10 @@ const FORM_BYTES_MAX: usize = 1 << 20;
 const NOTICES_MAX: usize = 64;
 
 /// The sections: name, path, and the beginnings of the paths that belong to the section.
-const MENU: [(&str, &str, &[&str]); 7] = [
+const MENU: [(&str, &str, &[&str]); 8] = [
     ("Overview", "/", &[]),
     ("Brokers", "/brokers", &["/brokers"]),
+    ("Zones", "/zones", &[]),
     ("Object storage", "/bucket", &[]),
     ("Mirrors", "/mirrors", &[]),
     ("Topics", "/topics", &["/topic", "/records"]),

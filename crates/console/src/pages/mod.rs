@@ -4,6 +4,7 @@
 //! - [`health`], [`bucket_health`]: say in words what is wrong; pure
 //! - [`transactions`]: the open transactions of a topic
 //! - [`busiest`]: the topics and clients with the most traffic
+//! - [`zone_bill`]: the sums and the prices of the traffic between zones; pure
 //! - [`listing`]: filters, sorts and divides long tables
 //!
 //! **Invariant:** a page that lacks a part, because of a right or a broker, shows the other parts.
@@ -26,6 +27,8 @@ mod records;
 mod topic;
 mod topics;
 mod transactions;
+mod zone_bill;
+mod zones;
 
 use std::rc::Rc;
 
@@ -47,6 +50,7 @@ pub(crate) async fn show(
         Page::Brokers => brokers::show(visit).await,
         Page::BrokerConfigs => configs::of_broker(visit).await,
         Page::Bucket => bucket::show(visit).await,
+        Page::Zones => Box::pin(zones::show(visit)).await,
         Page::Mirrors => mirrors::show(visit).await,
         Page::Topics => topics::show(visit).await,
         Page::DeletedTopics => Box::pin(deleted_topics::show(visit)).await,

@@ -27,6 +27,8 @@ pub const MIRROR_GROUPS: i8 = 6;
 pub const OPEN_TRANSACTIONS: i8 = 7;
 /// The led partitions that have never had a record.
 pub const MIRROR_BLANKS: i8 = 8;
+/// The broker's traffic with other racks, as at `/v1/zones` of its admin port.
+pub const ZONES: i8 = 9;
 
 message! {
     /// Names one document.
