@@ -62,6 +62,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The uploads of {{ $labels.namespace }}/{{ $labels.pod }} are far behind. Its disk keeps the records meanwhile."
+      - alert: OdradekRelayFallsBack
+        # The "or" joins the series, because a broker may have no series of uploads.
+        expr: |
+          sum by (namespace, pod) (rate(odradek_relay_direct_bytes_total{container="broker", reason!~"low_traffic|catching_up|hand_over"}[5m]))
+          / sum by (namespace, pod) (
+            rate(odradek_relay_direct_bytes_total{container="broker"}[5m])
+            or rate(odradek_relay_bytes_total{container="broker", direction="upload"}[5m])
+          ) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} replicates relayed topics directly, which costs traffic between zones. The console's page Zones says why."
       - alert: OdradekReconciliationFails
         expr: max by (kind) (odradek_operator_failing_resources) > 0
         for: 15m

@@ -102,7 +102,8 @@ impl Series {
                 .get(name)
                 .ok_or_else(|| format!("no metric {name}"))?;
             let matched = find_all(r"(\w+)", matchers);
-            let has_total = name.contains("brokertopicmetrics") && labels.contains("topic");
+            let is_traffic = name.contains("brokertopicmetrics") || name.contains("_rack_bytes");
+            let has_total = is_traffic && labels.contains("topic");
             if has_total && !matched.iter().any(|it| it == "topic") {
                 return Err("the total and the topics are counted together".to_owned());
             }

@@ -420,3 +420,38 @@ tests:
           - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0, listener: APPS}
             exp_annotations:
               summary: The listener APPS of kafka/demo-broker-0 cannot load its CRL file, so it misses new revocations.
+  - interval: 1m
+    input_series:
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="no-uploads",container="broker",reason="no_bucket"}
+        values: 0+0x89 1000+1000x90
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="intermittent",container="broker",reason="upload"}
+        values: 0+0x89 1000+0x3 2000+0x3 3000+0x3 4000+0x3 5000+0x3 6000+0x3 7000+0x3 8000+0x3 9000+0x3 10000+0x3 11000+0x3
+      - series: odradek_relay_bytes_total{namespace="kafka",pod="intermittent",container="broker",direction="upload"}
+        values: 0+1000x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="rare",container="broker",reason="download"}
+        values: 0+0x89 10+10x90
+      - series: odradek_relay_bytes_total{namespace="kafka",pod="rare",container="broker",direction="upload"}
+        values: 0+1000x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="brief",container="broker",reason="upload"}
+        values: 0+0x89 2000+2000x4 10000+0x85
+      - series: odradek_relay_bytes_total{namespace="kafka",pod="brief",container="broker",direction="upload"}
+        values: 0+1000x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="idle",container="broker",reason="upload"}
+        values: 5+0x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="harmless",container="broker",reason="low_traffic"}
+        values: 0+1000x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="harmless",container="broker",reason="catching_up"}
+        values: 0+1000x180
+      - series: odradek_relay_direct_bytes_total{namespace="kafka",pod="harmless",container="broker",reason="hand_over"}
+        values: 0+1000x180
+    alert_rule_test:
+      - {alertname: OdradekRelayFallsBack, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekRelayFallsBack
+        eval_time: 106m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: no-uploads}
+            exp_annotations:
+              summary: kafka/no-uploads replicates relayed topics directly, which costs traffic between zones. The console's page Zones says why.
+          - exp_labels: {severity: warning, namespace: kafka, pod: intermittent}
+            exp_annotations:
+              summary: kafka/intermittent replicates relayed topics directly, which costs traffic between zones. The console's page Zones says why.
