@@ -16,6 +16,7 @@ mod mirror;
 mod queues;
 mod raw;
 mod records;
+mod relay;
 mod released;
 mod security;
 mod storage;
