@@ -6,7 +6,11 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use odradek_harness::{cluster::Cluster, server::Program, wait};
+use odradek_harness::{
+    cluster::{Cluster, Launch},
+    server::Program,
+    wait,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -125,7 +129,16 @@ pub(crate) struct Site<'a> {
 impl Site<'_> {
     /// Starts an empty cluster, and waits until it is ready.
     pub(crate) fn start(&self) -> anyhow::Result<Cluster> {
-        self.start_with(&[])
+        self.start_with(Launch::default(), &[])
+    }
+
+    /// Like [`start`](Self::start), with a rack for each broker.
+    pub(crate) fn start_in_racks(&self) -> anyhow::Result<Cluster> {
+        let launch = Launch {
+            has_racks: true,
+            ..Launch::default()
+        };
+        self.start_with(launch, &[])
     }
 
     /// Starts a cluster from the backup of the cluster `id`, and waits until it is ready. Fails if
@@ -140,12 +153,15 @@ impl Site<'_> {
     }
 
     fn restore_with(&self, id: &str, is_rehearsal: bool) -> anyhow::Result<Cluster> {
-        let cluster = self.start_with(&[
-            &format!("tier.restore.cluster.id={id}"),
-            // The wait for the old owner is no part of a measurement.
-            "tier.restore.force=true",
-            &format!("tier.restore.rehearsal={is_rehearsal}"),
-        ])?;
+        let cluster = self.start_with(
+            Launch::default(),
+            &[
+                &format!("tier.restore.cluster.id={id}"),
+                // The wait for the old owner is no part of a measurement.
+                "tier.restore.force=true",
+                &format!("tier.restore.rehearsal={is_rehearsal}"),
+            ],
+        )?;
         for status in statuses(&cluster)? {
             let report = &status["restore"];
             let has_no_note = report["notes"].as_array().is_some_and(Vec::is_empty);
@@ -155,10 +171,11 @@ impl Site<'_> {
         Ok(cluster)
     }
 
-    fn start_with(&self, more: &[&str]) -> anyhow::Result<Cluster> {
+    fn start_with(&self, launch: Launch, more: &[&str]) -> anyhow::Result<Cluster> {
         let settings = self.settings.iter().map(String::as_str);
         let settings: Vec<_> = settings.chain(more.iter().copied()).collect();
-        Cluster::start(
+        Cluster::start_with(
+            launch,
             self.program,
             self.folder,
             self.port,

@@ -70,6 +70,7 @@ impl Testbed {
         });
         let launch = Launch {
             has_tls: setup.credentials.is_some(),
+            has_racks: false,
             host: None,
             wrappers: wrappers.into_iter().filter(|it| !it.1.is_empty()).collect(),
         };

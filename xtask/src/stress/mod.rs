@@ -111,6 +111,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let wrappers = BROKERS.map(|id| (id, [limit.wrapper(id), slow_calls.wrapper()].concat()));
     let launch = Launch {
         has_tls: true,
+        has_racks: false,
         host: Some("localhost"),
         wrappers: wrappers.into(),
     };

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 pub struct Launch {
     /// Whether both listeners use TLS. The cluster's settings must name the certificates.
     pub has_tls: bool,
+    /// Whether each node has its own rack: `rack-1`, `rack-2` and so on.
+    pub has_racks: bool,
     /// A name of 127.0.0.1 that the nodes advertise, so that they need DNS.
     pub host: Option<&'static str>,
     /// By node id: a command such as `env A=1`, which replaces itself with the broker.

@@ -193,13 +193,18 @@ impl Cluster {
             Program::Odradek(_) => format!("admin.listener=127.0.0.1:{}", node.admin_port()),
             Program::Kafka(_) => "transaction.state.log.min.isr=1".to_owned(),
         };
+        let rack = if self.launch.has_racks {
+            format!("broker.rack=rack-{}\n", node.id)
+        } else {
+            String::new()
+        };
         let text = format!(
             "node.id={}\nprocess.roles={roles}\n{}\n\
              controller.listener.names=CONTROLLER\n\
              controller.quorum.bootstrap.servers={}\nlog.dirs={}\n\
              default.replication.factor={replicas}\n\
              offsets.topic.replication.factor={replicas}\n\
-             min.insync.replicas={}\n{own}\n{}",
+             min.insync.replicas={}\n{own}\n{rack}{}",
             node.id,
             self.launch.listeners(node.port, listener),
             self.plan.controllers(host),
