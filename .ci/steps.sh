@@ -140,6 +140,11 @@ step_chaos_bucket() {
   cargo xtask chaos --port 21492 --bucket --kills 8 --rate 2000
 }
 
+step_chaos_relay() {
+  need_s3_server
+  cargo xtask chaos --port 21692 --relay --kills 8 --rate 1000
+}
+
 step_bucket() {
   need_s3_server
   cargo xtask bucket

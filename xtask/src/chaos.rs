@@ -4,7 +4,7 @@
 //! `--transactions` the clients move money in transactions ([`transactions`]). With `--queues`
 //! they are the members of a share group ([`queues`]). With `--bucket` their topic is tiered to a
 //! store that fails too ([`bucket`], [`overlap`]). With `--power-cuts` all brokers lose power
-//! ([`power`]).
+//! ([`power`]). With `--relay` their records are replicated through such a store ([`relay`]).
 //!
 //! The [`Witness`] does the checks. Data and logs of the brokers stay in `target/chaos` for
 //! debugging.
@@ -15,6 +15,7 @@ mod operate;
 mod overlap;
 mod power;
 mod queues;
+mod relay;
 mod transactions;
 
 use std::{
@@ -30,7 +31,7 @@ use odradek_harness::{
     server::Program,
 };
 
-use self::bucket::Bucket;
+use self::{bucket::Bucket, relay::Relay};
 use crate::{
     layout::Layout,
     s3,
@@ -92,6 +93,10 @@ pub(crate) struct Arguments {
     /// from the bucket.
     #[arg(long, conflicts_with_all = ["queues", "nemesis"])]
     bucket: bool,
+    /// The topics change their `replication.path` every second, and its S3 server has faults and
+    /// outages.
+    #[arg(long, conflicts_with_all = ["queues", "nemesis", "bucket", "power_cuts"])]
+    relay: bool,
     /// All brokers lose power this many times, while clients write in transactions.
     #[arg(long, conflicts_with_all = ["queues", "nemesis", "bucket", "transactions", "kills"])]
     power_cuts: Option<u32>,
@@ -136,7 +141,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let broker = Program::Odradek(workspace::build_debug("odradek-broker")?);
     let load = workspace::build_debug("odradek-load")?;
     let tools = Tools::preferably_kafka()?;
-    let weed = arguments.bucket.then(s3::weed).transpose()?;
+    let has_store = arguments.bucket || arguments.relay;
+    let weed = has_store.then(s3::weed).transpose()?;
     if arguments.nemesis == Kind::Kill {
         network::enter()?;
     }
@@ -150,6 +156,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let (seed, begin) = (arguments.seed, Instant::now());
     let told = match weed {
+        Some(weed) if arguments.relay => run_with_relay(arguments, &load, &tools, site, &weed),
         Some(weed) => run_with_bucket(arguments, &load, &tools, site, &weed),
         None => run_on_disks(arguments, &load, &tools, site),
     };
@@ -175,7 +182,7 @@ fn run_on_disks(
     let cluster = &mut site.start()?;
     let mut witness = Witness::begin(load.to_owned(), cluster, arguments.rate)?;
     let told = match arguments.nemesis {
-        Kind::Kill => kill(arguments, load, tools, cluster, &mut witness, None),
+        Kind::Kill => kill(arguments, load, tools, cluster, &mut witness, |_| Ok(())),
         Kind::Operate => operate::run(arguments, load, tools, cluster, &mut witness),
     }?;
     witness.conclude(cluster, tools)?;
@@ -196,13 +203,32 @@ fn run_with_bucket(
     let site = Site { settings, ..site };
     let (mut cluster, configs) = (site.start()?, bucket::TOPIC_CONFIGS);
     let mut witness = Witness::begin_with(load.to_owned(), &cluster, arguments.rate, configs)?;
-    let store = Some(&mut bucket);
-    let told = kill(arguments, load, tools, &mut cluster, &mut witness, store)?;
+    let before = |cluster: &mut Cluster| bucket.before_strike(cluster);
+    let told = kill(arguments, load, tools, &mut cluster, &mut witness, before)?;
     bucket.before_last_read(&mut cluster)?;
     let acknowledged = witness.conclude_for_clients(&mut cluster)?;
     let restored = bucket.conclude(cluster, site, None)?;
     let has_all = restored == acknowledged;
     ensure!(has_all, "{restored} of {acknowledged} records are restored");
+    Ok(told)
+}
+
+/// A run with a topic that changes its path. Returns a summary.
+fn run_with_relay(
+    arguments: &Arguments,
+    load: &Path,
+    tools: &Tools,
+    site: Site<'_>,
+    weed: &Path,
+) -> anyhow::Result<String> {
+    let topics = &[witness::TOPIC];
+    let (mut relay, mut cluster) = Relay::start(weed, site, load, topics, arguments.seed)?;
+    let mut witness = Witness::begin(load.to_owned(), &cluster, arguments.rate)?;
+    let before = |cluster: &mut Cluster| relay.before_strike(cluster);
+    let told = kill(arguments, load, tools, &mut cluster, &mut witness, before)?;
+    relay.wait_for_download(&mut cluster)?;
+    witness.conclude(&mut cluster, tools)?;
+    relay.conclude(&cluster)?;
     Ok(told)
 }
 
@@ -213,15 +239,13 @@ fn kill(
     tools: &Tools,
     cluster: &mut Cluster,
     witness: &mut Witness,
-    mut bucket: Option<&mut Bucket>,
+    mut before_strike: impl FnMut(&mut Cluster) -> anyhow::Result<()>,
 ) -> anyhow::Result<String> {
     let mut nemesis = Nemesis::new(arguments.seed, load.to_owned(), Instant::now());
     nemesis.tools = Some(tools.clone());
     while nemesis.kills < arguments.kills {
         witness.check_alive()?;
-        if let Some(bucket) = &mut bucket {
-            bucket.before_strike(cluster)?;
-        }
+        before_strike(cluster)?;
         nemesis.strike(cluster)?;
     }
     let Nemesis {

@@ -35,7 +35,7 @@
 //! store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
 //! `odradek-load`), [`workspace`] (paths, tools, release builds), [`markdown`] (tables),
 //! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker), [`slow_calls`] (slow
-//! fsyncs, and slow or failing DNS).
+//! fsyncs, and slow or failing DNS), [`relay`] (the bucket of relayed topics).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.
@@ -76,6 +76,7 @@ mod packing;
 mod peer;
 mod pgo;
 mod python;
+mod relay;
 mod s3;
 mod security;
 mod sim;

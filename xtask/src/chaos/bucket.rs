@@ -43,7 +43,7 @@ const BROKER_SETTINGS: &[&str] = &[
 ];
 
 /// The share of the requests that get a fault.
-const FAULTS_PERCENT: u32 = 5;
+pub(super) const FAULTS_PERCENT: u32 = 5;
 
 /// An outage of the store begins with every so many faults of the brokers.
 const STRIKES_PER_OUTAGE: usize = 3;
@@ -53,6 +53,32 @@ const OUTAGE_MS: std::ops::Range<u64> = 1000..6000;
 /// The sweeper deletes a tail some checkpoints after its last use.
 const EVENTS_LIMIT: Duration = Duration::from_secs(90);
 
+/// The schedule of the store's outages.
+pub(super) struct Outages {
+    random: fastrand::Rng,
+    strikes: usize,
+}
+
+impl Outages {
+    pub(super) fn new(seed: u64) -> Self {
+        Self {
+            random: fastrand::Rng::with_seed(seed),
+            strikes: 0,
+        }
+    }
+
+    /// Begins an outage if one is due.
+    pub(super) fn before_strike(&mut self, proxy: &Proxy) {
+        if self.strikes % STRIKES_PER_OUTAGE == 1 {
+            let outage = OUTAGES[self.strikes / STRIKES_PER_OUTAGE % OUTAGES.len()];
+            let length = Duration::from_millis(self.random.u64(OUTAGE_MS));
+            println!("          the store has an outage of {length:.1?}: {outage:?}");
+            proxy.begin_outage(outage, length);
+        }
+        self.strikes += 1;
+    }
+}
+
 /// The store of a run, and the tiered topic.
 pub(super) struct Bucket {
     proxy: Proxy,
@@ -60,8 +86,7 @@ pub(super) struct Bucket {
     load: Load,
     topic: &'static str,
     partitions: i32,
-    random: fastrand::Rng,
-    strikes: usize,
+    outages: Outages,
     /// The bytes that pairs of replicas had in common.
     compared_bytes: usize,
 }
@@ -84,8 +109,7 @@ impl Bucket {
             load: Load(load.to_owned()),
             topic,
             partitions,
-            random: fastrand::Rng::with_seed(seed),
-            strikes: 0,
+            outages: Outages::new(seed),
             compared_bytes: 0,
         })
     }
@@ -100,13 +124,7 @@ impl Bucket {
     /// Compares the replicas. Sometimes it begins an outage, which lasts into the next fault.
     pub(super) fn before_strike(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
         self.compare_replicas(cluster)?;
-        if self.strikes % STRIKES_PER_OUTAGE == 1 {
-            let outage = OUTAGES[self.strikes / STRIKES_PER_OUTAGE % OUTAGES.len()];
-            let length = Duration::from_millis(self.random.u64(OUTAGE_MS));
-            println!("          the store has an outage of {length:.1?}: {outage:?}");
-            self.proxy.begin_outage(outage, length);
-        }
-        self.strikes += 1;
+        self.outages.before_strike(&self.proxy);
         Ok(())
     }
 

@@ -4,7 +4,8 @@
 //! A third of the kills hit a coordinator between a decision and its last marker. To make this
 //! moment last, the leader of a partition is stopped first.
 //!
-//! With `--bucket` the journal is tiered, and a restored cluster must have both topics.
+//! With `--bucket` the journal is tiered, and a restored cluster must have both topics. With
+//! `--relay` both topics change their path.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,6 +20,7 @@ use serde::Deserialize;
 use super::{
     Arguments, Nemesis,
     bucket::{self, Bucket},
+    relay::Relay,
 };
 use crate::{dialogue::Dialogue, layout::Layout, peer::Peer, s3, tiering::Site, workspace};
 
@@ -87,7 +89,7 @@ fn disturb(
     site: Site<'_>,
     mut bucket: Option<Bucket>,
 ) -> anyhow::Result<()> {
-    let mut cluster = site.start()?;
+    let (mut relay, mut cluster) = start_cluster(arguments, &load, site)?;
     let tiering = bucket.as_ref().map(|_| bucket::QUIET_TOPIC_CONFIGS);
     create_topics(&load, &cluster, &[], tiering.unwrap_or_default())?;
     let mut clients = start_clients(&load, &cluster, &[])?;
@@ -97,6 +99,9 @@ fn disturb(
     while nemesis.kills < arguments.kills || 3 * coordinator_kills < u64::from(nemesis.kills) {
         if let Some(bucket) = &mut bucket {
             bucket.before_strike(&mut cluster)?;
+        }
+        if let Some(relay) = &mut relay {
+            relay.before_strike(&mut cluster)?;
         }
         if 3 * coordinator_kills <= u64::from(nemesis.kills) {
             kill_coordinator(&mut nemesis, &mut cluster)?;
@@ -112,20 +117,17 @@ fn disturb(
     if let Some(bucket) = &mut bucket {
         bucket.before_last_read(&mut cluster)?;
     }
-    let counts: Vec<Counts> = clients.finish()?;
-    for Counts {
-        client,
-        committed,
-        aborted,
-        doubtful,
-    } in &counts
-    {
-        println!("{client}: {committed} committed, {aborted} aborted, {doubtful} in doubt");
-        ensure!(0 < *committed, "{client} has committed nothing");
+    if let Some(relay) = &relay {
+        relay.wait_for_download(&mut cluster)?;
     }
+    let counts: Vec<Counts> = clients.finish()?;
+    check_each(&counts)?;
     let [committed, aborted, doubtful] = totals(&counts);
     cluster.check_logs()?;
     let compactions = cluster.count_in_logs("log compacted")? as u64;
+    if let Some(relay) = relay {
+        relay.conclude(&cluster)?;
+    }
     if let Some(bucket) = bucket {
         bucket.conclude(cluster, site, Some(ACCOUNTS))?;
     }
@@ -141,6 +143,34 @@ fn disturb(
         ![aborted, doubtful, coordinator_kills, compactions].contains(&0),
         "one kind of event never happened, so the run proves too little"
     );
+    Ok(())
+}
+
+fn start_cluster(
+    arguments: &Arguments,
+    load: &Path,
+    site: Site<'_>,
+) -> anyhow::Result<(Option<Relay>, Cluster)> {
+    const TOPICS: &[&str] = &[ACCOUNTS, JOURNAL.0];
+    if !arguments.relay {
+        return Ok((None, site.start()?));
+    }
+    let (relay, cluster) = Relay::start(&s3::weed()?, site, load, TOPICS, arguments.seed)?;
+    Ok((Some(relay), cluster))
+}
+
+/// Prints the counts of each client, and fails if one has committed nothing.
+fn check_each(counts: &[Counts]) -> anyhow::Result<()> {
+    for Counts {
+        client,
+        committed,
+        aborted,
+        doubtful,
+    } in counts
+    {
+        println!("{client}: {committed} committed, {aborted} aborted, {doubtful} in doubt");
+        ensure!(0 < *committed, "{client} has committed nothing");
+    }
     Ok(())
 }
 

@@ -51,6 +51,9 @@ pub(crate) enum Request {
     DeleteSegment,
     DeleteManifest,
     DeleteTail,
+    WriteRelay,
+    ReadRelay,
+    DeleteRelay,
     Other,
 }
 
@@ -82,6 +85,8 @@ struct State {
     random: fastrand::Rng,
     /// The share of the requests that get a random fault.
     percent: u32,
+    /// The delay of every request.
+    latency: Duration,
     planned: Vec<(Request, Fault)>,
     /// The outage, and its end.
     outage: Option<(Outage, Instant)>,
@@ -129,6 +134,11 @@ impl Proxy {
     pub(crate) fn inject_randomly(&self, percent: u32, seed: u64) {
         let state = &mut *self.shared.lock();
         (state.percent, state.random) = (percent, fastrand::Rng::with_seed(seed));
+    }
+
+    /// From now on, every request reaches the server this much later.
+    pub(crate) fn set_latency(&self, latency: Duration) {
+        self.shared.lock().latency = latency;
     }
 
     /// The next request of this kind gets this fault.
@@ -245,6 +255,8 @@ fn forward_requests(
         if !shared.admits() {
             return Ok(End::Now);
         }
+        let latency = shared.lock().latency;
+        sleep(latency);
         let (fault, delay) = shared.choose(request);
         match fault {
             Some(Fault::Unavailable) => {
@@ -316,10 +328,12 @@ fn read_request(reader: &mut impl BufRead) -> io::Result<(Request, Vec<u8>)> {
     let length = headers.find(|it| it.name.eq_ignore_ascii_case("content-length"));
     let length = length.map_or(Ok(0), |it| String::from_utf8_lossy(it.value).parse());
     let length: usize = length.map_err(io::Error::other)?;
-    if reader.take(length as u64).read_to_end(&mut bytes)? < length {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    Ok((request, bytes))
+    // These calls have no loop over the bytes, so a debug build is fast enough for a benchmark.
+    let mut whole = vec![0_u8; bytes.len() + length];
+    let (start, body) = whole.split_at_mut(bytes.len());
+    start.copy_from_slice(&bytes);
+    reader.read_exact(body)?;
+    Ok((request, whole))
 }
 
 impl Request {
@@ -333,6 +347,9 @@ impl Request {
             ("DELETE", "segment", false) => Self::DeleteSegment,
             ("DELETE", "manifest", false) => Self::DeleteManifest,
             ("DELETE", "tail", false) => Self::DeleteTail,
+            ("PUT", "relay", false) => Self::WriteRelay,
+            ("GET", "relay", false) => Self::ReadRelay,
+            ("DELETE", "relay", false) => Self::DeleteRelay,
             _ => Self::Other,
         }
     }

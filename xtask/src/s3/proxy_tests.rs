@@ -52,6 +52,16 @@ fn a_request_takes_effect_whatever_happens_to_its_answer() {
 }
 
 #[test]
+fn the_latency_delays_a_request_without_a_fault() {
+    let (proxy, _server) = start();
+    let (latency, begin) = (Duration::from_millis(50), Instant::now());
+    proxy.set_latency(latency);
+    assert_eq!(ask(&proxy), ANSWER);
+    assert!(latency <= begin.elapsed());
+    assert!(proxy.counts().faults.is_empty());
+}
+
+#[test]
 fn a_refused_request_does_not_reach_the_server() {
     let (proxy, server) = start();
     proxy.inject_once(Request::UploadPart, Fault::Unavailable);

@@ -125,8 +125,19 @@ impl Server {
 
     /// The lines for brokers that use `prefix`. `endpoint` is this server, or a proxy before it.
     pub(crate) fn settings(&self, prefix: &str, endpoint: SocketAddr) -> Vec<String> {
+        let mut settings = vec![format!("tier.url={}", Self::location(prefix))];
+        settings.extend(self.access(endpoint));
+        settings
+    }
+
+    /// The URL of `prefix` in a broker's config.
+    pub(crate) fn location(prefix: &str) -> String {
+        format!("s3://{BUCKET}/{prefix}")
+    }
+
+    /// The [`settings`](Self::settings) without a URL.
+    pub(crate) fn access(&self, endpoint: SocketAddr) -> Vec<String> {
         vec![
-            format!("tier.url=s3://{BUCKET}/{prefix}"),
             format!("tier.endpoint=http://{endpoint}"),
             "tier.region=us-east-1".to_owned(),
             "tier.credentials=file".to_owned(),
@@ -155,12 +166,23 @@ impl Server {
 
     /// The segment objects below `prefix`, which has only letters, digits and dashes.
     pub(crate) fn segments(&self, prefix: &str) -> anyhow::Result<Vec<Object>> {
+        self.objects(prefix, "topics", "segment")
+    }
+
+    /// The objects below `prefix/folder` whose names have that extension.
+    pub(crate) fn objects(
+        &self,
+        prefix: &str,
+        folder: &str,
+        extension: &str,
+    ) -> anyhow::Result<Vec<Object>> {
         // Older versions of curl sign the query as it is, so its names must be sorted.
-        let query = format!("?list-type=2&max-keys=10000&prefix={prefix}%2Ftopics%2F");
+        let query = format!("?list-type=2&max-keys=10000&prefix={prefix}%2F{folder}%2F");
         let listing = workspace::output(self.curl().arg(self.url(&query)))?;
         let is_whole = listing.contains("<IsTruncated>false<");
         ensure!(is_whole, "{prefix} has too many objects for one listing");
-        let entry = Regex::new(r"(?s)<Key>([^<]*\.segment)</Key>.*?<Size>(\d+)</Size>")?;
+        let entry = format!(r"(?s)<Key>([^<]*\.{extension})</Key>.*?<Size>(\d+)</Size>");
+        let entry = Regex::new(&entry)?;
         let objects = entry.captures_iter(&listing).map(|found| {
             let (key, bytes) = (found[1].to_owned(), found[2].parse()?);
             Ok(Object { key, bytes })
