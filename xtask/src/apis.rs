@@ -21,7 +21,7 @@ use odradek_harness::{
 };
 use serde::Deserialize;
 
-use crate::{markdown, workspace};
+use crate::{markdown, peer, workspace};
 
 /// The newest release of Apache Kafka.
 const NEWEST: &str = "4.4.0";
@@ -159,20 +159,9 @@ impl Definition {
 
 /// Unpacks the jar in `folder`, and returns its requests in the order of their keys.
 fn definitions(version: &str, folder: &Path) -> anyhow::Result<Vec<Definition>> {
-    let mut maven = Command::new("mvn");
-    maven.args([
-        "--quiet",
-        "--batch-mode",
-        "dependency:copy",
-        "-DoutputDirectory=.",
-    ]);
-    maven.arg(format!(
-        "-Dartifact=org.apache.kafka:kafka-clients:{version}"
-    ));
-    workspace::run(maven.current_dir(folder)).context("fetch the jar (needs Maven)")?;
     let mut jar = Command::new("jar");
     jar.arg("xf")
-        .arg(format!("kafka-clients-{version}.jar"))
+        .arg(peer::fetch_client(version, folder)?)
         .arg(DEFINITIONS);
     workspace::run(jar.current_dir(folder)).context("unpack the jar (needs a JDK)")?;
     let mut definitions = Vec::new();

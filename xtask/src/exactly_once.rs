@@ -17,7 +17,7 @@ use anyhow::{Context, ensure};
 use odradek_harness::{cluster::Cluster, process::Running, server::Program};
 use serde::Deserialize;
 
-use crate::{dialogue::Dialogue, layout::Layout, peer::Peer, workspace};
+use crate::{dialogue::Dialogue, layout::Layout, peer::Peer, relay::Store, s3, workspace};
 
 /// How long the applications may take to continue after a kill.
 const PROGRESS_LIMIT: Duration = Duration::from_mins(5);
@@ -33,6 +33,9 @@ pub(crate) struct Arguments {
     /// Leave out Apache Kafka's brokers.
     #[arg(long)]
     no_kafka: bool,
+    /// All topics are replicated through a real S3 server. Only Odradek runs.
+    #[arg(long)]
+    relay: bool,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21392)]
     port: u16,
@@ -57,7 +60,7 @@ struct Application {
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let peer = Peer::fetch()?;
     let mut programs = vec![Program::Odradek(workspace::build_debug("odradek-broker")?)];
-    if !arguments.no_kafka {
+    if !arguments.no_kafka && !arguments.relay {
         programs.push(peer.program());
     }
     let folder = workspace::target_folder("exactly-once")?;
@@ -90,7 +93,12 @@ fn run_on(
         "transaction.state.log.num.partitions=3",
         "transaction.state.log.min.isr=2",
     ];
-    let mut cluster = Cluster::start(program, folder, arguments.port, 3, &settings)?;
+    let weed = arguments.relay.then(s3::weed).transpose()?;
+    let store = weed.map(|it| Store::start(&it, folder)).transpose()?;
+    let mut cluster = match &store {
+        Some(store) => store.start_cluster(program, folder, arguments.port, &settings)?,
+        None => Cluster::start(program, folder, arguments.port, 3, &settings)?,
+    };
     let servers = cluster.bootstrap_servers();
     for topic in ["lines", "copies", "counts"] {
         let mut create = Command::new(&load);
@@ -114,14 +122,18 @@ fn run_on(
         Layout::heal(&load, &mut cluster)?;
     }
     cluster.check_logs()?;
-    thread::scope(|scope| {
-        let last_check = scope.spawn(|| checker.finish());
+    let progress: Progress = thread::scope(|scope| {
+        let last_check = scope.spawn(|| checker.finish::<Progress>());
         while !last_check.is_finished() {
             restart_ended(&mut applications)?;
             thread::sleep(Duration::from_millis(200));
         }
         last_check.join().expect("reading an answer does not panic")
-    })
+    })?;
+    if let Some(store) = &store {
+        store.check_use(&cluster)?;
+    }
+    Ok(progress)
 }
 
 fn start_applications(

@@ -166,6 +166,14 @@ impl Peer {
         Ok(command)
     }
 
+    /// Like [`client`](Self::client), with a jar from [`fetch_client`] before the other jars.
+    pub(crate) fn client_with(&self, jar: &Path, class: &str) -> anyhow::Result<Command> {
+        let class_path = format!("{}:{}", jar.display(), self.compile(class)?.display());
+        let mut command = Command::new(java());
+        command.args(SHORT_LIFE).args(["-cp", &class_path, class]);
+        Ok(command)
+    }
+
     /// The Java command that runs one of Kafka's classes.
     pub(crate) fn java(&self, heap: &[&str], class: &str) -> Command {
         let mut command = Command::new(java());
@@ -220,6 +228,22 @@ impl Peer {
         words.extend(["-cp".into(), self.jars.join("*").into()]);
         Program::Kafka(words)
     }
+}
+
+/// Fetches one version of `kafka-clients` into `folder`, and returns the path of the jar.
+pub(crate) fn fetch_client(version: &str, folder: &Path) -> anyhow::Result<PathBuf> {
+    let mut maven = Command::new("mvn");
+    maven.args([
+        "--quiet",
+        "--batch-mode",
+        "dependency:copy",
+        "-DoutputDirectory=.",
+    ]);
+    maven.arg(format!(
+        "-Dartifact=org.apache.kafka:kafka-clients:{version}"
+    ));
+    workspace::run(maven.current_dir(folder)).context("fetch the jar (needs Maven)")?;
+    Ok(folder.join(format!("kafka-clients-{version}.jar")))
 }
 
 /// The version of Kafka that is fetched, as `xtask/peer/pom.xml` has it.

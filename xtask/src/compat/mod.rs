@@ -13,6 +13,7 @@
 //! - [`script`]: commands typed with Kafka's tools and with ours.
 //! - [`security`]: the cases over TLS and SASL.
 //! - [`oauth`]: tokens from a real OAuth server, and the ACLs of their groups.
+//! - [`racks`]: Java's producer keeps records without keys in its rack.
 //! - [`report`]: the results of this run.
 //! - [`matrix`]: the stored results, and their page.
 //!
@@ -28,6 +29,7 @@ mod matrix;
 mod mixed;
 mod nemesis;
 mod oauth;
+mod racks;
 mod report;
 mod script;
 mod security;
@@ -56,13 +58,14 @@ use self::{
     report::{Column, MixedResults, Results},
     script::{Ground, compare::Comparison},
 };
-use crate::{peer::Peer, workspace};
+use crate::{peer::Peer, relay::Store, s3, workspace};
 
 const STOP_LIMIT: Duration = Duration::from_mins(2);
 
 const DEFAULT_PORT: u16 = 19592;
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of the command line")]
 pub(crate) struct Arguments {
     /// Only this part. The default is all parts; with `--clients`, `--cases` or a single broker, it
     /// is `clients`.
@@ -97,6 +100,10 @@ pub(crate) struct Arguments {
     /// With `--cluster`: kill a leader in the middle of each case; `--jobs` cases share a kill.
     #[arg(long, requires = "cluster")]
     kill: bool,
+    /// Only Odradek, on three brokers that replicate all topics through a real S3 server. The part
+    /// is `clients`, unless `groups` or `mixed` is named.
+    #[arg(long, conflicts_with_all = ["save", "broker", "kill"])]
+    relay: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -114,6 +121,8 @@ enum Part {
     Security,
     /// Java's client and franz-go with groups from an OAuth server. Runs only if it is named.
     Oauth,
+    /// Java's producer with `partitioner.rack.aware`. Runs only if it is named.
+    Racks,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -154,6 +163,8 @@ struct Run {
     jobs: usize,
     port: u16,
     ground: Brokers,
+    /// The bucket of `--relay`.
+    store: Option<Store>,
 }
 
 /// The brokers that the clients connect to.
@@ -168,12 +179,28 @@ enum Brokers {
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let is_unfiltered = arguments.clients.is_empty()
         && arguments.cases.is_empty()
+        && !arguments.relay
         && arguments.broker == Against::Both;
     let complete = is_unfiltered && arguments.part.is_none();
     ensure!(
         is_unfiltered || !arguments.save,
         "--save needs all clients, all cases and both brokers"
     );
+    let can_relay = matches!(
+        arguments.part,
+        None | Some(Part::Clients | Part::Groups | Part::Mixed)
+    );
+    ensure!(
+        can_relay || !arguments.relay,
+        "--relay works with `clients`, `groups` and `mixed`"
+    );
+    if arguments.part == Some(Part::Racks) {
+        ensure!(
+            is_unfiltered && !arguments.save && !arguments.cluster,
+            "`racks` takes only --port"
+        );
+        return racks::run(arguments.port);
+    }
     if arguments.part == Some(Part::Oauth) {
         ensure!(
             is_unfiltered && !arguments.save && !arguments.cluster,
@@ -251,6 +278,7 @@ impl Run {
             Against::Kafka => vec![Subject::Kafka],
             Against::Both => vec![Subject::Odradek, Subject::Kafka],
         };
+        subjects.retain(|subject| !arguments.relay || *subject == Subject::Odradek);
         let mut peer = None;
         if subjects.contains(&Subject::Kafka) {
             match Peer::missing() {
@@ -269,14 +297,16 @@ impl Run {
         };
         let odradek = subjects.contains(&Subject::Odradek);
         let odradek = odradek.then(|| workspace::build_debug("odradek-broker"));
+        let weed = arguments.relay.then(s3::weed).transpose()?;
         Ok(Self {
             odradek: odradek.transpose()?,
+            store: weed.map(|it| Store::start(&it, &folder)).transpose()?,
             peer,
             subjects,
             folder,
             jobs: usize::from(arguments.jobs),
             port: arguments.port,
-            ground: match (arguments.cluster, arguments.kill) {
+            ground: match (arguments.cluster || arguments.relay, arguments.kill) {
                 (false, _) => Brokers::One,
                 (true, false) => Brokers::Three,
                 (true, true) => Brokers::ThreeOneDying,
@@ -399,11 +429,15 @@ impl Run {
         fs::create_dir_all(logs)?;
         if self.ground != Brokers::One {
             let cluster = self.cluster(subject, settings)?;
-            return match self.ground {
-                Brokers::ThreeOneDying => nemesis::beside(cluster, purpose),
-                _ => purpose(&cluster.bootstrap_servers())
-                    .and_then(|done| cluster.check_logs().map(|()| done)),
-            };
+            if self.ground == Brokers::ThreeOneDying {
+                return nemesis::beside(cluster, purpose);
+            }
+            let outcome = purpose(&cluster.bootstrap_servers())?;
+            cluster.check_logs()?;
+            if let Some(store) = &self.store {
+                store.check_use(&cluster)?;
+            }
+            return Ok(outcome);
         }
         let port = first_free(self.port, 2)?;
         let data = self.folder.join(format!("data-{port}"));
@@ -423,7 +457,11 @@ impl Run {
     fn cluster(&self, subject: Subject, settings: &[&str]) -> anyhow::Result<Cluster> {
         let folder = self.folder.join(format!("cluster-{}", subject.name()));
         let port = first_free(self.port, 9)?;
-        Cluster::start(&self.program(subject)?, &folder, port, 3, settings)
+        let program = self.program(subject)?;
+        match &self.store {
+            Some(store) => store.start_cluster(&program, &folder, port, settings),
+            None => Cluster::start(&program, &folder, port, 3, settings),
+        }
     }
 
     fn program(&self, subject: Subject) -> anyhow::Result<Program> {
