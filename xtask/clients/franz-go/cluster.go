@@ -1,6 +1,6 @@
 // Jobs for three brokers:
 //
-//	load -brokers LIST -topic TOPIC -job create|batches|steady|pause [FLAGS]
+//	load -brokers LIST -topic TOPIC -job create|batches|steady|stream|pause [FLAGS]
 //
 // disk.go has the jobs sustained, history and set-quota. groups.go has jobs for one broker.
 //
@@ -51,14 +51,14 @@ func run(arguments []string) error {
 	j := job{input: bufio.NewScanner(os.Stdin)}
 	flags := flag.NewFlagSet("load", flag.ExitOnError)
 	brokers := flags.String("brokers", "", "addresses, separated by commas")
-	name := flags.String("job", "", "create, batches, steady, pause, or one of disk.go or groups.go")
+	name := flags.String("job", "", "one of the jobs at the top of cluster.go")
 	flags.StringVar(&j.topic, "topic", "", "the topic")
 	flags.DurationVar(&j.duration, "for", time.Second, "how long to write")
 	flags.DurationVar(&j.heartbeat, "heartbeat", time.Second, "rebalance: the heartbeat interval")
 	flags.IntVar(&j.bytesMax, "bytes", 1e9, "batches: stop early after so many bytes of values")
 	flags.IntVar(&j.batchBytes, "batch-bytes", 1e6, "the largest batch")
 	flags.IntVar(&j.rate, "rate", 1000, "steady: records a second")
-	flags.IntVar(&j.pace, "pace", 0, "sustained: bytes a second, or 0 for full speed")
+	flags.IntVar(&j.pace, "pace", 0, "stream, sustained: bytes a second; sustained: 0 is no limit")
 	flags.BoolVar(&j.lz4, "lz4", false, "write compressed text instead of random bytes")
 	authority := flags.String("ca", "", "connect with TLS, and trust this PEM file")
 	flags.IntVar(&j.partitions, "partitions", 6, "the partitions of the topic")
@@ -73,7 +73,7 @@ func run(arguments []string) error {
 	}
 	jobs := map[string]func() error{
 		"create": j.create, "batches": j.batches, "steady": j.steady, "pause": j.pause,
-		"sustained": j.sustained, "history": j.history, "set-quota": j.setQuota,
+		"sustained": j.sustained, "history": j.history, "set-quota": j.setQuota, "stream": j.stream,
 		"create-wide": j.createWide, "rebalance": j.rebalance,
 		"create-queue": j.createQueue, "queue": j.queue, "minimal-queue": j.minimalQueue,
 	}

@@ -13,6 +13,7 @@
 //! - [`groups`]: the rebalances of a large consumer group, and a share group at full speed.
 //! - [`growth`]: the cost of requests when a broker has ten times as much of something.
 //! - [`mirror`]: a mirror of Apache Kafka, compared with MirrorMaker 2.
+//! - [`relay`]: replication through the bucket, compared with direct replication.
 //! - [`audit`]: the cost of the audit log.
 //! - [`training`]: some of the loads, for profile-guided optimization.
 //! - [`report`]: the figures as tables.
@@ -42,6 +43,7 @@ mod limit;
 mod loads;
 mod machine;
 mod mirror;
+mod relay;
 mod report;
 mod results;
 mod round;
@@ -128,6 +130,8 @@ enum BenchCommand {
     Growth(growth::Arguments),
     /// Measures a mirror of Apache Kafka, and compares it with MirrorMaker 2.
     Mirror(mirror::Arguments),
+    /// Measures replication through an S3 server, and compares it with direct replication.
+    Relay(relay::Arguments),
 }
 
 /// The programs and the folder of one bench.
@@ -152,6 +156,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Some(BenchCommand::Groups(arguments)) => return groups::run(arguments),
         Some(BenchCommand::Growth(arguments)) => return growth::run(arguments),
         Some(BenchCommand::Mirror(arguments)) => return mirror::run(arguments),
+        Some(BenchCommand::Relay(arguments)) => return relay::run(arguments),
         None => {}
     }
     let results = measure(arguments)?;
