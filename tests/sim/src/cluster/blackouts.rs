@@ -6,7 +6,9 @@
 
 use super::{
     Cluster, HEALING_MS_MAX, PATIENCE_MS, READING_MS_MAX, TRANSACTORS, TROUBLE_MS,
-    accidents::Progress, trouble::Trouble,
+    accidents::Progress,
+    stepping::{step, until},
+    trouble::Trouble,
 };
 use crate::{
     clients::{auditor::Auditor, transactor::Transactor},
@@ -97,41 +99,4 @@ fn heal(cluster: &mut Cluster) -> Result<(), String> {
         cluster.world.count(Event::ReportedLoss);
     }
     Ok(())
-}
-
-/// Runs the cluster until `check` succeeds, at most for `limit_ms`.
-fn until<T>(
-    cluster: &mut Cluster,
-    limit_ms: u64,
-    check: impl Fn(&Cluster) -> Result<T, String>,
-) -> Result<T, String> {
-    let until_ms = cluster.world.now_ms + limit_ms;
-    loop {
-        step(cluster)?;
-        let checked = check(cluster);
-        if checked.is_ok() || until_ms < cluster.world.now_ms {
-            return checked;
-        }
-    }
-}
-
-fn step(cluster: &mut Cluster) -> Result<(), String> {
-    cluster.world.now_ms += 1;
-    cluster.work()?;
-    cluster.deliver();
-    cluster.serve_clients()?;
-    let Cluster {
-        world,
-        hosts,
-        network,
-        trace,
-        bucket,
-        checks,
-        ..
-    } = cluster;
-    if let Some(bucket) = bucket {
-        bucket.serve(world, trace);
-    }
-    checks.look_at_metadata(hosts, network, world)?;
-    panics::last().map_or(Ok(()), Err)
 }

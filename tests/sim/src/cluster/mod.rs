@@ -12,28 +12,16 @@ mod failed_operation;
 mod grey_failure;
 pub(crate) mod mirror;
 mod object_loss;
+mod peers;
 mod restore;
 mod settings;
+mod stepping;
 mod trouble;
 
 use std::sync::Arc;
 
 use crate::{
-    clients::{
-        World,
-        administrator::Administrator,
-        archivist::Archivist,
-        attendant::Attendant,
-        auditor::Auditor,
-        member::Member,
-        mover::Mover,
-        operator::{LostDisk, Operator},
-        producer::Producer,
-        reader::Reader,
-        remover::Remover,
-        transactor::Transactor,
-        updater::Updater,
-    },
+    clients::{World, archivist::Archivist, operator::LostDisk, reader::Reader},
     clock,
     faults::{AccidentKind, Event},
     history::{History, PARTITIONS},
@@ -182,7 +170,7 @@ impl Cluster {
             host
         };
         let hosts = (0..nodes).map(host).collect();
-        let mut peers = peers(brokers, &mut random);
+        let mut peers = peers::usual(brokers, &mut random);
         let archivist = bucket
             .as_ref()
             .map(|it| Archivist::new(!it.loses_objects()));
@@ -441,7 +429,7 @@ impl Cluster {
         self.trace.note(now_ms, || "reading everything".to_owned());
         self.world.read_everything();
         self.checks.compare_states_again();
-        self.world.unproven = (0..GROUPS).map(group).collect();
+        self.world.unproven = (0..GROUPS).map(peers::group).collect();
         let readers = (0..self.world.brokers()).map(|host| {
             let name = format!("last reader at {}", network::name(host));
             Peer::of(host, name, Reader::of_everything())
@@ -557,41 +545,4 @@ impl Cluster {
         }
         Ok(())
     }
-}
-
-/// The name of a group.
-fn group(number: usize) -> String {
-    format!("group-{number}")
-}
-
-/// The clients of a cluster. The [`LASTING_PEERS`] come first.
-fn peers(brokers: usize, random: &mut fastrand::Rng) -> Vec<Peer> {
-    let mut peers: Vec<_> = (0..GROUPS)
-        .map(|number| {
-            let retires_ms = random.u64(2000..TROUBLE_MS);
-            let member = Member::new(group(number), retires_ms);
-            Peer::of_any(format!("member of {}", group(number)), member)
-        })
-        .collect();
-    for (name, is_newer) in TRANSACTORS {
-        let transactor = Transactor::new(name, is_newer);
-        peers.push(Peer::of_any(format!("transactor {name}"), transactor));
-    }
-    peers.extend((0..PARTITIONS).map(|it| Peer::of_any("auditor", Auditor::new(it))));
-    peers.extend([
-        Peer::of_any("administrator", Administrator::default()),
-        Peer::of_any("operator", Operator::default()),
-        Peer::of_any("attendant", Attendant::new(brokers)),
-        Peer::of_any("mover", Mover::new(brokers)),
-        Peer::of_any("remover", Remover::default()),
-        Peer::of_any("updater", Updater::default()),
-    ]);
-    for host in 0..brokers {
-        let name = network::name(host);
-        peers.extend([
-            Peer::of(host, format!("producer at {name}"), Producer::default()),
-            Peer::of(host, format!("reader at {name}"), Reader::default()),
-        ]);
-    }
-    peers
 }
