@@ -123,6 +123,8 @@ step_sim() {
   simulate $((seeds / 10)) 120 --brokers 3 --mirror --allow-missing-events
   simulate $((seeds * 3 / 5)) 270 --brokers 5
   simulate $((seeds / 2)) 60 --brokers 3 --blackouts --allow-missing-events
+  simulate $((seeds / 20)) 30 --brokers 3 --relay --allow-missing-events
+  simulate 1 60 --brokers 3 --slow-store
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }

@@ -128,6 +128,82 @@ pub(crate) enum Event {
     /// An accident of this kind struck.
     Accident(AccidentKind),
     Mirror(MirrorEvent),
+    Relay(RelayEvent),
+}
+
+/// The events of replication through the bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RelayEvent {
+    /// A follower got the bytes of a relay object before it gave up.
+    Download,
+    /// `replication.path` of some topics was set or deleted.
+    Switch,
+    /// The cluster's `default.replication.path` was set or deleted.
+    DefaultSwitch,
+    /// `leader.racks` of some topics was set or deleted.
+    Pinning,
+    /// For a while, all requests of one broker or of all brokers had the same fault.
+    Outage,
+    /// An answer came late, before or after the deadline of its request.
+    Slow,
+    /// A request got no answer for longer than a follower may lag.
+    Hang,
+    /// A request failed without an effect.
+    Failure,
+    /// A request failed after its effect.
+    LostAnswer,
+    /// A request took effect long after its failure.
+    Late,
+    /// An object was missing, in one read or for good.
+    Loss,
+    /// An object lacked its end.
+    CutShort,
+    /// A bit changed anywhere in an object.
+    ChangedBit,
+    /// A bit changed in a batch's base offset.
+    ChangedOffset,
+    /// A bit changed in a batch's leader epoch.
+    ChangedEpoch,
+}
+
+impl RelayEvent {
+    pub(crate) const ALL: &[Self] = &[
+        Self::Download,
+        Self::Switch,
+        Self::DefaultSwitch,
+        Self::Pinning,
+        Self::Outage,
+        Self::Slow,
+        Self::Hang,
+        Self::Failure,
+        Self::LostAnswer,
+        Self::Late,
+        Self::Loss,
+        Self::CutShort,
+        Self::ChangedBit,
+        Self::ChangedOffset,
+        Self::ChangedEpoch,
+    ];
+
+    const fn plural(self) -> &'static str {
+        match self {
+            Self::Download => "downloads of relayed records",
+            Self::Switch => "changes of replication.path",
+            Self::DefaultSwitch => "changes of default.replication.path",
+            Self::Pinning => "changes of leader.racks",
+            Self::Outage => "outages of the relay's store",
+            Self::Slow => "slow relay requests",
+            Self::Hang => "relay requests that hung",
+            Self::Failure => "failed relay requests",
+            Self::LostAnswer => "lost answers to relay requests",
+            Self::Late => "failed relay requests that took effect later",
+            Self::Loss => "lost relay objects",
+            Self::CutShort => "relay objects that were cut short",
+            Self::ChangedBit => "relay objects with a changed bit",
+            Self::ChangedOffset => "relayed batches with a changed base offset",
+            Self::ChangedEpoch => "relayed batches with a changed leader epoch",
+        }
+    }
 }
 
 /// The events of two clusters with a mirror.
@@ -374,6 +450,7 @@ impl fmt::Display for Event {
             Self::UncleanLoss => "partitions that lost records in an unclean election",
             Self::Accident(kind) => kind.plural(),
             Self::Mirror(event) => event.plural(),
+            Self::Relay(event) => event.plural(),
         })
     }
 }

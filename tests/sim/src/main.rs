@@ -9,12 +9,14 @@
 //!   brokers, checks.
 //! - [`cluster::mirror`]: two clusters and a mirror between them, with `--mirror`.
 //! - [`cluster::blackouts`]: power losses that take committed records, with `--blackouts`.
+//! - [`cluster::relay`]: replication through the bucket, in a third of the seeds.
+//! - [`cluster::slow_store`]: the same under a long and steady load, with `--slow-store`.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`workloads`]: the clients that only some seeds have.
 //! - [`link`]: a client's connection, with delays.
 //! - [`host`]: one machine with its disk and its broker, which can die.
 //! - [`network`]: the connections between brokers.
-//! - [`store`]: the object store, with `--bucket`.
+//! - [`store`]: the object store, with `--bucket`; [`relay_store`]: its folder for the relay.
 //! - [`faults`]: the faults, and the events that are counted.
 //! - [`damage`]: the bits that were flipped on disks.
 //! - [`history`]: the records that were acknowledged or read.
@@ -39,6 +41,7 @@ mod outcome;
 mod panics;
 mod peer;
 mod read_committed;
+mod relay_store;
 mod simulation;
 mod store;
 mod trace;
@@ -58,8 +61,8 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use cluster::{Cluster, blackouts, mirror};
-use faults::{AccidentKind, Event};
+use cluster::{Cluster, blackouts, mirror, relay, slow_store};
+use faults::{AccidentKind, Event, RelayEvent};
 use outcome::Outcome;
 use simulation::Simulation;
 use trace::Trace;
@@ -94,6 +97,18 @@ struct Arguments {
     /// All machines lose power several times, mostly with records that are not synced.
     #[arg(long, conflicts_with_all = ["mirror", "accidents", "workloads"])]
     blackouts: bool,
+    /// Every seed of a cluster replicates through a bucket with faults. By default, a third do.
+    #[arg(long)]
+    relay: bool,
+    /// No seed replicates through a bucket.
+    #[arg(long, conflicts_with = "relay")]
+    no_relay: bool,
+    /// Ten minutes of steady load on relayed topics, with a store that takes 400 ms for a request.
+    /// The store has faults in the second half, and nothing else has any.
+    #[arg(long, conflicts_with_all = [
+        "accidents", "workloads", "bucket", "controllers", "mirror", "blackouts", "no_relay",
+    ])]
+    slow_store: bool,
     /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
@@ -122,10 +137,48 @@ struct Arguments {
 }
 
 impl Arguments {
+    fn check(&self) -> anyhow::Result<()> {
+        if let Some(flag) = self.cluster_flags().next() {
+            ensure!(1 < self.brokers, "{flag} needs --brokers 3 or 5");
+        }
+        let fits_mirror = |it: &AccidentKind| mirror::ACCIDENTS.contains(it);
+        ensure!(
+            !self.mirror || self.accidents().iter().all(fits_mirror),
+            "--mirror has only the accidents {:?}",
+            mirror::ACCIDENTS
+        );
+        Ok(())
+    }
+
+    /// The given flags that only a cluster can have.
+    fn cluster_flags(&self) -> impl Iterator<Item = &'static str> {
+        let flags = [
+            (self.blackouts, "--blackouts"),
+            (self.mirror, "--mirror"),
+            (self.bucket, "--bucket"),
+            (self.controllers, "--controllers"),
+            (self.relay, "--relay"),
+            (self.no_relay, "--no-relay"),
+            (self.slow_store, "--slow-store"),
+        ];
+        flags.into_iter().filter(|it| it.0).map(|it| it.1)
+    }
+
+    /// Whether seeds may add the relay to their other faults.
+    const fn may_relay(&self) -> bool {
+        1 < self.brokers && !self.no_relay && !self.slow_store
+    }
+
+    /// The random numbers for the relay, if this seed has one.
+    fn relay_of(&self, seed: u64) -> Option<fastrand::Rng> {
+        let (is_chosen, random) = relay::draw(seed);
+        (self.may_relay() && (self.relay || is_chosen)).then_some(random)
+    }
+
     /// The kinds of accidents that may happen.
     fn accidents(&self) -> &[AccidentKind] {
         match &self.accidents {
-            _ if self.brokers == 1 || self.blackouts => &[],
+            _ if self.brokers == 1 || self.blackouts || self.slow_store => &[],
             Some(kinds) => kinds,
             None if self.mirror => mirror::ACCIDENTS,
             None => AccidentKind::value_variants(),
@@ -135,7 +188,7 @@ impl Arguments {
     /// The workloads that may run.
     fn workloads(&self) -> &[Workload] {
         match &self.workloads {
-            _ if self.brokers == 1 || self.mirror || self.blackouts => &[],
+            _ if self.brokers == 1 || self.mirror || self.blackouts || self.slow_store => &[],
             Some(kinds) => kinds,
             None => Workload::value_variants(),
         }
@@ -156,23 +209,13 @@ fn brokers(text: &str) -> Result<usize, String> {
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
-    ensure!(
-        !(arguments.bucket || arguments.controllers || arguments.mirror || arguments.blackouts)
-            || 1 < arguments.brokers,
-        "--bucket, --controllers, --mirror and --blackouts need --brokers 3 or 5"
-    );
-    ensure!(
-        !arguments.mirror
-            || arguments
-                .accidents()
-                .iter()
-                .all(|it| mirror::ACCIDENTS.contains(it)),
-        "--mirror has only the accidents {:?}",
-        mirror::ACCIDENTS
-    );
+    arguments.check()?;
     logged::begin(arguments.log.as_deref());
     panics::note();
-    check_repetition(&arguments)?;
+    // Two traces of such a long run would triple its time. `--relay` repeats the same code.
+    if !arguments.slow_store {
+        check_repetition(&arguments)?;
+    }
     let begun = Instant::now();
     let limit = arguments.seconds.map(Duration::from_secs);
     let without_number = if limit.is_some() { u64::MAX } else { 100 };
@@ -226,6 +269,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
     let possible = match brokers {
         1 => Event::OF_ONE,
         _ if arguments.blackouts => blackouts::EVENTS,
+        _ if arguments.slow_store => slow_store::EVENTS,
         _ if arguments.mirror => Event::OF_MIRROR,
         _ => Event::OF_SEVERAL,
     };
@@ -236,10 +280,12 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
         .filter(|event| (*event, brokers) != (Event::Removal, 3));
     let accidents = arguments.accidents().iter().copied().map(Event::Accident);
     let workloads = arguments.workloads().iter().flat_map(|it| it.events());
+    let of_relay = RelayEvent::ALL.iter().copied().map(Event::Relay);
     let has_flips = arguments.accidents().contains(&AccidentKind::FlippedBit);
     let possible = possible
         .chain(workloads.copied())
         .chain(accidents)
+        .chain(of_relay.filter(|_| arguments.may_relay()))
         .chain(
             Event::OF_BUCKET
                 .iter()
@@ -269,12 +315,15 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
             std::process::exit(1);
         }
     });
+    let relay = arguments.relay_of(seed);
     match arguments.brokers {
         1 => Simulation::new(seed, trace).run(),
-        brokers if arguments.mirror => mirror::run(brokers, arguments.accidents(), seed, trace),
+        brokers if arguments.mirror => {
+            mirror::run(brokers, arguments.accidents(), seed, relay, trace)
+        }
         brokers => {
             let controllers = if arguments.controllers { 3 } else { 0 };
-            let cluster = Cluster::new(
+            let mut cluster = Cluster::new(
                 brokers,
                 controllers,
                 arguments.accidents(),
@@ -282,7 +331,12 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
                 seed,
                 trace,
             );
-            if arguments.blackouts {
+            if let Some(mut random) = relay {
+                cluster.add_relay(&mut random);
+            }
+            if arguments.slow_store {
+                slow_store::run(cluster)
+            } else if arguments.blackouts {
                 blackouts::run(cluster)
             } else {
                 cluster.with_workloads(arguments.workloads_of(seed)).run()
@@ -308,21 +362,10 @@ fn check_repetition(arguments: &Arguments) -> anyhow::Result<()> {
 /// The command that runs only this seed.
 fn replay(arguments: &Arguments, seed: u64) -> String {
     let brokers = arguments.brokers;
+    let flags: String = arguments.cluster_flags().flat_map(|it| [" ", it]).collect();
     format!(
         "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
-         --allow-missing-events --trace{}{}{}{}{}{}",
-        if arguments.blackouts {
-            " --blackouts"
-        } else {
-            ""
-        },
-        if arguments.mirror { " --mirror" } else { "" },
-        if arguments.bucket { " --bucket" } else { "" },
-        if arguments.controllers {
-            " --controllers"
-        } else {
-            ""
-        },
+         --allow-missing-events --trace{flags}{}{}",
         list_option("accidents", arguments.accidents.as_deref()),
         list_option("workloads", arguments.workloads.as_deref())
     )

@@ -61,6 +61,9 @@ struct State {
     is_calm: bool,
     /// The events since the last tick.
     events: Vec<Event>,
+    /// A sequence of bytes that is counted in all connections.
+    watched: Option<&'static [u8]>,
+    watched_bytes: usize,
 }
 
 /// An attempt to connect.
@@ -131,6 +134,8 @@ impl Network {
             blocked: Vec::new(),
             is_calm: false,
             events: Vec::new(),
+            watched: None,
+            watched_bytes: 0,
         }));
         let hosts = 0..usize::MAX;
         Self { state, hosts }
@@ -202,6 +207,15 @@ impl Network {
     pub(crate) fn calm_down(&self) {
         self.mend();
         self.state.lock().is_calm = true;
+    }
+
+    /// From now on, counts the bytes between brokers that repeat `sequence`.
+    pub(crate) fn watch_for(&self, sequence: &'static [u8]) {
+        self.state.lock().watched = Some(sequence);
+    }
+
+    pub(crate) fn watched_bytes(&self) -> usize {
+        self.state.lock().watched_bytes
     }
 
     /// Drops the connections of a machine without telling its peers.
@@ -373,6 +387,10 @@ impl End {
                 return Err(Over);
             }
             let bytes = Bytes::copy_from_slice(part.filled());
+            if let Some(sequence) = state.watched {
+                let found = memchr::memmem::find_iter(part.filled(), sequence).count();
+                state.watched_bytes += found * sequence.len();
+            }
             let before = self.sent.back().map_or(0, |(due_ms, _)| *due_ms);
             let due_ms = before.max(state.now_ms + state.delay_ms());
             room = room.saturating_sub(bytes.len());

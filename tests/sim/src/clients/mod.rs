@@ -18,6 +18,7 @@ pub(crate) mod reader;
 pub(crate) mod remover;
 pub(crate) mod share_member;
 pub(crate) mod surveyor;
+pub(crate) mod switcher;
 pub(crate) mod transactor;
 pub(crate) mod updater;
 pub(crate) mod worker;
@@ -64,6 +65,10 @@ pub(crate) struct World {
     pub(crate) queue: Queue,
     pub(crate) unclean: UncleanElections,
     pub(crate) events: BTreeMap<Event, u64>,
+    /// The size of the values that were acknowledged to a [`producer::Producer`].
+    pub(crate) produced_bytes: usize,
+    /// The last request of such a producer that was refused, or got no response.
+    pub(crate) failed_produce: Option<(Place, ErrorCode)>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
     /// The running process of each machine, if any.
@@ -119,6 +124,8 @@ impl World {
             queue: Queue::default(),
             unclean: UncleanElections::default(),
             events: BTreeMap::new(),
+            produced_bytes: 0,
+            failed_produce: None,
             full_disks: BTreeSet::new(),
             processes: Vec::new(),
             host_names: Vec::new(),

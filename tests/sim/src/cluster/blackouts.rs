@@ -38,6 +38,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
         )
     };
     cluster.peers = TRANSACTORS.map(transactor).into();
+    cluster.add_switcher();
     cluster.trouble = Trouble::new(cluster.hosts.len(), true);
     let world = &mut cluster.world;
     world.syncs_ledger = world.random.u32(..3) == 0;
@@ -45,7 +46,9 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
         world.losable = Losable::Records;
     }
     panics::forget();
-    let result = disturb(&mut cluster).and_then(|()| heal(&mut cluster));
+    let result = disturb(&mut cluster)
+        .and_then(|()| heal(&mut cluster))
+        .and_then(|()| cluster.check_relay_cleanup());
     Outcome::new(result, cluster.world, cluster.trace)
 }
 

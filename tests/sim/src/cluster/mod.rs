@@ -13,8 +13,10 @@ mod grey_failure;
 pub(crate) mod mirror;
 mod object_loss;
 mod peers;
+pub(crate) mod relay;
 mod restore;
 mod settings;
+pub(crate) mod slow_store;
 mod stepping;
 mod trouble;
 
@@ -32,6 +34,7 @@ use crate::{
     outcome::Outcome,
     panics,
     peer::{Interrupted, Peer},
+    relay_store::RelayStore,
     trace::Trace,
     workloads::Workload,
 };
@@ -94,7 +97,10 @@ pub(crate) struct Cluster {
     settings: Settings,
     network: Network,
     bucket: Option<Bucket>,
+    relay: Option<RelayStore>,
     peers: Vec<Peer>,
+    /// How long they wait for a response.
+    patience_ms: u64,
     /// The number of first `peers` that stay during the final read.
     lasting_peers: usize,
     trouble: Trouble,
@@ -187,7 +193,9 @@ impl Cluster {
             settings,
             network,
             bucket,
+            relay: None,
             peers,
+            patience_ms: PATIENCE_MS,
             lasting_peers: LASTING_PEERS,
             trouble: Trouble::new(nodes, settings.is_synced),
             accidents,
@@ -207,7 +215,7 @@ impl Cluster {
 
     /// Runs the seed to its end, or until a check fails.
     pub(crate) fn run(mut self) -> Outcome {
-        let result = self.go_through();
+        let result = self.go_through().and_then(|()| self.check_relay_cleanup());
         Outcome::new(result, self.world, self.trace)
     }
 
@@ -268,6 +276,7 @@ impl Cluster {
 
     /// Clients send, and the machines run for a millisecond.
     fn work(&mut self) -> Result<(), String> {
+        self.serve_relay();
         self.trouble
             .restart_failed(&mut self.hosts, &mut self.world);
         let processes = self.hosts.iter().enumerate().map(|(host, machine)| {
@@ -536,7 +545,7 @@ impl Cluster {
         let now_ms = self.world.now_ms;
         for peer in &mut self.peers {
             match peer.receive(&mut self.world, &mut self.trace) {
-                Ok(()) if !peer.has_lost_patience(now_ms, PATIENCE_MS) => {}
+                Ok(()) if !peer.has_lost_patience(now_ms, self.patience_ms) => {}
                 // A broker that stops closes its connections.
                 Ok(()) | Err(Interrupted::Closed(_)) => peer.disconnect(&mut self.world),
                 Err(Interrupted::BrokenPromise(problem)) => return Err(problem),

@@ -5,7 +5,7 @@ use odradek_storage::uuid_text;
 use uuid::Uuid;
 
 use super::MIN_IN_SYNC;
-use crate::{budgets::Budgets, network::CLIENT_PORT};
+use crate::{budgets::Budgets, clients::switcher::RACKS, network::CLIENT_PORT};
 
 /// Lines that all brokers of all seeds have.
 const COMMON: &[&str] = &[
@@ -25,7 +25,6 @@ const COMMON: &[&str] = &[
     "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
     "transaction.remove.expired.transaction.cleanup.interval.ms=1000",
     "offsets.retention.check.interval.ms=1000",
-    "replica.lag.time.max.ms=1500",
     "leader.imbalance.check.interval.seconds=3",
     "log.retention.check.interval.ms=1000",
     "log.cleaner.backoff.ms=400",
@@ -33,6 +32,9 @@ const COMMON: &[&str] = &[
     "log.cleaner.delete.retention.ms=300",
     "mirror.sync.interval.ms=300",
 ];
+
+/// `replica.lag.time.max.ms`.
+const LAG_MS_MAX: u64 = 1500;
 
 /// `tier.backup.interval.ms`.
 pub(super) const BACKUP_INTERVAL_MS: u64 = 200;
@@ -64,6 +66,51 @@ pub(super) struct Settings {
     first_voter: usize,
     /// Whether such controllers know the inter-broker listener.
     can_probe: bool,
+    pub(super) relay: Option<RelaySettings>,
+}
+
+/// The choices of a seed that replicates through the bucket.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RelaySettings {
+    /// The brokers take turns among this many racks.
+    racks: usize,
+    default_path: &'static str,
+    interval_ms: u64,
+    wait_ms: u64,
+    bytes_min: u64,
+    lag_ms_max: u64,
+}
+
+impl RelaySettings {
+    /// Relays every record, with the times of a real cluster.
+    pub(super) const DEFAULT_TIMES: Self = Self {
+        racks: RACKS.len(),
+        default_path: "bucket",
+        interval_ms: 250,
+        wait_ms: 1000,
+        bytes_min: 0,
+        lag_ms_max: 30_000,
+    };
+
+    pub(super) fn draw(random: &mut fastrand::Rng) -> Self {
+        // The brokers must shorten the last pair, to fit the lag.
+        let times: [(u64, u64); 4] = [(10, 100), (20, 100), (50, 150), (250, 1000)];
+        let (interval_ms, wait_ms) = times[random.usize(..times.len())];
+        // The traffic of a broker is sometimes above this, and sometimes below.
+        let usual_bytes = 15 * interval_ms;
+        Self {
+            racks: RACKS.len() - usize::from(random.u32(..3) == 0),
+            default_path: if random.bool() { "bucket" } else { "direct" },
+            interval_ms,
+            wait_ms,
+            bytes_min: if random.u32(..6) == 0 { usual_bytes } else { 0 },
+            lag_ms_max: LAG_MS_MAX,
+        }
+    }
+
+    pub(super) fn effective_wait_ms(self) -> u64 {
+        self.wait_ms.min(self.lag_ms_max / 6)
+    }
 }
 
 impl Settings {
@@ -77,6 +124,17 @@ impl Settings {
             scrub_interval_ms: (random.u32(..3) == 0).then_some(3000),
             first_voter,
             can_probe: 0 < first_voter && random.bool(),
+            relay: None,
+        }
+    }
+
+    /// Drops the choices that slow a broker down, or whose cost grows with the length of the logs.
+    pub(super) fn for_long_run(self) -> Self {
+        Self {
+            rolls_often: false,
+            budgets: Budgets::default(),
+            scrub_interval_ms: None,
+            ..self
         }
     }
 
@@ -85,13 +143,16 @@ impl Settings {
     pub(super) fn lines(self, host: usize, name: &str, controllers: &[String]) -> Vec<String> {
         let controllers: Vec<_> = controllers.iter().map(|name| controller(name)).collect();
         let controllers = controllers.join(",");
+        let lag_ms_max = self.relay.map_or(LAG_MS_MAX, |it| it.lag_ms_max);
         let mut lines = vec![
             format!("node.id={}", host + 1),
             format!("controller.quorum.bootstrap.servers={controllers}"),
             format!("min.insync.replicas={MIN_IN_SYNC}"),
             format!("num.replica.fetchers={}", self.fetchers),
+            format!("replica.lag.time.max.ms={lag_ms_max}"),
         ];
         lines.extend(self.role_lines(host, name));
+        lines.extend(self.relay_lines(host));
         lines.extend(self.budgets.lines());
         lines.extend(COMMON.iter().map(|&line| line.to_owned()));
         lines.extend(
@@ -112,6 +173,25 @@ impl Settings {
         }
         if self.rolls_often {
             lines.push("log.roll.ms=1000".to_owned());
+        }
+        lines
+    }
+
+    fn relay_lines(self, host: usize) -> Vec<String> {
+        let Some(relay) = self.relay else {
+            return Vec::new();
+        };
+        let mut lines = vec![
+            format!("default.replication.path={}", relay.default_path),
+            format!("replication.bucket.interval.ms={}", relay.interval_ms),
+            format!("replication.bucket.wait.ms={}", relay.wait_ms),
+            format!("replication.bucket.min.bytes={}", relay.bytes_min),
+        ];
+        if self.first_voter == 0 || host < self.first_voter {
+            lines.push(format!("broker.rack={}", RACKS[host % relay.racks]));
+        }
+        if !self.has_bucket {
+            lines.push("tier.relay.url=file:///simulated".to_owned());
         }
         lines
     }

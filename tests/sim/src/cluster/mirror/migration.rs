@@ -202,6 +202,10 @@ impl<'a> Migration<'a> {
         audit::end(site, producers).await?;
         self.group.resume(site, None).await?;
         self.wait_for_losses(site).await;
+        sites.begin("the deletion of the relay objects");
+        for each in sites.both() {
+            sites.overcome(|| each.with(|it| it.relay_leftover())).await;
+        }
         Ok(())
     }
 

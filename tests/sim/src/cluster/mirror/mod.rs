@@ -34,9 +34,20 @@ pub(crate) const ACCIDENTS: &[AccidentKind] = &[
     AccidentKind::FlippedMetadata,
 ];
 
-/// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(brokers: usize, accidents: &[AccidentKind], seed: u64, trace: Trace) -> Outcome {
+/// Runs the seed to its end, or until a check fails. With `relay`, both clusters get one.
+pub(crate) fn run(
+    brokers: usize,
+    accidents: &[AccidentKind],
+    seed: u64,
+    relay: Option<fastrand::Rng>,
+    trace: Trace,
+) -> Outcome {
     let sites = Sites::new(brokers, accidents, seed, trace);
+    if let Some(mut random) = relay {
+        for site in sites.both() {
+            site.with(|it| it.add_relay(&mut random));
+        }
+    }
     let result = drive(&sites);
     sites.into_outcome(result)
 }

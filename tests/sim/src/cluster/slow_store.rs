@@ -1,0 +1,143 @@
+//! Ten minutes of steady load on relayed topics with a slow store, with `--slow-store`.
+//!
+//! The relay's times and `replica.lag.time.max.ms` have their defaults. Nothing fails in the first
+//! half, and only the store in the second.
+//!
+//! **Invariants:** no produce fails, and no ISR changes. In the first half, under 2 % of the
+//! produced bytes pass between brokers. The network counts them, not the brokers.
+
+use super::{Cluster, HEALING_MS_MAX, READING_MS_MAX, settings::RelaySettings, stepping::until};
+use crate::{
+    clients::{
+        administrator::Administrator,
+        producer::{FILLER, Producer},
+    },
+    faults::{Event, RelayEvent},
+    history::Standing,
+    invariants::acknowledged_records,
+    outcome::Outcome,
+    panics,
+    peer::Peer,
+    relay_store::RelayStore,
+};
+
+/// The events of such a run.
+pub(crate) const EVENTS: &[Event] = &[
+    Event::Relay(RelayEvent::Download),
+    Event::Relay(RelayEvent::Hang),
+    Event::Relay(RelayEvent::Failure),
+];
+
+const HALF_MS: u64 = 5 * 60 * 1000;
+const LATENCY_MS: u64 = 400;
+
+/// The time in which new replicas open their logs and begin to fetch.
+const WARM_UP_MS: u64 = 2000;
+
+/// A produce that takes longer has failed.
+const PRODUCE_MS_MAX: u64 = 10_000;
+
+const DIRECT_PERCENT_MAX: usize = 2;
+
+/// Only the values of records have these bytes.
+const VALUE_PART: &[u8] = &[FILLER; 8];
+
+/// Runs the seed to its end, or until a check fails.
+pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+    let settings = RelaySettings::DEFAULT_TIMES;
+    let random = cluster.world.random.fork();
+    let store = RelayStore::new(random, LATENCY_MS, settings.effective_wait_ms());
+    cluster.settings = cluster.settings.for_long_run();
+    for host in &mut cluster.hosts {
+        host.budgets = cluster.settings.budgets;
+    }
+    cluster.connect_relay(settings, store.clone());
+    cluster.network.calm_down();
+    cluster.peers.clear();
+    (cluster.lasting_peers, cluster.patience_ms) = (0, PRODUCE_MS_MAX);
+    panics::forget();
+    let result = go_through(&mut cluster, &store);
+    Outcome::new(result, cluster.world, cluster.trace)
+}
+
+fn go_through(cluster: &mut Cluster, store: &RelayStore) -> Result<(), String> {
+    begin_load(cluster)?;
+    cluster.network.watch_for(VALUE_PART);
+    watch(cluster, HALF_MS)?;
+    let (direct, produced) = (
+        cluster.network.watched_bytes(),
+        cluster.world.produced_bytes,
+    );
+    if produced * DIRECT_PERCENT_MAX <= direct * 100 {
+        return Err(format!(
+            "{produced} bytes were produced, and {direct} passed between brokers"
+        ));
+    }
+    store.begin_faults();
+    watch(cluster, HALF_MS)?;
+    if cluster.network.watched_bytes() == direct {
+        return Err("the store had faults, but no record passed between brokers".to_owned());
+    }
+    cluster.world.is_healing = true;
+    watch(cluster, PRODUCE_MS_MAX)?;
+    cluster.read_everything();
+    // This run has no groups.
+    cluster.world.unproven.clear();
+    until(cluster, READING_MS_MAX, |it| {
+        let unread = || format!("these partitions cannot be read: {:?}", it.world.unread);
+        it.world.is_read().then_some(()).ok_or_else(unread)
+    })?;
+    acknowledged_records::check_end(&cluster.world.history)?;
+    cluster.check_relay_cleanup()
+}
+
+/// Creates the topics once all brokers serve, and gives each partition a producer.
+fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
+    until(cluster, HEALING_MS_MAX, check_whole)?;
+    cluster.peers = vec![Peer::of_any("administrator", Administrator::default())];
+    until(cluster, HEALING_MS_MAX, |it| {
+        let mut topics = it.world.history.topics.iter();
+        match topics.find(|topic| topic.standing != Standing::Present) {
+            Some(topic) => Err(format!("{} cannot be created", topic.name)),
+            None => check_whole(it),
+        }
+    })?;
+    cluster.peers.clear();
+    watch(cluster, WARM_UP_MS)?;
+    for place in cluster.world.history.places() {
+        let (topic, index) = (cluster.world.history.name(place), place.partition);
+        let leader = cluster.world.leader_of(topic, index);
+        let leader = leader.ok_or_else(|| format!("{topic}-{index} has no leader"))?;
+        let name = format!("producer of {topic}-{index}");
+        cluster
+            .peers
+            .push(Peer::of(leader, name, Producer::steady(place)));
+    }
+    Ok(())
+}
+
+fn check_whole(cluster: &Cluster) -> Result<(), String> {
+    cluster.checks.missing(&cluster.hosts).map_or(Ok(()), Err)
+}
+
+/// Runs the cluster with all its usual checks, and with those of the produces and the ISRs.
+fn watch(cluster: &mut Cluster, for_ms: u64) -> Result<(), String> {
+    let isr_changes = |it: &Cluster| it.world.events.get(&Event::IsrChange).copied();
+    let before = isr_changes(cluster);
+    for _ in 0..for_ms {
+        cluster.world.now_ms += 1;
+        cluster.work()?;
+        cluster.deliver();
+        cluster.observe()?;
+        panics::last().map_or(Ok(()), Err)?;
+        if isr_changes(cluster) != before {
+            let missing = cluster.checks.missing(&cluster.hosts).unwrap_or_default();
+            return Err(format!("an ISR has changed: {missing}"));
+        }
+        if let Some((place, code)) = cluster.world.failed_produce {
+            let (topic, index) = (cluster.world.history.name(place), place.partition);
+            return Err(format!("a produce to {topic}-{index} has failed: {code}"));
+        }
+    }
+    Ok(())
+}
