@@ -6,7 +6,8 @@
 //! `replica.lag.time.max.ms`. A fetch can show this in two ways: the follower has all records that
 //! the leader has now, or all records that the leader had at the previous fetch. The second way is
 //! for followers under load: new records arrive all the time, so these followers never have all
-//! records.
+//! records. A relayed follower is also behind by the uploads in flight, so for it the age of the
+//! first record that it lacks counts too.
 
 use std::time::Duration;
 
@@ -148,6 +149,11 @@ impl Follower {
             at: now,
             leader_log_end,
         });
+    }
+
+    /// Keeps a relayed follower in sync. One that is catching up gets its records directly.
+    pub(crate) fn was_complete_at(&mut self, at: Instant) {
+        self.complete_at = self.complete_at.map(|known| known.max(at));
     }
 
     /// Forgets the last fetch, because the follower's log will change.

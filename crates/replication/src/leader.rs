@@ -252,6 +252,14 @@ impl Leader {
         }
     }
 
+    /// The follower on `broker` has all records that the leader had at this time.
+    pub(crate) fn was_complete_at(&mut self, broker: BrokerId, at: Instant) {
+        let mut followers = self.followers.iter_mut();
+        if let Some(follower) = followers.find(|it| it.replica.broker == broker) {
+            follower.was_complete_at(at);
+        }
+    }
+
     /// Whether the follower on `broker` has shown a longer log than `log_end`.
     pub(crate) fn knows_more_of(&self, broker: BrokerId, log_end: i64) -> bool {
         let mut followers = self.followers.iter();

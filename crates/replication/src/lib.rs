@@ -7,6 +7,7 @@
 //! - [`health`]: records that the disk may have changed or lost.
 //! - [`log`]: the facts that the rules read from a log; [`confirmed`]: those of fetched batches.
 //! - [`mirrored`]: the batches of a mirror's source; [`batches`]: those that a leader adds.
+//! - [`relay`]: the records that reach other racks through the bucket.
 //! - [`resignation`]: the request with which a replica leaves the ISR.
 
 pub mod access;
@@ -19,6 +20,7 @@ pub mod health;
 pub mod leader;
 pub mod log;
 pub mod mirrored;
+pub mod relay;
 pub mod resignation;
 pub mod state;
 pub mod trust;

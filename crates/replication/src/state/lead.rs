@@ -108,6 +108,11 @@ impl ReplicaState {
             && self.log_end < log_end
         {
             leader.outgrows(self.log_end, now);
+            if let Some(relay) = &mut self.relay
+                && relay.appended(self.log_end..log_end, now)
+            {
+                self.effects.push(Effect::Upload);
+            }
         }
         self.log_end = log_end;
         self.commit();
@@ -143,12 +148,16 @@ impl ReplicaState {
         now: Instant,
     ) -> Result<bool, FollowerRefused> {
         let uncommitted = self.uncommitted();
+        let complete_at = self.relay.as_ref().and_then(|it| it.complete_at(copy.end));
         let leader = self.leading_in(epoch).ok_or(FollowerRefused::EpochOver)?;
         // A late fetch of the follower's other session may overwrite a newer offset. The session
         // with that offset must then count it again.
         let went_back = leader.knows_more_of(follower.broker, copy.end);
         let low_watermark = leader.low_watermark(i64::MAX);
         let should_join = leader.follower_fetched(follower, copy, uncommitted, now)?;
+        if let Some(at) = complete_at {
+            leader.was_complete_at(follower.broker, at);
+        }
         let has_deleted = low_watermark < leader.low_watermark(i64::MAX);
         let is_awaited = leader.waits_for(follower.broker);
         if leader.is_stuck(follower.broker) {

@@ -10,6 +10,7 @@
 //! - this file: the events of the metadata and of the disk.
 //! - [`lead`], [`follow`]: the events of a leader, and those of a follower.
 //! - [`mirror`]: the leader of a mirror topic.
+//! - `relay`: the leader of a topic with `replication.path=bucket`.
 //! - [`gate`]: whether the replica serves a purpose.
 //! - [`permits`]: the only way to remove records.
 //! - [`repair`]: the remedy for a damaged log.
@@ -31,6 +32,7 @@ pub mod lead;
 mod loss;
 pub mod mirror;
 pub mod permits;
+mod relay;
 pub mod repair;
 #[cfg(test)]
 mod tests;
@@ -49,6 +51,7 @@ use crate::{
     health::LogHealth,
     leader::Leader,
     log::LogFacts,
+    relay::{Path, Relay},
     trust::Trust,
 };
 
@@ -69,6 +72,9 @@ pub struct ReplicaState {
     /// No snapshot can have replaced their logs.
     complete: SmallVec<[(BrokerId, u64); 2]>,
     role: Role,
+    path: Path,
+    /// `None` unless the path is the bucket.
+    relay: Option<Box<Relay>>,
     health: LogHealth,
     /// See [`Self::found_intact`].
     intact: Option<(BrokerId, Range<i64>)>,
@@ -147,6 +153,8 @@ pub enum Effect {
     BeginEpoch(LeaderEpoch),
     /// Start to fetch from the leader.
     Follow,
+    /// Call [`ReplicaState::claim_upload`] for the next relay object.
+    Upload,
     /// Call [`ReplicaState::propose_isr`] soon.
     CheckIsr,
     /// Send a [resignation](crate::resignation).
@@ -189,6 +197,8 @@ impl ReplicaState {
             promotion: assignment.promotion,
             complete: SmallVec::new(),
             role: Role::Closed,
+            path: Path::Direct,
+            relay: None,
             health: LogHealth::Sound,
             intact: None,
             stays_in_sync: false,
@@ -449,6 +459,7 @@ impl ReplicaState {
         };
         (self.leader, self.leader_epoch) = (assignment.leader, assignment.leader_epoch);
         (self.source_high_watermark, self.is_fetch_stale) = (0, false);
+        self.relay = (self.path == Path::Bucket).then(Box::default);
     }
 
     /// Draws the conclusions from a new role or a new in-sync set.

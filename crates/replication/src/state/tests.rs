@@ -490,3 +490,36 @@ fn a_high_watermark_above_the_log_end_is_evidence_of_a_loss() {
         assert_eq!((found, loss.records()), (step, records));
     }
 }
+
+#[test]
+fn a_relayed_follower_that_never_reaches_the_log_end_stays_in_sync_until_it_stops() {
+    let mut assignment = led_by(1);
+    assignment.others.truncate(1);
+    assignment.others[0].in_sync = true;
+    let (mut leader, began) = (replica(&assignment), Instant::now());
+    leader.set_path(Path::Bucket);
+    let second = std::time::Duration::from_secs(1);
+    let deadlines = crate::relay::Deadlines {
+        upload: 5 * second,
+        offer: 5 * second,
+    };
+    let follower = FollowerIdentity {
+        broker: BrokerId(2),
+        broker_epoch: Some(1),
+    };
+    let shrinks_at = (0..200).find(|&step: &u32| {
+        let now = began + step * second;
+        leader.appended(121 + i64::from(step), now);
+        // It is three uploads behind, and stops after 100 s.
+        let end = 120 + i64::from(step.min(100).saturating_sub(3));
+        leader
+            .follower_fetched(EPOCH, follower, FollowerLog { start: 0, end }, now)
+            .unwrap();
+        leader.offer((follower.broker, EPOCH, end), None, deadlines, now);
+        leader.claim_upload(uuid::Uuid::from_u128(step.into()));
+        let is_examined = leader.take_effects().contains(&Effect::Examine(end));
+        assert!(!is_examined || 100 < step);
+        leader.propose_isr(now, 30 * second).is_some()
+    });
+    assert_eq!(shrinks_at, Some(128));
+}

@@ -16,6 +16,7 @@ use odradek_replication::{
     follower::{FollowerIdentity, FollowerLog},
     leader::{IsrAnswer, RequiredAcks},
     log::{Comparison, LogFacts, compare},
+    relay::{Bypass, Chunk, Deadlines, Offer, Path},
     resignation::{self, ResigningLog},
     state::{
         follow::Demand,
@@ -24,6 +25,7 @@ use odradek_replication::{
     },
 };
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use crate::{
     controller::{BROKERS, Controller, Metadata, PARTITION, Request, Volume, id},
@@ -33,6 +35,10 @@ use crate::{
 /// Time stands still. Only [`Event::Timeout`] looks at the followers from a later moment.
 static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
 const LAG_MAX: Duration = Duration::from_secs(30);
+const DEADLINES: Deadlines = Deadlines {
+    upload: LAG_MAX,
+    offer: LAG_MAX,
+};
 
 /// The number is the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +68,14 @@ pub(crate) enum Event {
     Patch(usize),
     Reassign(&'static [i32]),
     UncleanElection,
+    /// A broker learns of another `replication.path`.
+    Switch(usize, Path),
+    /// A leader reads its waiting records into a relay object.
+    Collect(usize),
+    /// That object is stored, perhaps in a later leader epoch.
+    Store(usize),
+    /// Its upload fails instead.
+    Refuse(usize),
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -84,6 +98,10 @@ pub(crate) struct Broker {
     survey: Option<(Survey, Vec<(BrokerId, Surveyed)>)>,
     /// The records with `acks=all` that this broker has accepted, with their offsets.
     unanswered: Vec<(i64, Record)>,
+    /// The records of each relay object of this process.
+    objects: Vec<Vec<Record>>,
+    uploading: Option<Chunk>,
+    may_relay: bool,
 }
 
 #[derive(Debug, Clone, Default, Hash)]
@@ -108,13 +126,15 @@ impl Cluster {
         let replica = |at: usize| self.brokers[at].replica.as_ref();
         match event {
             Event::Fetch(at) => replica(at).is_some_and(|it| it.following().is_some()),
+            Event::Collect(at) => self.brokers[at].may_relay && replica(at).is_some(),
+            Event::Store(at) | Event::Refuse(at) => self.brokers[at].uploading.is_some(),
             Event::Propose(at) | Event::Timeout(at) | Event::Produce(at, _) => {
                 replica(at).is_some_and(|it| it.leading().is_some())
             }
             Event::Report(at) | Event::Isolate(at) => {
                 replica(at).is_some() && self.brokers[at].life == Life::Running
             }
-            Event::Flush(at) | Event::Crash(at) => replica(at).is_some(),
+            Event::Flush(at) | Event::Crash(at) | Event::Switch(at, _) => replica(at).is_some(),
             Event::Corrupt(at, offset) => {
                 let log = &self.brokers[at].log;
                 replica(at).is_some() && offset < log.end() && log.rotten.is_none()
@@ -209,6 +229,13 @@ impl Cluster {
             }
             Event::Survey(at) => self.survey(at, &controller.versions[self.metadata])?,
             Event::Patch(at) => self.patch(at)?,
+            Event::Switch(at, path) => {
+                self.brokers[at].replica.as_mut()?.set_path(path);
+                self.brokers[at].may_relay = true;
+            }
+            Event::Collect(at) => self.brokers[at].collect()?,
+            Event::Store(at) => self.brokers[at].end_upload(Ok(()))?,
+            Event::Refuse(at) => self.brokers[at].end_upload(Err(Bypass::Upload))?,
             Event::Reassign(to) => _ = self.ask(Request::Reassign(to), controller),
             Event::UncleanElection => _ = self.ask(Request::UncleanElection, controller),
         }
@@ -305,7 +332,7 @@ impl Cluster {
                         .reader_found_damage(end, &leader.log);
                     return Some(());
                 }
-                let record = leader.log.sound(end);
+                let record = leader.record_for(me.broker, epoch, end);
                 let is_news = record.is_some() || replica.high_watermark() < data.high_watermark;
                 if let Some(it) = record {
                     log.append(*it);
@@ -364,6 +391,58 @@ impl Broker {
     fn close(&mut self) {
         (self.replica, self.proposal, self.survey) = (None, None, None);
         self.unanswered.clear();
+        (self.objects, self.uploading) = (Vec::new(), None);
+    }
+
+    fn collect(&mut self) -> Option<()> {
+        let replica = self.replica.as_mut().filter(|_| self.uploading.is_none())?;
+        let object = Uuid::from_u128(self.objects.len() as u128);
+        if let Some(offsets) = replica.claim_upload(object) {
+            self.objects
+                .push(self.log.records[offsets.start as usize..offsets.end as usize].to_vec());
+            self.uploading = Some(Chunk {
+                object,
+                first_offset: offsets.start,
+                position: 0,
+                len: 0,
+                crc: 0,
+            });
+        }
+        Some(())
+    }
+
+    fn end_upload(&mut self, result: Result<(), Bypass>) -> Option<()> {
+        let chunk = self.uploading.take()?;
+        self.replica
+            .as_mut()?
+            .upload_ended(chunk.object, result.map(|()| chunk));
+        Some(())
+    }
+
+    /// The record that a follower gets, from the log or from a relay object.
+    fn record_for(
+        &mut self,
+        follower: BrokerId,
+        epoch: LeaderEpoch,
+        offset: i64,
+    ) -> Option<&Record> {
+        match self
+            .replica
+            .as_mut()?
+            .offer((follower, epoch, offset), None, DEADLINES, *NOW)
+        {
+            Offer::Nothing | Offer::Awaited => None,
+            Offer::Direct(_) => self.log.sound(offset),
+            Offer::Chunks(chunks) => {
+                let object = &self.objects[chunks[0].object.as_u128() as usize];
+                let record = &object[(offset - chunks[0].first_offset) as usize];
+                assert_eq!(
+                    *record, self.log.records[offset as usize],
+                    "a stale reference"
+                );
+                Some(record)
+            }
+        }
     }
 
     fn produce(&mut self, value: usize, acks: RequiredAcks) -> Option<()> {

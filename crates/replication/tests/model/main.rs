@@ -13,7 +13,7 @@ mod controller;
 mod log;
 mod search;
 
-use odradek_replication::leader::RequiredAcks;
+use odradek_replication::{leader::RequiredAcks, relay::Path};
 
 use cluster::Event::{
     self, Corrupt, Crash, Fetch, Flush, Isolate, Produce, Reassign, Start, Timeout, UncleanElection,
@@ -175,6 +175,47 @@ fn a_reassignment_after_a_restored_leader_loses_nothing() {
     after(
         &[&COMMIT, &FLUSH, &COMMIT, &[Crash(2)], &RESTORE],
         &[produces(1), moves()],
+    )
+    .is_safe();
+}
+
+/// All brokers relay, and broker 0 is uploading a record.
+const UPLOAD: [Event; 7] = [
+    Event::Switch(0, Path::Bucket),
+    Event::Switch(1, Path::Bucket),
+    Event::Switch(2, Path::Bucket),
+    Fetch(1),
+    Fetch(2),
+    Produce(0, RequiredAcks::All),
+    Event::Collect(0),
+];
+
+#[test]
+fn a_successor_writes_other_records_at_the_offsets_of_a_relay_object() {
+    for fault in [Crash(0), Isolate(0)] {
+        after(&[&UPLOAD], &[produces(1), (vec![fault], 1)]).is_safe();
+    }
+}
+
+#[test]
+fn an_upload_that_outlasts_its_leader_epoch_is_never_offered() {
+    after(
+        &[&UPLOAD, &[Isolate(0)]],
+        &[produces(1), (vec![Crash(1)], 1)],
+    )
+    .is_safe();
+}
+
+#[test]
+fn failed_uploads_and_changes_of_the_path_lose_nothing() {
+    let switches = [Path::Direct, Path::Bucket].map(|it| Event::Switch(0, it));
+    after(
+        &[&UPLOAD],
+        &[
+            produces(1),
+            anywhere(1, Event::Refuse),
+            (switches.to_vec(), 2),
+        ],
     )
     .is_safe();
 }

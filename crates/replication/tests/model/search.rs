@@ -108,6 +108,8 @@ impl Scenario {
                 Event::Report(at),
                 Event::Survey(at),
                 Event::Reconnect(at),
+                Event::Collect(at),
+                Event::Store(at),
                 Event::Start(at, Volume::Intact),
             ]
         });

@@ -1,0 +1,87 @@
+//! The events of a leader whose records reach other racks [through the bucket](crate::relay).
+//!
+//! **Invariant:** none of them moves the high watermark. Only the fetch offset of a follower
+//! commits a record, so a relay object never counts as a copy.
+
+use std::ops::Range;
+
+use odradek_protocol::{BrokerId, LeaderEpoch};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::{Effect, ReplicaState};
+use crate::relay::{Bypass, Chunk, Deadlines, Offer, Path};
+
+impl ReplicaState {
+    /// Applies the path from the metadata.
+    pub fn set_path(&mut self, path: Path) {
+        if self.path != path {
+            self.path = path;
+            self.relay = (path == Path::Bucket).then(Box::default);
+            self.effects.push(Effect::WakeReaders);
+        }
+    }
+
+    /// Answers a follower that has fetched from `offset` in `epoch`, and asks for chunks. `pause`
+    /// is the reason why this broker uploads nothing at present.
+    pub fn offer(
+        &mut self,
+        (follower, epoch, offset): (BrokerId, LeaderEpoch, i64),
+        pause: Option<Bypass>,
+        deadlines: Deadlines,
+        now: Instant,
+    ) -> Offer {
+        let is_awaited = self.leading().is_some_and(|it| it.waits_for(follower));
+        let Some(relay) = self.relay.as_mut().filter(|_| self.leader_epoch == epoch) else {
+            return Offer::Direct(Bypass::HandOver);
+        };
+        if !relay.takers.contains(&follower) {
+            relay.takers.push(follower);
+        }
+        let offer = if self.log_end <= offset {
+            Offer::Nothing
+        } else if !is_awaited || offset < self.high_watermark {
+            Offer::Direct(Bypass::CatchingUp)
+        } else {
+            relay.offer(offset, pause, deadlines, now)
+        };
+        if !matches!(offer, Offer::Direct(_)) {
+            self.held_back(follower);
+        }
+        offer
+    }
+
+    /// A follower has asked for the records themselves, so it needs no upload.
+    pub fn takes_records(&mut self, follower: BrokerId) {
+        if let Some(relay) = &mut self.relay {
+            relay.takers.retain(|it| *it != follower);
+        }
+    }
+
+    /// Assigns the waiting records to `object`, as far as a follower would download them. Each
+    /// claim needs a [result](Self::upload_ended).
+    pub fn claim_upload(&mut self, object: Uuid) -> Option<Range<i64>> {
+        let (leader, takers) = (self.leading()?, &self.relay.as_ref()?.takers);
+        let awaited = takers.iter().filter(|it| leader.waits_for(**it));
+        let needed = awaited.filter_map(|it| leader.log_end_of(*it)).min();
+        let relay = self.relay.as_mut()?;
+        relay.forget_below(self.high_watermark);
+        relay.claim(object, needed.unwrap_or(i64::MAX))
+    }
+
+    /// The records from `offset` on do not fit into `object`. Call this before the next claim.
+    pub fn upload_is_full(&mut self, object: Uuid, offset: i64) {
+        if let Some(relay) = &mut self.relay {
+            relay.put_back(object, offset);
+            self.effects.push(Effect::Upload);
+        }
+    }
+
+    /// The claimed records are stored, or must go directly. The caller wakes the readers, after
+    /// it has told all partitions of the object.
+    pub fn upload_ended(&mut self, object: Uuid, result: Result<Chunk, Bypass>) {
+        if let Some(relay) = &mut self.relay {
+            relay.settle(object, result);
+        }
+    }
+}
