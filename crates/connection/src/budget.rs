@@ -66,15 +66,53 @@ impl ResponseBudget {
         self.half / self.connections.load(Ordering::Relaxed).max(2)
     }
 
+    /// The most that one loan is charged.
+    pub const fn loan_max(&self) -> usize {
+        self.half / 2
+    }
+
+    /// Waits for memory from the half that is no connection's share. Return it soon.
+    pub async fn lend(&self, len: usize) -> Loan {
+        Loan(self.acquire_from(&self.above_share, len).await)
+    }
+
+    /// Waits for the memory of records that a connection's response only refers to.
+    pub async fn lend_for_response(&self, len: usize) -> Loan {
+        Loan(self.acquire(len).await)
+    }
+
     async fn acquire(&self, len: usize) -> OwnedSemaphorePermit {
         let pool = if len <= self.share() {
             &self.within_share
         } else {
             &self.above_share
         };
-        let bytes = u32::try_from(len.min(self.half / 2)).unwrap_or(u32::MAX);
+        self.acquire_from(pool, len).await
+    }
+
+    async fn acquire_from(&self, pool: &Arc<Semaphore>, len: usize) -> OwnedSemaphorePermit {
+        let bytes = u32::try_from(len.min(self.loan_max())).unwrap_or(u32::MAX);
         let permit = Arc::clone(pool).acquire_many_owned(bytes).await;
         permit.expect("the semaphores are never closed")
+    }
+}
+
+/// Memory of a budget, until this is dropped.
+#[derive(Debug)]
+pub struct Loan(OwnedSemaphorePermit);
+
+impl Loan {
+    /// Returns all but `len` bytes.
+    pub fn shrink_to(&mut self, len: usize) {
+        drop(self.0.split(self.0.num_permits().saturating_sub(len)));
+    }
+
+    /// Keeps this loan as long as `bytes` are in use.
+    pub fn attach(self: &Arc<Self>, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(ChargedFrame {
+            frame: bytes,
+            _permit: Arc::clone(self),
+        })
     }
 }
 
@@ -86,12 +124,12 @@ pub(crate) struct Account {
     buffer: Option<(usize, Instant)>,
 }
 
-struct ChargedFrame {
+struct ChargedFrame<P> {
     frame: Bytes,
-    _permit: OwnedSemaphorePermit,
+    _permit: P,
 }
 
-impl AsRef<[u8]> for ChargedFrame {
+impl<P> AsRef<[u8]> for ChargedFrame<P> {
     fn as_ref(&self) -> &[u8] {
         &self.frame
     }

@@ -14,6 +14,7 @@
 //! - [`sweep`]: deletes the objects that no checkpoint needs
 //! - [`audit`]: compares listings with the objects that the metadata names
 //! - [`cut`]: makes the transactions and the offsets of a restore fit together
+//! - [`relay`]: the short-lived objects of replication between racks
 //! - [`verify`]: checks that a checkpoint can be restored
 //!
 //! **Invariant:** no object is overwritten. Each name is new, or is written create-only.
@@ -29,6 +30,7 @@ pub mod names;
 pub mod owners;
 pub mod plan;
 pub mod rebuild;
+pub mod relay;
 pub mod restore_points;
 pub mod settings;
 pub mod store;

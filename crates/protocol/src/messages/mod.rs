@@ -73,6 +73,7 @@ pub mod produce;
 pub mod quorum_message;
 pub mod read_share_group_state;
 pub mod read_share_group_state_summary;
+pub mod relay_fetch;
 pub mod remove_raft_voter;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;

@@ -162,10 +162,9 @@ pub(super) fn s3(
     if let Some(key) = &own.kms_key {
         builder = builder.with_sse_kms_encryption(key);
     }
-    let all = login.into_iter().chain(optional);
-    let builder = all.fold(builder, |builder, (key, value)| {
-        builder.with_config(key, value)
-    });
+    for (key, value) in login.into_iter().chain(optional) {
+        builder = builder.with_config(key, value);
+    }
     builder.build()
 }
 
