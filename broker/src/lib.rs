@@ -9,6 +9,7 @@
 //! - [`share`]: delivers records to share groups.
 //! - [`coordinator`]: consumer groups, committed offsets and transactions.
 //! - [`tier`]: moves records between the partitions and a bucket.
+//! - [`relay`]: replication between racks through the bucket.
 //! - [`replica`]: the partitions of this broker.
 //! - [`disk`]: the threads for disk work.
 //!
@@ -49,6 +50,7 @@ mod peer;
 #[cfg(feature = "process")]
 mod process;
 mod quota;
+mod relay;
 mod replica;
 mod share;
 #[cfg(feature = "simulation")]

@@ -171,6 +171,7 @@ impl From<SimulatedMachine> for Machine {
                 metadata: machine.metadata_delays,
             },
             network: machine.network,
+            relay_store: machine.store.clone(),
             store: machine.store,
         }
     }

@@ -61,6 +61,7 @@ use odradek_protocol::{
     messages::{
         fetch::{FetchRequest, FetchResponse},
         produce::ProduceRequest,
+        relay_fetch::RelayFetchResponse,
         share_fetch::ShareFetchRequest,
     },
 };
@@ -445,9 +446,13 @@ fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Ans
             return reply.with(FetchResponse::default());
         }
         let may_read = authorize::readable_topics(&ctx, &body);
-        let (response, ranges) = records::fetch::handle(&ctx, body, &may_read).await;
+        let (response, ranges, objects) = records::fetch::handle(&ctx, body, &may_read).await;
         throttle::after_fetch(&ctx, &ranges);
-        reply.with_ranges(response, ranges)
+        if objects.is_empty() {
+            reply.with_ranges(response, ranges)
+        } else {
+            reply.with_ranges(RelayFetchResponse::new(response, objects), ranges)
+        }
     })
 }
 

@@ -19,6 +19,7 @@ use super::{
     moved,
     nearest::Nearest,
     reading::{Reader, Reading, Room},
+    relayed,
     subscription::{Candidate, Wanted},
     verification::{may_have_gaps, report, sound_part, verify_gaps},
 };
@@ -99,6 +100,18 @@ impl<'a> Lookup<'a> {
             &mut reading,
         ) {
             Ok(Some(admitted)) => {
+                if let Reader::Follower(follower) = self.reader
+                    && self.partition.is_relayed()
+                    && relayed::offer(
+                        self.partition,
+                        follower.broker,
+                        self.wanted,
+                        self.room,
+                        &mut reading,
+                    )
+                {
+                    return self.conclude(reading);
+                }
                 let request = request(self.wanted, self.reader, self.room, &reading);
                 let Some(found) = self.find_in_memory(&request, &mut reading) else {
                     return Read::Waits(Box::pin(async move {

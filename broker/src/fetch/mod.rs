@@ -6,6 +6,7 @@
 //! - [`interest`]: the partitions that changed; long polls wait here
 //! - [`reading`]: the result for one partition; [`checks`]: whether the reader gets records
 //! - [`lookup`]: finds them; [`verification`]: checks their batches
+//! - [`relayed`]: sends a follower to the bucket for new records
 //! - [`moved`]: sends a follower past the tiered records
 //! - [`nearest`]: whether a consumer should read elsewhere (KIP-392)
 //! - [`pass`]: the results of one fetch, and whether they are enough
@@ -21,6 +22,7 @@ mod moved;
 pub(crate) mod nearest;
 pub(crate) mod pass;
 pub(crate) mod reading;
+pub(crate) mod relayed;
 pub(crate) mod scratch;
 pub(crate) mod session;
 pub(crate) mod subscription;

@@ -39,6 +39,8 @@ pub(crate) struct Limits<'a> {
     pub(crate) nearest: &'a Nearest,
     /// Whether a follower may learn of a commit a little later.
     pub(crate) high_watermark_lingers: bool,
+    /// See [`Room::takes_chunks`].
+    pub(crate) takes_chunks: bool,
 }
 
 /// See the module's documentation.
@@ -97,6 +99,18 @@ impl<'a> Pass<'a> {
         }
     }
 
+    /// Marks the partitions that awaited an upload, if another one has its chunk. Returns whether
+    /// to look again. They are probably in the same object, which one download should fetch.
+    pub(crate) fn mark_rest_of_object(&self) -> bool {
+        let looked = &self.scratch.looked;
+        let has_chunks =
+            self.limits.takes_chunks && looked.iter().any(|it| !it.reading.chunks().is_empty());
+        if has_chunks {
+            self.put_back(Reading::awaits_upload);
+        }
+        has_chunks
+    }
+
     /// Gives back the bytes of the token's last result.
     fn room_for(&mut self, token: usize) -> Room {
         self.bytes -= self
@@ -106,6 +120,7 @@ impl<'a> Pass<'a> {
         Room {
             bytes: self.limits.bytes_max.saturating_sub(self.bytes),
             empty_answer: self.bytes == 0,
+            takes_chunks: self.limits.takes_chunks,
         }
     }
 
@@ -114,7 +129,7 @@ impl<'a> Pass<'a> {
         self.bytes += looked.reading.len();
         if let Some(earlier) = self.scratch.result_of(looked.candidate.token) {
             *earlier = looked;
-        } else if looked.is_news() {
+        } else if looked.is_news() || looked.reading.awaits_upload() {
             self.scratch.push(looked);
         }
     }
@@ -167,7 +182,7 @@ impl<'a> Pass<'a> {
     /// Ends the collection, and stores the response's offsets in the session. Unchanged partitions
     /// are left out.
     pub(crate) fn answer(&mut self) -> Drain<'_, Looked> {
-        self.put_back(Reading::is_unfinished);
+        self.put_back(|it| it.is_unfinished() || it.awaits_upload());
         let mut subscription = self.session.subscription.lock();
         self.scratch.looked.retain(|looked| {
             subscription.note_told(looked.candidate.token, looked.reading.told());

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use odradek_protocol::{BrokerId, ErrorCode, LeaderEpoch};
+use odradek_replication::relay::{Chunk, Offer};
 use odradek_storage::{
     index::transaction::AbortedTransaction, leader_epoch::EpochEnd, purge_point::PurgePoint,
     read::LogSlice,
@@ -35,6 +36,8 @@ pub(crate) struct Room {
     pub(crate) bytes: u32,
     /// The response is still empty, so the first batch may have any size (KIP-74).
     pub(crate) empty_answer: bool,
+    /// The reader is a follower that can download its records from the bucket.
+    pub(crate) takes_chunks: bool,
 }
 
 /// One partition's part of the fetch response.
@@ -69,6 +72,8 @@ pub(crate) struct Reading {
     pub(crate) history_state: Bytes,
     /// The records are being downloaded from the bucket.
     pub(crate) is_pending: bool,
+    /// For a follower that takes chunks.
+    pub(crate) offer: Offer,
 }
 
 impl Reading {
@@ -103,12 +108,29 @@ impl Reading {
             first_epoch: None,
             history_state: Bytes::new(),
             is_pending: false,
+            offer: Offer::Nothing,
         }
     }
 
-    /// Bytes of records, or of the state for a follower.
+    /// The references that stand for the records.
+    pub(crate) fn chunks(&self) -> &[Chunk] {
+        match &self.offer {
+            Offer::Chunks(chunks) => chunks,
+            _ => &[],
+        }
+    }
+
+    /// Whether the next records are on their way to the bucket. That is no news for the follower,
+    /// but each fetch looks again, so that a late upload is noticed.
+    pub(crate) const fn awaits_upload(&self) -> bool {
+        matches!(self.offer, Offer::Awaited)
+    }
+
+    /// Bytes of records, of chunks, or of the state for a follower.
     pub(crate) fn len(&self) -> u32 {
-        self.slice.as_ref().map_or(0, |slice| slice.len) + self.history_state.len() as u32
+        self.slice.as_ref().map_or(0, |slice| slice.len)
+            + self.chunks().iter().map(|it| it.len).sum::<u32>()
+            + self.history_state.len() as u32
     }
 
     /// Whether the fetch must be answered at once, however few bytes there are.
@@ -119,7 +141,11 @@ impl Reading {
 
     /// Whether the next fetch must read the partition even if nothing changes.
     pub(crate) fn is_unfinished(&self) -> bool {
-        self.is_urgent() || self.slice.is_some() || self.is_pending || !self.held_back.is_zero()
+        self.is_urgent()
+            || self.slice.is_some()
+            || !self.chunks().is_empty()
+            || self.is_pending
+            || !self.held_back.is_zero()
     }
 
     /// The offsets that the response reports. `None` after an error, and if the logs diverge: the

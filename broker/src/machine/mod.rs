@@ -33,6 +33,8 @@ pub(crate) struct Machine {
     pub(crate) network: Network,
     /// The store that `tier.url` names.
     pub(crate) store: Option<Arc<dyn Store>>,
+    /// The store of the relay. It has its own connections, also if it is the same bucket.
+    pub(crate) relay_store: Option<Arc<dyn Store>>,
 }
 
 impl Machine {
@@ -45,6 +47,7 @@ impl Machine {
             threads: Threads::System,
             network: Network::System,
             store: None,
+            relay_store: None,
         }
     }
 }

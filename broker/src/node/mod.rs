@@ -179,6 +179,7 @@ impl Node {
             services.metadata.watch(),
             services.metadata.quorum().clone(),
             Arc::clone(&budget),
+            services.relay.start(&budget, background),
         );
         let following = Arc::clone(&self.replicas).run(
             services.metadata.watch(),
@@ -350,6 +351,7 @@ impl Node {
         if config.is_controller_only() {
             return OwnRegistration::new(metadata, identity).sign_off().await;
         }
+        self.services.relay.drain().await;
         let leaving = timeout(HAND_OVER_MAX, self.heartbeats.leave_to_stop());
         if leaving.await.is_err() {
             tracing::warn!(

@@ -31,6 +31,7 @@ use crate::{
     mirror::service::Mirrors,
     peer::{active_controller::ActiveController, dial::Dialler, inbound::InboundConnections},
     quota::Quotas,
+    relay::Relay,
     replica::{self, Logs, Replicas},
     share::Queues,
     telemetry::{
@@ -127,6 +128,7 @@ pub(super) fn start(
         queues: Queues::new(
             &metadata, &replicas, &disk, &states, &tier, &metrics, dialler,
         ),
+        relay: Relay::new(config, machine, &metadata, &replicas, &disk, registry),
         inbound: InboundConnections::default(),
         identity: dialler.me.clone(),
         config: Arc::clone(config),

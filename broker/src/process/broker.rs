@@ -21,7 +21,6 @@ use futures_util::{FutureExt, future::join_all};
 use odradek_config::{Config, quorum::QuorumRole};
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
-use odradek_tier::store::Store;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use tokio::{
@@ -107,7 +106,7 @@ impl Broker {
             StopSignals::listen().map_err(StartError::system("listen for signals"))?;
         let bound = preflight::check(&config)?;
         let (mut listeners, controller, admin) = (bound.listeners, bound.controller, bound.admin);
-        let (machine, mut registry) = (machine(&config, bound.store), Registry::default());
+        let (machine, mut registry) = (machine(&config, bound.stores), Registry::default());
         let port = admin.as_ref();
         let waiting = prepare(&config, &machine, port, &mut signals, &mut registry);
         let audit = runtime.block_on(waiting)?;
@@ -302,10 +301,11 @@ fn client_ports(
 
 /// The real machine. A jump of its clock must last from one check of retention to the next, before
 /// the broker believes it.
-fn machine(config: &Config, store: Option<Arc<dyn Store>>) -> Machine {
+fn machine(config: &Config, [store, relay_store]: preflight::Stores) -> Machine {
     Machine {
         clock: Clock::system(config.storage.retention_check_interval),
         store,
+        relay_store,
         ..Machine::real()
     }
 }

@@ -54,9 +54,11 @@ pub(crate) struct Ports {
     pub(crate) admin: Option<Arc<AdminPort>>,
     /// `None` when it is switched off.
     pub(crate) console: Option<ConsolePort>,
-    /// The client for `tier.url`. It has sent no request yet.
-    pub(crate) store: Option<Arc<dyn Store>>,
+    pub(crate) stores: Stores,
 }
+
+/// The clients for `tier.url` and for the relay. They have sent no request yet.
+pub(crate) type Stores = [Option<Arc<dyn Store>>; 2];
 
 /// The bound port of the web console.
 #[derive(Debug)]
@@ -81,14 +83,14 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     let console = console_port(config, &mut problems);
     problems.extend(directory_problem(config));
     problems.extend(role_problem(config));
-    let store = open_store(config).map_err(|problem| problems.push(problem));
+    let stores = open_stores(config).map_err(|problem| problems.push(problem));
     if problems.is_empty() {
         Ok(Ports {
             listeners,
             controller,
             admin,
             console,
-            store: store.unwrap_or_default(),
+            stores: stores.unwrap_or_default(),
         })
     } else {
         Err(Problems(problems))
@@ -97,21 +99,25 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
 
 /// Reads the keys and the certificates for the bucket.
 #[cfg(feature = "process")]
-fn open_store(config: &Config) -> Result<Option<Arc<dyn Store>>, Problem> {
-    let opened = config
-        .tier
-        .store
-        .as_ref()
-        .map(odradek_tier::cloud::CloudStore::open)
-        .transpose();
-    let store = opened.map_err(|error| odradek_config::tier::problem(&config.settings, error))?;
-    Ok(store.map(|it| Arc::new(it) as _))
+fn open_stores(config: &Config) -> Result<Stores, Problem> {
+    let open = |settings: Option<_>| {
+        let opened = settings
+            .map(odradek_tier::cloud::CloudStore::open)
+            .transpose();
+        let store =
+            opened.map_err(|error| odradek_config::tier::problem(&config.settings, error))?;
+        Ok::<_, Problem>(store.map(|it| Arc::new(it) as _))
+    };
+    Ok([
+        open(config.tier.store.as_ref())?,
+        open(config.relay.store.as_ref())?,
+    ])
 }
 
 /// The simulation brings its own store.
 #[cfg(not(feature = "process"))]
-fn open_store(_: &Config) -> Result<Option<Arc<dyn Store>>, Problem> {
-    Ok(None)
+fn open_stores(_: &Config) -> Result<Stores, Problem> {
+    Ok([None, None])
 }
 
 /// Reads the certificates of a listener, and binds its port. Blocks. Call it inside a tokio

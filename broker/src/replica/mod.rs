@@ -84,4 +84,4 @@ pub(crate) use replicas::Replicas;
 pub(crate) use replication::endpoints::{
     Asking, ControllerEndpoint, FetcherKind, LeaderEndpoint, Route, Unreachable,
 };
-pub(crate) use replication::endpoints::{Endpoints, SCRUB_REPLICA_ID};
+pub(crate) use replication::endpoints::{Endpoints, RelayEndpoint, SCRUB_REPLICA_ID};

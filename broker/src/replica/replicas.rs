@@ -39,6 +39,7 @@ use super::{
         cleaning::CleaningFailure,
         copy_limit::CopyLimits,
         journal_syncs::JournalSyncs,
+        outbox::Outbox,
         record_deletion::{DeleteBelow, DeleteRecordsError},
         space::DiskSpace,
         unflushed::Unflushed,
@@ -94,6 +95,7 @@ impl Drop for Replicas {
     fn drop(&mut self) {
         drop(self.services.to_follow.take());
         drop(self.services.isr_due.take());
+        drop(self.services.outbox.due.take());
         self.services.unflushed.forget_parked();
     }
 }
@@ -124,6 +126,7 @@ impl Replicas {
                 space,
                 copy_limits: Arc::new(CopyLimits::new(&config.replication)),
                 busy: Arc::default(),
+                outbox: Arc::new(Outbox::new(&config.relay)),
                 to_follow: Arc::default(),
                 isr_due: Arc::default(),
                 resigning: Arc::default(),
@@ -244,6 +247,11 @@ impl Replicas {
     /// The directory that holds the logs.
     pub(crate) fn log_dir(&self) -> &Arc<LogDir> {
         &self.logs.dir
+    }
+
+    /// The records that wait for the relay.
+    pub(crate) fn outbox(&self) -> &Outbox {
+        &self.services.outbox
     }
 
     /// Tiered records in memory.

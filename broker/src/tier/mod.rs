@@ -112,6 +112,7 @@ impl Tier {
         let bucket = machine
             .store
             .clone()
+            .filter(|_| config.tier.store.is_some())
             .map(|it| Bucket::new(it, config.memory.tier_transfers / 16));
         let (searches, search_queue) = mpsc::channel(search::QUEUE_MAX);
         Arc::new(Self {

@@ -41,7 +41,7 @@ fn check_refused(broker: &Broker, token: &str, expected: u16) {
             .0
     };
     assert_eq!(OPEN_PATHS.map(status), [200; 3]);
-    assert_eq!(OTHER_PATHS.map(status), [expected; 9]);
+    assert_eq!(OTHER_PATHS.map(status), [expected; 10]);
 }
 
 #[test]

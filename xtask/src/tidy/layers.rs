@@ -22,7 +22,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "mirror",
             "share",
             "fetch coordinator liveness quota",
-            "tier",
+            "tier relay",
             "replica",
             "metadata",
             "peer",

@@ -54,6 +54,7 @@ use crate::{
         inbound::{Inbound, InboundConnections},
     },
     quota::{Meter, Mute, Quotas},
+    relay::Relay,
     replica::{Replicas, SCRUB_REPLICA_ID},
     share::{Queues, session::SessionOwner},
     telemetry::{
@@ -95,6 +96,8 @@ pub(crate) struct Services {
     pub(crate) metadata: MetadataHandle,
     /// The records in the bucket.
     pub(crate) tier: Arc<Tier>,
+    /// Replication through the bucket.
+    pub(crate) relay: Arc<Relay>,
     /// Asks the brokers for their free space.
     pub(crate) disks: Disks,
     /// Copies other clusters.

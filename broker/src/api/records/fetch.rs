@@ -9,11 +9,15 @@ use std::{sync::Arc, time::Duration, vec::Drain};
 
 use odradek_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Records,
-    messages::fetch::{
-        AbortedTransaction, Compacted, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
-        FetchableTopicResponse, PartitionData,
+    messages::{
+        fetch::{
+            AbortedTransaction, Compacted, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
+            FetchableTopicResponse, PartitionData,
+        },
+        relay_fetch::RelayObject,
     },
 };
+use odradek_replication::relay::Offer;
 use odradek_storage::read::LogSlice;
 use tokio::{sync::Notify, time::Instant};
 
@@ -26,11 +30,13 @@ use crate::{
         nearest::Nearest,
         pass::{Limits, MayRead, Pass},
         reading::{Reader, Reading},
+        relayed,
         scratch::Looked,
         session::Session,
         subscription::{PartitionKey, TopicKey, Wanted},
     },
     replica::{FollowerIdentity, Partition, Replicas},
+    telemetry::traffic::Cause,
 };
 
 /// From this version on, topics are named by id (KIP-516).
@@ -55,20 +61,37 @@ pub(crate) struct FetchParts<'a> {
     pub(crate) may_read: MayRead<'a>,
     /// Ends the wait for records early.
     pub(crate) end_poll: &'a Notify,
+    /// Is told the bytes of each partition with records in the response.
+    pub(crate) count: &'a (dyn Fn(&Partition, &Offer, u64) + Sync),
 }
 
-/// Handles a fetch. The returned slices fill the gaps of the response, in order.
+/// A response, the slices that fill its gaps in order, and the references for a relayed follower.
+pub(crate) type Fetched = (FetchResponse, Vec<LogSlice>, Vec<RelayObject>);
+
+/// Handles a fetch.
 ///
 /// Cancellation safe: the session keeps unsent changes for the client's next request.
 pub(crate) async fn handle(
     ctx: &RequestContext,
     request: FetchRequest,
     may_read: MayRead<'_>,
-) -> (FetchResponse, Vec<LogSlice>) {
+) -> Fetched {
     let services = &ctx.services;
     let reader = reader(ctx, &request);
     let nearest = nearest(ctx, &request);
+    let rack = request.rack_id.clone();
+    let count_partition = |partition: &Partition, offer: &Offer, bytes| {
+        let cause = match reader {
+            Ok(Reader::Follower(_) | Reader::Scrub) => Cause::Replication,
+            _ => Cause::Consumer,
+        };
+        ctx.count_distance(partition.traffic(), cause, &rack, bytes);
+        if let Offer::Direct(reason) = offer {
+            services.relay.report.count_direct(*reason, bytes);
+        }
+    };
     let parts = FetchParts {
+        count: &count_partition,
         replicas: &services.replicas,
         sessions: &services.fetch_sessions,
         disk: &services.disk,
@@ -80,12 +103,12 @@ pub(crate) async fn handle(
         end_poll: &ctx.connection.end_poll,
     };
     let by_topic_id = TOPIC_IDS_FROM <= ctx.api_version;
-    let (mut response, slices) = answer(parts, by_topic_id, reader, request).await;
+    let (mut response, slices, objects) = answer(parts, by_topic_id, reader, request).await;
     if LEADER_HINTS_FROM <= ctx.api_version {
         add_leader_hints(ctx, &mut response);
     }
     count(ctx, reader, &response, &slices);
-    (response, slices)
+    (response, slices, objects)
 }
 
 /// Returns the kind of reader. Fails if the peer claims to be a follower but has not identified
@@ -148,7 +171,7 @@ pub(crate) async fn answer(
     by_topic_id: bool,
     reader: Result<Reader, ErrorCode>,
     request: FetchRequest,
-) -> (FetchResponse, Vec<LogSlice>) {
+) -> Fetched {
     let follower = match reader {
         Ok(Reader::Follower(follower)) => Some(follower.broker),
         _ => None,
@@ -205,15 +228,18 @@ pub(crate) async fn answer(
         pass.look(&resolve, parts.may_read, parts.disk).await;
     }
     drop(waiting);
-    respond(session_id, pass.answer(), asking)
+    if pass.mark_rest_of_object() {
+        pass.look(&resolve, parts.may_read, parts.disk).await;
+    }
+    respond(parts, session_id, pass.answer(), asking)
 }
 
-fn refused(error_code: ErrorCode) -> (FetchResponse, Vec<LogSlice>) {
+fn refused(error_code: ErrorCode) -> Fetched {
     let response = FetchResponse {
         error_code,
         ..Default::default()
     };
-    (response, Vec::new())
+    (response, Vec::new(), Vec::new())
 }
 
 /// Applies the request's added, changed and forgotten partitions to the session. Returns the number
@@ -320,15 +346,17 @@ fn limits<'a>(
         reader: reader.unwrap_or(Reader::ReadUncommitted),
         nearest: parts.nearest,
         high_watermark_lingers: !parts.is_rack_aware,
+        takes_chunks: matches!(reader, Ok(Reader::Follower(_))) && !request.rack_id.is_empty(),
     }
 }
 
 fn respond(
+    parts: FetchParts<'_>,
     session_id: i32,
     looked: Drain<'_, Looked>,
     reader: Reader,
-) -> (FetchResponse, Vec<LogSlice>) {
-    let mut slices = Vec::new();
+) -> Fetched {
+    let (mut slices, objects) = (Vec::new(), relayed::objects(looked.as_slice()));
     // Only followers are throttled here. Our followers apply this time only to the throttled
     // partitions.
     let held_back = looked
@@ -346,10 +374,11 @@ fn respond(
             current = Some(topic.clone());
         }
         let partition = partition_data(candidate.key.index, &reading, reader);
-        if let (Ok(source), Some(slice)) = (&candidate.partition, &reading.slice)
-            && !matches!(reader, Reader::Follower(_))
-        {
-            source.count_fetched(slice.len.into());
+        if let (Ok(source), Some(slice)) = (&candidate.partition, &reading.slice) {
+            (parts.count)(source, &reading.offer, slice.len.into());
+            if !matches!(reader, Reader::Follower(_)) {
+                source.count_fetched(slice.len.into());
+            }
         }
         slices.extend(reading.slice);
         if let Some(response) = responses.last_mut() {
@@ -364,6 +393,7 @@ fn respond(
             ..Default::default()
         },
         slices,
+        objects,
     )
 }
 

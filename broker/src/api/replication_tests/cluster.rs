@@ -447,6 +447,7 @@ impl LeaderEndpoint for Dialler {
             let mut nearest = Nearest::default();
             nearest.reads_followers = kind == FetcherKind::Scrub;
             let parts = FetchParts {
+                count: &|_, _, _| {},
                 end_poll: &tokio::sync::Notify::new(),
                 replicas: &listening.replicas,
                 sessions: &listening.sessions,
@@ -466,7 +467,7 @@ impl LeaderEndpoint for Dialler {
             } else {
                 reader
             };
-            let (mut response, slices) = answer(parts, true, Ok(reader), request).await;
+            let (mut response, slices, _) = answer(parts, true, Ok(reader), request).await;
             fill(&mut response, slices)?;
             self.network.check(self.me, leader)?;
             Ok(response)

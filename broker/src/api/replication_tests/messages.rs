@@ -72,6 +72,7 @@ impl Follower {
             ..Default::default()
         };
         let parts = FetchParts {
+            count: &|_, _, _| {},
             end_poll: &tokio::sync::Notify::new(),
             replicas: self.cluster.replicas(1),
             sessions: &self.sessions,

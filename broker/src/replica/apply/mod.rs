@@ -14,6 +14,7 @@
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory; [`opening`]: makes it a replica.
 //! - [`synced`]: whether the internal topics sync each append.
+//! - [`path`]: whether a replica uses the relay.
 //! - [`pointers`]: tells partitions about their records in the bucket.
 //! - [`repair`]: opens offline logs again, and takes unusable logs offline.
 //! - [`turns`]: leaves room on the disk pool for other upkeep.
@@ -28,6 +29,7 @@ mod changes;
 pub(super) mod inventory;
 mod local_log;
 mod opening;
+mod path;
 mod pointers;
 mod repair;
 pub(super) mod strays;
@@ -321,6 +323,7 @@ impl Applier {
             Some(Slot::Online(partition)) => {
                 if let Some(assignment) = self.assignment(image, place) {
                     partition.limit_copies(self.limited(image, place));
+                    partition.set_path(path::of(image, place, &self.replicas.live_config.now()));
                     partition.assign(&assignment);
                 }
             }

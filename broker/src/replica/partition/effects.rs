@@ -34,6 +34,7 @@ impl Partition {
                 self.meter.note_role(self.is_leader(), Instant::now());
             }
             Effect::Follow => self.follow(),
+            Effect::Upload => self.upload_later(),
             Effect::CheckIsr => self.look_at_isr(),
             Effect::Resign => services.resign(partition),
             Effect::Dispute(offset) => self.dispute(offset),

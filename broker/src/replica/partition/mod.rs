@@ -9,6 +9,7 @@
 //!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
 //!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters.
+//! - [`relaying`], [`outbox`]: the records that reach other racks through the bucket.
 //! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
 //! - [`recent`]: the records that consumers get without a check.
 //! - [`losses`]: the records that this replica has given up, until the metadata has them.
@@ -44,10 +45,12 @@ mod leading;
 pub(super) mod losses;
 mod meter;
 pub(super) mod mirroring;
+pub(super) mod outbox;
 mod purge_hold;
 mod read_only;
 mod recent;
 pub(super) mod record_deletion;
+mod relaying;
 mod rereads;
 mod shared_state;
 pub(super) mod space;
@@ -145,6 +148,8 @@ pub(crate) struct PartitionServices {
     pub(crate) copy_limits: Arc<CopyLimits>,
     /// Partitions that got records lately.
     pub(crate) busy: Arc<busy::BusyPartitions>,
+    /// The records that wait for the relay.
+    pub(crate) outbox: Arc<outbox::Outbox>,
     /// Partitions that need a task to copy their leader.
     pub(crate) to_follow: Arc<Worklist<Partition>>,
     /// Partitions that this broker leads, and whose in-sync set may have to change.
@@ -201,6 +206,7 @@ pub(crate) struct Partition {
     priority_queue: AppendQueue,
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
+    is_relayed: AtomicBool,
     recent: Recent,
     rereads: Mutex<Rereads>,
     purge_hold: Mutex<PurgeHold>,
@@ -251,6 +257,7 @@ impl Partition {
             queue: AppendQueue::default(),
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
+            is_relayed: AtomicBool::new(false),
             recent: Recent::default(),
             rereads: Mutex::default(),
             purge_hold: Mutex::default(),

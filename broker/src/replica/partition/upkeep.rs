@@ -89,6 +89,9 @@ impl Partition {
             let partition = (self.identity.topic_id, self.identity.index);
             self.services.busy.note(partition, now_ms);
         }
+        if self.is_relayed() && self.is_leader() {
+            self.services.outbox.appended(bytes, Instant::now());
+        }
         // The total comes first, so that no flush subtracts bytes which the total lacks.
         self.services.unflushed.add(bytes, &self.topic_share);
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);

@@ -1,17 +1,20 @@
-//! The two requests that replication sends to other brokers, as traits.
+//! The requests that replication sends to other brokers and to the relay, as traits.
 //!
 //! **Invariant:** each request gets a response or an error in limited time. An implementation of
 //! these traits never repeats a request.
 
 use std::{fmt, pin::Pin, sync::Arc};
 
+use futures_util::future::BoxFuture;
 use odradek_protocol::{
     BrokerId,
     messages::{
         alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
         fetch::{FetchRequest, FetchResponse},
+        relay_fetch::RelayFetchResponse,
     },
 };
+use odradek_replication::relay::Bypass;
 
 pub(crate) use crate::peer::brokers::Unreachable;
 use crate::replica::partition::Partition;
@@ -28,6 +31,8 @@ pub(crate) type Asking<'a, T> = Pin<Box<dyn Future<Output = Result<T, Unreachabl
 pub(crate) enum FetcherKind {
     /// For replicas that keep up. A commit may wait for them, so nothing may delay them.
     Steady,
+    /// For those of them that download their records, which would delay the others.
+    Relay,
     /// For replicas that are far behind. They fetch many records, and no commit waits for them.
     CatchUp,
     /// For the scrub, which also reads followers.
@@ -39,10 +44,12 @@ impl FetcherKind {
     /// commit waits for it. Before the first response the lag is unknown, and the replica may be in
     /// sync. So it gets the steady route.
     fn of(partition: &Partition) -> Self {
-        if partition.replica_lag() == 0 {
-            Self::Steady
-        } else {
+        if 0 < partition.replica_lag() {
             Self::CatchUp
+        } else if partition.is_relayed() {
+            Self::Relay
+        } else {
+            Self::Steady
         }
     }
 }
@@ -63,10 +70,17 @@ impl Route {
         let hash = topic
             .wrapping_add_signed(partition.index())
             .wrapping_mul(0x9e37_79b9);
+        let kind = FetcherKind::of(partition);
+        // Each further fetcher would read the same objects again.
+        let fetchers = if kind == FetcherKind::Relay {
+            1
+        } else {
+            fetchers
+        };
         Self {
             leader,
             fetcher: ((u64::from(hash) * u64::from(fetchers)) >> 32) as u32,
-            kind: FetcherKind::of(partition),
+            kind,
         }
     }
 }
@@ -76,6 +90,18 @@ pub(crate) trait LeaderEndpoint: fmt::Debug + Send + Sync {
     /// Fetches from a leader, which knows this broker as a member of its cluster. The request names
     /// topics by id, so its version is at least 13. The records are in memory.
     fn fetch(&self, route: Route, request: FetchRequest) -> Asking<'_, FetchResponse>;
+}
+
+/// The downloads for [`FetcherKind::Relay`].
+pub(crate) trait RelayEndpoint: fmt::Debug + Send + Sync {
+    /// The rack with which the next fetch asks for chunks, or the reason to ask for records.
+    fn rack_to_name(&self, leader: BrokerId) -> Result<String, Bypass>;
+
+    /// Replaces references with their records, or with none.
+    fn fill(&self, leader: BrokerId, response: RelayFetchResponse) -> BoxFuture<'_, FetchResponse>;
+
+    /// Counts the response to a fetch that has asked for records.
+    fn came_directly(&self, reason: Bypass, response: &FetchResponse);
 }
 
 /// The active controller, on this or another broker.

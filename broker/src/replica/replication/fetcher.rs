@@ -136,8 +136,8 @@ impl ReplicaFetcher<'_> {
         let wait_max = match self.route.kind {
             // A replica that is far behind always has records to fetch.
             FetcherKind::CatchUp | FetcherKind::Scrub => 0,
-            FetcherKind::Steady if !self.idle.is_empty() => 0,
-            FetcherKind::Steady => {
+            _ if !self.idle.is_empty() => 0,
+            FetcherKind::Steady | FetcherKind::Relay => {
                 let until = |at: Instant| at.saturating_duration_since(now);
                 let until_retry = self.session.next_retry().map(until);
                 let wait = until_retry.map_or(config.fetch_wait_max, |wait| {
@@ -146,11 +146,23 @@ impl ReplicaFetcher<'_> {
                 wait.as_millis() as i32
             }
         };
-        let news = self.session.request(now, config.fetch_partition_bytes_max);
+        let (wait_max, partition_bytes_max, bytes_max) = if self.route.kind == FetcherKind::Relay {
+            // The leader notices a late upload with the next fetch. Only memory limits the bytes,
+            // so that one response can make up for a failed download.
+            let wait = (self.replicas.config.relay.wait / 2).as_millis().max(1) as i32;
+            (wait_max.min(wait), i32::MAX, i32::MAX)
+        } else {
+            (
+                wait_max,
+                config.fetch_partition_bytes_max,
+                config.fetch_response_bytes_max,
+            )
+        };
+        let news = self.session.request(now, partition_bytes_max);
         FetchRequest {
             max_wait_ms: wait_max,
             min_bytes: config.fetch_bytes_min,
-            max_bytes: config.fetch_response_bytes_max,
+            max_bytes: bytes_max,
             ..self.signed(news)
         }
     }
@@ -185,7 +197,7 @@ impl ReplicaFetcher<'_> {
         tokio::select! {
             biased; // The answer first.
             answer = &mut answer => return answer,
-            () = hurry, if self.route.kind == FetcherKind::Steady => {}
+            () = hurry, if self.route.kind != FetcherKind::CatchUp => {}
         }
         answer.await
     }

@@ -11,10 +11,14 @@ use odradek_protocol::messages::{
     alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
     fetch::{FetchRequest, FetchResponse},
     peer_hello,
+    relay_fetch::RelayFetchRequest,
 };
 use tokio::sync::watch;
 
-use super::endpoints::{Asking, ControllerEndpoint, Endpoints, LeaderEndpoint, Route, Unreachable};
+use super::endpoints::{
+    Asking, ControllerEndpoint, Endpoints, FetcherKind, LeaderEndpoint, RelayEndpoint, Route,
+    Unreachable,
+};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     peer::{
@@ -34,6 +38,7 @@ const CONTROLLER_TIME_MAX: Duration = Duration::from_secs(15);
 struct Leaders {
     connections: BrokerConnections<Route>,
     budget: Arc<ResponseBudget>,
+    relay: Arc<dyn RelayEndpoint>,
 }
 
 impl Endpoints {
@@ -45,6 +50,7 @@ impl Endpoints {
         images: watch::Receiver<Arc<MetadataImage>>,
         quorum: KnownQuorum,
         budget: Arc<ResponseBudget>,
+        relay: Arc<dyn RelayEndpoint>,
     ) -> Self {
         let purpose = peer_hello::CONTROLLER;
         let controller =
@@ -60,6 +66,7 @@ impl Endpoints {
             leaders: Arc::new(Leaders {
                 connections,
                 budget,
+                relay,
             }),
             controller: Arc::new(controller),
         }
@@ -70,14 +77,35 @@ impl LeaderEndpoint for Leaders {
     fn fetch(&self, route: Route, mut request: FetchRequest) -> Asking<'_, FetchResponse> {
         Box::pin(async move {
             let connection = self.connections.to(route.leader, route).await?;
-            // An eighth is left for the fields around the records.
-            let share = i32::try_from(self.budget.share() / 8 * 7).unwrap_or(i32::MAX);
-            request.max_bytes = request.max_bytes.min(share.max(1));
+            let is_relayed = route.kind == FetcherKind::Relay;
+            // A download may need a copy. Elsewhere an eighth is left for the other fields.
+            let bytes_max = if is_relayed {
+                self.budget.loan_max() / 2
+            } else {
+                self.budget.share() / 8 * 7
+            };
+            let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
+            request.max_bytes = request.max_bytes.min(bytes_max.max(1));
             let waits = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-            let answer = connection
-                .call_within(&request, ANSWER_TIME_MAX + waits)
-                .await;
-            answer.map_err(|error| Unreachable(ErrorChain(&error).to_string()))
+            let limit = ANSWER_TIME_MAX + waits;
+            let unreachable = |error| Unreachable(ErrorChain(&error).to_string());
+            let rack = is_relayed.then(|| self.relay.rack_to_name(route.leader));
+            if let Some(Ok(rack_id)) = rack {
+                let request = RelayFetchRequest(FetchRequest { rack_id, ..request });
+                let response = connection
+                    .call_within(&request, limit)
+                    .await
+                    .map_err(unreachable)?;
+                return Ok(self.relay.fill(route.leader, response).await);
+            }
+            let response = connection
+                .call_within(&request, limit)
+                .await
+                .map_err(unreachable)?;
+            if let Some(Err(reason)) = rack {
+                self.relay.came_directly(reason, &response);
+            }
+            Ok(response)
         })
     }
 }

@@ -1,0 +1,280 @@
+//! The relay's metrics, warnings and status.
+//!
+//! Each direct byte is counted once, by the broker that has decided against the bucket. So the
+//! broker that shows a problem is the one to look at.
+
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+
+use odradek_admin_api::RelayStatus;
+use odradek_config::Config;
+use odradek_replication::relay::Bypass;
+use odradek_tier::store::StoreError;
+use parking_lot::Mutex;
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use tokio::time::{Instant, timeout};
+
+/// A problem is shown for this long after its last sign, and is logged once in this time.
+const PROBLEM_LASTS: Duration = Duration::from_mins(1);
+
+/// A kind of request to the store.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Operation {
+    Put,
+    Get,
+    Delete,
+    List,
+}
+
+/// The labels of [`Operation`], in its order.
+const OPERATIONS: [&str; 4] = ["put", "get", "delete", "list"];
+
+/// The label of each reason, and its description if a person should act.
+const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
+    match reason {
+        Bypass::LowTraffic => ("low_traffic", None),
+        Bypass::CatchingUp => ("catching_up", None),
+        Bypass::HandOver => ("hand_over", None),
+        Bypass::Upload => ("upload", Some("uploads fail or are late")),
+        Bypass::Download => ("download", Some("downloads fail or are late")),
+        Bypass::Deletion => (
+            "deletion",
+            Some("relay objects cannot be listed or deleted"),
+        ),
+        Bypass::NoBucket => (
+            "no_bucket",
+            Some("this broker has no bucket: set tier.relay.url"),
+        ),
+        Bypass::NoRack => ("no_rack", Some("this broker has no rack: set broker.rack")),
+        Bypass::MetadataVersion => (
+            "metadata_version",
+            Some("metadata.version is below 31: finish the upgrade"),
+        ),
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct DirectionLabels {
+    direction: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RequestLabels {
+    operation: &'static str,
+    result: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ReasonLabels {
+    reason: &'static str,
+}
+
+const UPLOAD: DirectionLabels = DirectionLabels {
+    direction: "upload",
+};
+const DOWNLOAD: DirectionLabels = DirectionLabels {
+    direction: "download",
+};
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(crate) struct Report {
+    config: Arc<Config>,
+    relayed: Family<DirectionLabels, Counter>,
+    requests: Family<RequestLabels, Counter>,
+    direct: Family<ReasonLabels, Counter>,
+    objects: Gauge,
+    signs: Mutex<BTreeMap<Bypass, Signs>>,
+}
+
+/// The last events with one reason.
+#[derive(Debug, Default)]
+struct Signs {
+    went_directly: Option<Instant>,
+    cause: Option<(Instant, String)>,
+    logged: Option<Instant>,
+}
+
+fn is_recent(at: Instant) -> bool {
+    at.elapsed() < PROBLEM_LASTS
+}
+
+impl Signs {
+    fn problem(&self, reason: Bypass) -> Option<String> {
+        let what = describe(reason).1?;
+        let cause = self.cause.as_ref().filter(|it| is_recent(it.0));
+        let explained = cause.map(|it| format!("{what}: {}", it.1));
+        if !self.went_directly.is_some_and(is_recent) {
+            return explained;
+        }
+        let why = explained.as_deref().unwrap_or(what);
+        Some(format!("records go directly between racks, because {why}"))
+    }
+}
+
+/// Counts a request when it ends. One that is cancelled has failed.
+struct Pending<'a>(&'a Report, RequestLabels);
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        self.0.requests.get_or_create(&self.1).inc();
+    }
+}
+
+impl Report {
+    pub(super) fn new(config: Arc<Config>, registry: &mut Registry) -> Self {
+        let report = Self {
+            config,
+            relayed: Family::default(),
+            requests: Family::default(),
+            direct: Family::default(),
+            objects: Gauge::default(),
+            signs: Mutex::default(),
+        };
+        registry.register(
+            "odradek_relay_bytes",
+            "Bytes of records that were uploaded for followers, or downloaded as a follower",
+            report.relayed.clone(),
+        );
+        registry.register(
+            "odradek_relay_requests",
+            "Requests of the relay to its store, without the retries within one time limit",
+            report.requests.clone(),
+        );
+        registry.register(
+            "odradek_relay_direct_bytes",
+            "Bytes of relayed topics that this broker chose to send or fetch directly",
+            report.direct.clone(),
+        );
+        registry.register(
+            "odradek_relay_objects",
+            "Relay objects that this broker has written and not yet deleted",
+            report.objects.clone(),
+        );
+        report
+    }
+
+    pub(super) async fn counted<T>(
+        &self,
+        operation: Operation,
+        call: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let operation = OPERATIONS[operation as usize];
+        let mut pending = Pending(
+            self,
+            RequestLabels {
+                operation,
+                result: "failed",
+            },
+        );
+        call.await.inspect(|_| pending.1.result = "ok")
+    }
+
+    pub(super) fn count_uploaded(&self, bytes: usize) {
+        self.relayed.get_or_create(&UPLOAD).inc_by(bytes as u64);
+    }
+
+    pub(super) fn count_downloaded(&self, bytes: usize) {
+        self.relayed.get_or_create(&DOWNLOAD).inc_by(bytes as u64);
+    }
+
+    pub(super) fn count_objects(&self, count: usize) {
+        self.objects.set(count as i64);
+    }
+
+    pub(crate) fn count_direct(&self, reason: Bypass, bytes: u64) {
+        if 0 < bytes {
+            let labels = ReasonLabels {
+                reason: describe(reason).0,
+            };
+            self.direct.get_or_create(&labels).inc_by(bytes);
+            self.note(reason, |it| it.went_directly = Some(Instant::now()));
+        }
+    }
+
+    /// Notes the error behind a reason.
+    pub(super) fn explain(&self, reason: Bypass, cause: &dyn fmt::Display) {
+        let cause = self.masked(&cause.to_string());
+        self.note(reason, |it| it.cause = Some((Instant::now(), cause)));
+    }
+
+    fn note(&self, reason: Bypass, change: impl FnOnce(&mut Signs)) {
+        let mut all = self.signs.lock();
+        let signs = all.entry(reason).or_default();
+        change(signs);
+        if !signs.logged.is_some_and(is_recent)
+            && let Some(problem) = signs.problem(reason)
+        {
+            signs.logged = Some(Instant::now());
+            drop(all);
+            tracing::warn!("the relay has a problem: {problem}");
+        }
+    }
+
+    fn masked(&self, text: &str) -> String {
+        self.config.settings.mask().apply(text).into_owned()
+    }
+
+    fn requests_with(&self, operation: &'static str, results: &[&'static str]) -> u64 {
+        let count = |&result| {
+            Some(
+                self.requests
+                    .get(&RequestLabels { operation, result })?
+                    .get(),
+            )
+        };
+        results.iter().filter_map(count).sum()
+    }
+
+    /// The uploads and downloads so far.
+    pub(super) fn transfers(&self) -> u64 {
+        ["put", "get"]
+            .into_iter()
+            .map(|it| self.requests_with(it, &["ok", "failed"]))
+            .sum()
+    }
+
+    pub(super) fn status(&self) -> RelayStatus {
+        let bytes = |labels| self.relayed.get(labels).map_or(0, |it| it.get());
+        let requests = |results| {
+            OPERATIONS
+                .map(|it| (it.to_owned(), self.requests_with(it, results)))
+                .into()
+        };
+        let signs = self.signs.lock();
+        let direct = signs.keys().filter_map(|reason| {
+            let reason = describe(*reason).0;
+            Some((
+                reason.to_owned(),
+                self.direct.get(&ReasonLabels { reason })?.get(),
+            ))
+        });
+        RelayStatus {
+            url: self
+                .config
+                .relay
+                .store
+                .as_ref()
+                .map(|it| self.masked(&it.url)),
+            uploaded_bytes: bytes(&UPLOAD),
+            downloaded_bytes: bytes(&DOWNLOAD),
+            requests: requests(&["ok", "failed"]),
+            failed_requests: requests(&["failed"]),
+            direct_bytes: direct.collect(),
+            objects: self.objects.get() as u64,
+            problem: signs.iter().find_map(|(reason, it)| it.problem(*reason)),
+        }
+    }
+}
+
+/// Gives a call of the store a time limit.
+pub(super) async fn within<T>(
+    limit: Duration,
+    call: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let late = |_| StoreError::Failed(format!("no answer within {} ms", limit.as_millis()));
+    timeout(limit, call).await.map_err(late)?
+}

@@ -1,0 +1,41 @@
+//! Reads from the metadata whether a replica uses the relay. Pure.
+
+use odradek_config::Config;
+use odradek_metadata::{MetadataImage, topic_name::is_internal};
+use odradek_replication::relay::Path;
+
+use super::changes::Place;
+
+/// The path for the broker with this config, which includes the dynamic values.
+pub(super) fn of(image: &MetadataImage, place: &Place, config: &Config) -> Path {
+    if_relayed(image, place, config).unwrap_or(Path::Direct)
+}
+
+fn if_relayed(image: &MetadataImage, place: &Place, config: &Config) -> Option<Path> {
+    let topic = image.topic_by_id(place.topic.id)?;
+    let overrides = image.configs.of_topic(&topic.name);
+    if !config.topic_defaults.is_relayed(&overrides) || is_internal(&topic.name) {
+        return None;
+    }
+    let (partition, me) = (topic.partition(place.index)?, config.node_id);
+    let is_far = |broker| {
+        let rack = image.brokers.get(broker).and_then(|it| it.rack.as_deref());
+        *broker != me && (rack.is_none() || rack != config.rack.as_deref())
+    };
+    if partition.leader != Some(me) {
+        return is_far(partition.leader.as_ref()?).then_some(Path::Bucket);
+    }
+    let moves_away = partition
+        .moving
+        .as_ref()
+        .is_some_and(|it| !it.to.contains(&me));
+    let is_replaced = (config.liveness.preferred_leaders_interval.is_some()
+        || image.is_pinned(topic))
+        && image.better_leader(topic, place.index).is_some();
+    let path = if moves_away || is_replaced {
+        Path::HandOver
+    } else {
+        Path::Bucket
+    };
+    partition.replicas.iter().any(is_far).then_some(path)
+}

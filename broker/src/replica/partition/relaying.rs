@@ -1,0 +1,48 @@
+//! A partition whose records reach other racks through the bucket. Nothing here blocks.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use odradek_protocol::{BrokerId, LeaderEpoch};
+use odradek_replication::relay::{Bypass, Offer, Path};
+use tokio::time::Instant;
+
+use super::Partition;
+
+impl Partition {
+    /// Call this before a new role, whose first fetch depends on it.
+    pub(in crate::replica) fn set_path(&self, path: Path) {
+        self.is_relayed
+            .store(path != Path::Direct, Ordering::Release);
+        self.update(|it| it.set_path(path));
+    }
+
+    /// Whether the topic is relayed. It is not for a follower in its leader's rack.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.is_relayed.load(Ordering::Acquire)
+    }
+
+    /// Answers a follower that has fetched from `offset` in `epoch`, and asks for chunks.
+    pub(crate) fn offer(&self, follower: BrokerId, epoch: LeaderEpoch, offset: i64) -> Offer {
+        // Only a mirror has uncommitted records with gaps, which the leader must verify.
+        if offset < self.view.log_end_offset()
+            && (self.is_compacted_at(offset) || offset < self.view.purge_point().offset)
+        {
+            self.update(|it| it.takes_records(follower));
+            return Offer::Direct(Bypass::CatchingUp);
+        }
+        let (outbox, now) = (&self.services.outbox, Instant::now());
+        let pause = outbox.bypass(now);
+        self.update(|it| it.offer((follower, epoch, offset), pause, outbox.deadlines, now))
+    }
+
+    /// Lets the waiting fetches of followers look at this partition again.
+    pub(crate) fn wake_followers(&self) {
+        self.watchers.notify_of_uncommitted();
+    }
+
+    pub(super) fn upload_later(self: &Arc<Self>) {
+        if !self.services.outbox.is_closed() {
+            self.add_to(&self.services.outbox.due);
+        }
+    }
+}
