@@ -1481,6 +1481,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              rackAwareReads:
+                description: |-
+                  Whether a consumer whose `client.rack` is its zone reads from a replica there. The default
+                  is true with `relayBucket`. `replica.selector.class` in `config` takes precedence. A change
+                  restarts the brokers, one at a time.
+                type: boolean
               rebalance:
                 default:
                   skewPercent: 10
@@ -1550,6 +1556,89 @@ spec:
                     minimum: 1.0
                     type: integer
                 type: object
+              relayBucket:
+                description: |-
+                  The bucket for topics with `replicationPath: bucket`. It should keep no versions. The
+                  default is `bucket`; beside that field, only `url` may differ. A change restarts the
+                  brokers, one at a time.
+                properties:
+                  account:
+                    description: The storage account of an Azure container.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  authority:
+                    description: |-
+                      The CAs that brokers trust for `endpoint`. The default is the public CAs. A
+                      change of the certificates restarts the brokers.
+                    properties:
+                      key:
+                        default: ca.crt
+                        description: The entry of the Secret with the certificates, in PEM.
+                        maxLength: 253
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      secret:
+                        description: The name of a Secret in the namespace of the cluster.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - secret
+                    type: object
+                  credentials:
+                    description: How the brokers authenticate to the object store.
+                    properties:
+                      identity:
+                        description: The identity that a cloud gives to a pod.
+                        enum:
+                        - awsWebIdentity
+                        - awsPodIdentity
+                        - azureWorkload
+                        - instance
+                        type: string
+                      secret:
+                        description: |-
+                          A Secret with access keys: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` for `s3://`,
+                          `credentials.json` for `gs://`, or `AZURE_STORAGE_ACCOUNT_KEY` for `az://`. Brokers use
+                          changed keys without a restart.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: bucket.credentials needs either secret or identity
+                      rule: has(self.secret) != has(self.identity)
+                  endpoint:
+                    description: The `https://` or `http://` URL of the store. The default is the address of the cloud.
+                    maxLength: 1024
+                    type: string
+                  region:
+                    description: The region of an S3 bucket.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  url:
+                    description: |-
+                      `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. The bucket must
+                      exist. Each cluster needs a prefix of its own, which may be empty.
+                    maxLength: 1024
+                    type: string
+                required:
+                - credentials
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: bucket.url must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
+                  rule: self.url.matches('^(s3|gs|az)://[^/ ]+(/[^ ]*)?$')
+                - message: bucket.endpoint must be an https:// or http:// URL without a user or a password
+                  rule: '!has(self.endpoint) || self.endpoint.matches(''^https?://[^@ ]+$'')'
+                - message: an az:// URL needs bucket.account, and bucket.account needs an az:// URL
+                  rule: self.url.startsWith('az:') == has(self.account)
+                - message: bucket.region needs an s3:// URL
+                  rule: self.url.startsWith('s3:') || !has(self.region)
+                - message: the identities awsWebIdentity and awsPodIdentity need an s3:// URL, and azureWorkload needs an az:// URL
+                  rule: '!has(self.credentials.identity) || self.credentials.identity == ''instance'' || self.url.startsWith(self.credentials.identity == ''azureWorkload'' ? ''az:'' : ''s3:'')'
               repair:
                 default:
                   afterSeconds: 300

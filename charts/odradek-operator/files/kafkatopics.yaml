@@ -72,8 +72,8 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
                   Topic configs, with Kafka's names. A config that is not set here has the brokers' default.
-                  A value is a text, a number or a boolean. `min.insync.replicas` must not contradict
-                  `minInSyncReplicas`.
+                  A value is a text, a number or a boolean. It must not contradict `minInSyncReplicas`,
+                  `replicationPath` or `leaderRacks`.
                 maxProperties: 64
                 type: object
               deletionPolicy:
@@ -85,6 +85,17 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              leaderRacks:
+                description: |-
+                  The zones for the leaders, in order of preference: the topic config `leader.racks`. If none
+                  of them has an in-sync replica, a broker in another zone leads.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  pattern: ^[a-zA-Z0-9._-]+$
+                  type: string
+                maxItems: 9
+                type: array
               minInSyncReplicas:
                 description: |-
                   Replicas that must have a record before it is acknowledged with `acks=all`. The default
@@ -109,6 +120,12 @@ spec:
                 maximum: 9.0
                 minimum: 1.0
                 type: integer
+              replicationPath:
+                description: How records reach followers in other zones.
+                enum:
+                - direct
+                - bucket
+                type: string
               restore:
                 description: |-
                   Creates the topic from the cluster's backup, once. This namespace must have owned the topic
