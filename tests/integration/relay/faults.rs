@@ -38,11 +38,11 @@ fn a_missing_short_or_changed_object_is_replaced_by_the_records_of_the_leader() 
     // The CRC of a batch covers its records, but not its base offset and its leader epoch.
     let [offset, epoch, record] = [7, 15, 72].map(Fault::Changed);
     for fault in [Fault::Missing, Fault::Short, offset, epoch, record] {
-        let before = (zones.store.count(Get).faults, zones.direct(1, "download"));
+        let before = (zones.store.count(Get).faults, zones.direct(2, "download"));
         zones.store.inject(&[Get], fault);
         zones.write("t", "a record that stays whole");
         assert!(before.0 < zones.store.count(Get).faults, "{fault:?}");
-        assert!(before.1 < zones.direct(1, "download"), "{fault:?}");
+        assert!(before.1 < zones.direct(2, "download"), "{fault:?}");
         zones.store.repair();
         zones.write_until_relayed("t", &[2, 3]);
     }

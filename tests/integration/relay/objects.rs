@@ -76,9 +76,9 @@ fn a_throttled_deletion_bounds_the_objects_and_catches_up() {
     }
     zones.write_until_fallback("t", "deletion");
     load.finish(&zones);
-    // Uploads that have begun at the limit of 1024 objects still end.
+    // 1024 objects are overdue, and those of the last ten waits were not due yet.
     let objects = zones.store.relay_objects();
-    assert!(objects <= 1024 + 32, "{objects} objects");
+    assert!(objects <= 1024 + 10 * 500 / 10 + 1, "{objects} objects");
 
     repair_and_wait_until_empty(&zones);
     eventually("the broker counts no object", || {

@@ -136,15 +136,16 @@ fn a_follower_catches_up_directly_while_the_other_stays_relayed() {
 }
 
 #[test]
-fn a_batch_that_is_larger_than_an_object_is_relayed_within_the_smallest_budget() {
+fn a_batch_that_is_larger_than_an_object_goes_directly_within_the_smallest_budget() {
     let zones = Zones::relaying(&[
         ("memory.budget.bytes", "67108864"),
         ("message.max.bytes", "10485760"),
     ]);
     let large = "x".repeat(9 << 20);
     for value in [large.as_str(), "small", large.as_str(), "small"] {
-        assert!(zones.relays("t", value, &[2, 3]), "{} bytes", value.len());
+        assert_eq!(zones.relays("t", value, &[2, 3]), value == "small");
     }
+    assert!(4 * large.len() as u64 <= zones.direct(1, "upload"));
     zones.assert_replicated("t");
     for node in NODES {
         eventually("the memory is within the budget", || {

@@ -200,13 +200,15 @@ impl Zones {
     /// Writes probes until one goes directly for this reason, and a broker has warned.
     pub(super) fn write_until_fallback(&self, topic: &str, reason: &str) {
         let leader = self.leader(topic);
-        let before = self.direct(leader, reason);
+        // A follower counts the records that it could not download. Broker 2 never leads here.
+        let node = if reason == "download" { 2 } else { leader };
+        let before = self.direct(node, reason);
         let is_warning = |line: &str| {
             line.contains("WARN") && (line.contains("relay") || line.contains("directly"))
         };
         eventually(&format!("a fallback for the reason {reason}"), || {
             self.write(topic, "probe");
-            before < self.direct(leader, reason)
+            before < self.direct(node, reason)
         });
         eventually("a warning about the fallback", || {
             self.write(topic, "probe");
@@ -216,13 +218,14 @@ impl Zones {
         });
     }
 
-    /// Checks that both followers download records during `work`, and broker 1 sends none directly.
+    /// Checks that both followers download records during `work`, and none goes directly.
     #[track_caller]
     pub(super) fn assert_all_relayed(&self, work: impl FnOnce()) {
-        let direct = series(self.broker(1), DIRECT_BYTES);
+        let all_direct = || NODES.map(|node| series(self.broker(node), DIRECT_BYTES));
+        let direct = all_direct();
         let before = [2, 3].map(|node| (node, self.downloaded(node)));
         work();
-        assert_eq!(series(self.broker(1), DIRECT_BYTES), direct);
+        assert_eq!(all_direct(), direct);
         for (node, before) in before {
             assert!(before < self.downloaded(node), "broker {node}");
         }
