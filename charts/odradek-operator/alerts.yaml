@@ -63,12 +63,12 @@ groups:
         annotations:
           summary: "The uploads of {{ $labels.namespace }}/{{ $labels.pod }} are far behind. Its disk keeps the records meanwhile."
       - alert: OdradekRelayFallsBack
-        # The "or" joins the series, because a broker may have no series of uploads.
+        # The "or" joins the series, because a broker may have no series of transfers.
         expr: |
           sum by (namespace, pod) (rate(odradek_relay_direct_bytes_total{container="broker", reason!~"low_traffic|catching_up|hand_over"}[5m]))
           / sum by (namespace, pod) (
             rate(odradek_relay_direct_bytes_total{container="broker"}[5m])
-            or rate(odradek_relay_bytes_total{container="broker", direction="upload"}[5m])
+            or rate(odradek_relay_bytes_total{container="broker"}[5m])
           ) > 0.1
         for: 15m
         labels: {severity: warning}
