@@ -86,14 +86,14 @@ fn most_suitable(spread: &Spread<'_>, at: usize) -> Option<usize> {
 }
 
 /// Chooses the replica to remove from a partition. On the fullest rack, it prefers a broker that is
-/// not open, and then a follower. The only replicas of listed racks go last.
+/// not open, and then a follower. Among the open ones, the only replicas of listed racks go last.
 fn most_dispensable(spread: &Spread<'_>, at: usize) -> usize {
     let hosts = spread.spots[at].hosts.iter().enumerate();
     let dispensable = hosts.max_by_key(|(place, host)| {
         let (on_rack, is_follower) = (spread.on_rack_of(at, **host), *place != 0);
         let burden = burden(spread, at, **host);
         let rank = spread.rank_of_replica(at, **host);
-        (on_rack, rank, !spread.is_open(**host), is_follower, burden)
+        (on_rack, !spread.is_open(**host), rank, is_follower, burden)
     });
     let (_, host) = dispensable.expect("it has more replicas than it shall have");
     *host
