@@ -15,6 +15,7 @@ use std::{
     error::Error,
     fmt, io,
     ops::Range,
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -40,6 +41,9 @@ const PARTS_IN_FLIGHT: usize = 2;
 
 /// How often the files with the keys are read, while the store is used.
 const KEYS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// In a directory, `object_store` first writes a new object under its name with this suffix.
+const STAGING_SUFFIX: &str = "#1";
 
 /// A message has at most this many characters of a server's answer.
 const ANSWER_CHARS_MAX: usize = 300;
@@ -138,6 +142,12 @@ impl CloudStore {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The directory, if this store is one and `folder` is that of the relay.
+    fn relay_folder(&self, folder: &str) -> Option<PathBuf> {
+        let is_meant = self.settings.provider == Provider::Folder && folder == crate::relay::FOLDER;
+        is_meant.then(|| PathBuf::from(&self.settings.bucket).join(folder))
     }
 
     fn path(&self, key: &str) -> Path {
@@ -261,13 +271,21 @@ impl Store for CloudStore {
             });
             Ok(Listing {
                 folders: listed.common_prefixes.iter().map(name).collect(),
-                objects: objects.collect(),
+                objects: objects
+                    .chain(self.relay_folder(folder).into_iter().flat_map(unfinished))
+                    .collect(),
             })
         })
     }
 
     fn delete<'a>(&'a self, key: &'a str) -> Call<'a, ()> {
         limited(0, async move {
+            if let Some((folder, name)) = key.split_once('/')
+                && let Some(folder) = self.relay_folder(folder)
+            {
+                // Usually there is none. A file that stays is listed again.
+                let _ = std::fs::remove_file(folder.join(format!("{name}{STAGING_SUFFIX}")));
+            }
             let deleted = self.client().delete(&self.path(key)).await;
             if self.settings.provider == Provider::Folder {
                 remove_empty_folders(&self.settings.bucket, key);
@@ -278,6 +296,23 @@ impl Store for CloudStore {
             }
         })
     }
+}
+
+/// The objects whose write a crash has interrupted. No listing of `object_store` has them.
+fn unfinished(folder: PathBuf) -> impl Iterator<Item = Listed> {
+    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    files.filter_map(|it| {
+        let name = it
+            .file_name()
+            .to_str()?
+            .strip_suffix(STAGING_SUFFIX)?
+            .to_owned();
+        Some(Listed {
+            name,
+            size: 0,
+            modified_ms: 0,
+        })
+    })
 }
 
 /// A bucket has no empty folders, so the folders of a deleted topic go too.

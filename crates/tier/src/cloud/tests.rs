@@ -271,3 +271,18 @@ async fn incomplete_new_keys_are_reported_and_the_old_ones_stay() {
     let error = store.credentials_error().unwrap();
     assert!(error.contains("AWS_SECRET_ACCESS_KEY"), "{error}");
 }
+
+#[tokio::test]
+async fn the_unfinished_relay_object_of_a_crash_is_listed_and_deleted() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(&[(RELAY_URL, &format!("file://{}", folder.path().display()))]);
+    let left = folder.path().join("relay/a.relay#1");
+    std::fs::create_dir(left.parent().unwrap()).unwrap();
+    std::fs::write(&left, "half").unwrap();
+    assert_eq!(
+        store.list("relay").await.unwrap().objects[0].name,
+        "a.relay"
+    );
+    store.delete("relay/a.relay").await.unwrap();
+    assert!(!left.exists());
+}
