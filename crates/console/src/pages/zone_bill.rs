@@ -41,7 +41,7 @@ impl Flow {
     }
 
     pub(super) fn cost(self) -> Cell {
-        self.figure(&amount(self.month_gb() * USD_PER_GB, "USD"))
+        self.figure(&amount(traffic_usd(self.crossing), "USD"))
     }
 
     fn figure(self, text: &str) -> Cell {
@@ -91,6 +91,11 @@ pub(super) fn amount(number: f64, unit: &str) -> String {
     } else {
         format!("{} {unit}", count(number.round() as u64))
     }
+}
+
+/// The monthly cost of this rate between zones.
+pub(super) fn traffic_usd(bytes_per_second: f64) -> f64 {
+    bytes_per_second * MONTH_SECONDS / 1e9 * USD_PER_GB
 }
 
 #[cfg(test)]

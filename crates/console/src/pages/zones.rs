@@ -11,7 +11,7 @@ use odradek_protocol::acl::{Operation, ResourceType};
 
 use super::{
     listing::Listing,
-    zone_bill::{Bill, PRICES, amount, requests_usd},
+    zone_bill::{Bill, PRICES, amount, requests_usd, traffic_usd},
 };
 use crate::{
     broker::Document,
@@ -51,11 +51,18 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let (total, requests) = (bill.total(), sums(&reports, |it| &it.requests));
     let costs = requests.iter().map(|(name, sum)| requests_usd(name, *sum));
     let relay_cost = Cell::text(amount(costs.sum(), "USD"));
+    let saved = traffic_usd(
+        reports
+            .iter()
+            .map(|it| it.relay_rates.downloaded_bytes)
+            .sum(),
+    );
+    let saving = (0.0 < saved).then(|| format!("saves {} of traffic", amount(saved, "USD")));
     view.add(Block::Facts(vec![
         ("Between zones", total.rate()),
         ("Traffic per month", total.volume()),
         ("Traffic cost per month", total.cost()),
-        ("Relay cost per month", relay_cost),
+        ("Relay cost per month", relay_cost.notes(saving)),
     ]));
     view.add(Block::Note(PRICES.to_owned()));
     view.add(Block::Table(cause_table(&bill)));
@@ -108,7 +115,7 @@ fn findings(reports: &[ZonesStatus], silent: &Silent) -> Vec<Finding> {
     let [_, producers, consumers] = bill_of(reports).unwrap_or_default().0;
     if 0.0 < producers.unknown + consumers.unknown {
         let advice = "The costs leave out their traffic. Set client.rack on consumers and a \
-            client.id such as “shop,rack=ZONE” on producers, or set client.rack.subnets on the \
+            client.id such as “shop,rack=ZONE,” on producers, or set client.rack.subnets on the \
             brokers.";
         found.push(Finding::new(Tone::Neutral, "Some clients have no known rack").detail(advice));
     }
@@ -250,6 +257,7 @@ fn explain(reason: &str) -> (Tone, &'static str) {
         "hand_over" => (Neutral, "The leadership is about to move."),
         "upload" => (Warning, "Uploads fail or are late."),
         "download" => (Warning, "A follower cannot download the records."),
+        "backlog" => (Warning, "A producer needs larger batches for this latency."),
         "deletion" => (Warning, "The leader cannot delete its objects."),
         "no_bucket" => (Warning, "A broker lacks tier.relay.url or tier.url."),
         "no_rack" => (Warning, "A broker lacks broker.rack."),
