@@ -3,7 +3,11 @@
 
 pub(crate) mod joining;
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{
+    ops::Range,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use odradek_metadata::{
@@ -15,7 +19,7 @@ use odradek_metadata::{
         create_partitions::Growth,
         create_topics::{CreatedTopic, NewTopic},
         delete_topics::{DeletedTopic, TopicReference},
-        elect_leaders::{Election, Restored},
+        elect_leaders::{Election, Restored, to_restore},
         producer_ids::lowest_usable,
         quotas::QuotaAlteration,
         reassign_partitions::Reassignment,
@@ -35,6 +39,7 @@ use tokio::sync::oneshot;
 
 use super::{
     Images,
+    hand_over::{self, Announcer, Leaders},
     producer_ids::ProducerIds,
     publisher::ActedIndex,
     queue,
@@ -55,6 +60,8 @@ pub(crate) struct MetadataHandle {
     local: Option<LocalController>,
     /// Sends requests to the controller when it is another broker.
     remote: Arc<RemoteController>,
+    /// Set only on a node with a store for the relay.
+    announcer: Arc<OnceLock<Announcer>>,
 }
 
 /// The parts of a controller.
@@ -77,10 +84,23 @@ impl MetadataHandle {
             images,
             acted: ActedIndex::new(),
             producer_ids: Arc::default(),
+            announcer: Arc::default(),
             remote: Arc::new(RemoteController::new(dialler, quorum.clone())),
             quorum,
             health,
             local,
+        }
+    }
+
+    /// Lets this node announce planned elections from now on.
+    pub(crate) fn announce_elections(&self, announcer: Announcer) {
+        let _ = self.announcer.set(announcer);
+    }
+
+    async fn announce(&self, leaders: impl FnOnce(&MetadataImage) -> Leaders) {
+        if let Some(announcer) = self.announcer.get().filter(|_| self.is_active_controller()) {
+            let image = self.image();
+            Box::pin(announcer.tell(&image, leaders(&image))).await;
         }
     }
 
@@ -190,6 +210,9 @@ impl MetadataHandle {
         validate_only: bool,
         timeout: Duration,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
+        if !validate_only {
+            self.announce(|_| hand_over::of_drains(&alterations)).await;
+        }
         let request = |reply| Request::AlterConfigs {
             alterations,
             validate_only,
@@ -292,6 +315,10 @@ impl MetadataHandle {
         partitions: Vec<TopicPartition>,
         election: Election,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
+        if election == Election::Preferred {
+            self.announce(|it| hand_over::of_preferred_elections(it, &partitions))
+                .await;
+        }
         let request = |reply| Request::ElectLeaders {
             partitions,
             election,
@@ -308,6 +335,8 @@ impl MetadataHandle {
         partitions: Vec<Reassignment>,
         may_change_factor: bool,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
+        self.announce(|it| hand_over::of_reassignments(it, &partitions))
+            .await;
         let request = |reply| Request::ReassignPartitions {
             partitions,
             may_change_factor,
@@ -324,6 +353,12 @@ impl MetadataHandle {
         candidates: Vec<BrokerId>,
         topics: Restored,
     ) -> Result<(bool, u64), ChangeError> {
+        self.announce(|image| {
+            to_restore(image, &candidates, topics)
+                .filter_map(|it| it.2.leader)
+                .collect()
+        })
+        .await;
         let request = |reply| Request::RestorePreferredLeaders(candidates, topics, reply);
         self.ask(request).await
     }

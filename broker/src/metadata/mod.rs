@@ -10,6 +10,7 @@
 //! The other modules:
 //!
 //! - [`fencing`]: fences brokers, busy partitions first, and replaces unreachable leaders.
+//! - [`hand_over`]: tells leaders of a planned election.
 //! - [`gauges`]: values for `/metrics`.
 //! - [`initial_levels`]: the feature levels of a new cluster.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
@@ -34,6 +35,7 @@ mod duty_change;
 pub(crate) mod epoch_file;
 mod fencing;
 pub(crate) mod gauges;
+pub(crate) mod hand_over;
 pub(crate) mod handle;
 pub(crate) mod initial_levels;
 pub mod initial_users;

@@ -42,8 +42,9 @@ use crate::{
     },
     machine::{Machine, tasks::Tasks},
     metadata::{
-        ControllerRules, Founders, Metadata, VoterAddresses, epoch_file, initial_users,
-        known_voters::KnownVoters, registration, topic_policy::PolicyGuard, voters::InitialVoters,
+        ControllerRules, Founders, Metadata, VoterAddresses, epoch_file, hand_over::Announcer,
+        initial_users, known_voters::KnownVoters, registration, topic_policy::PolicyGuard,
+        voters::InitialVoters,
     },
     observation::ListenerAddress,
     peer::{
@@ -291,6 +292,12 @@ impl Node {
         let observing = Arc::clone(&self.services.observer).run(stop.clone());
         tracker.spawn_on(observing, runtime);
         let listener = self.services.config.listeners.inter_broker.clone();
+        if self.services.config.relay.store.is_some() {
+            self.services.metadata.announce_elections(Announcer {
+                dialler: self.dialler.patient(),
+                listener: listener.clone(),
+            });
+        }
         let disks = removals::disks::Disks::new(self.dialler.clone(), listener);
         let removing = removals::run(self.services.metadata.clone(), disks, stop.clone());
         tracker.spawn_on(removing, runtime);
@@ -351,7 +358,7 @@ impl Node {
         if config.is_controller_only() {
             return OwnRegistration::new(metadata, identity).sign_off().await;
         }
-        self.services.relay.drain().await;
+        self.services.relay.prepare_to_stop().await;
         let leaving = timeout(HAND_OVER_MAX, self.heartbeats.leave_to_stop());
         if leaving.await.is_err() {
             tracing::warn!(

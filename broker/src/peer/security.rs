@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use odradek_config::security::{Peer, Peers};
 use odradek_connection::{login::Login, security::Security};
-use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION, SHARE_GROUPS, TRANSACTIONS};
+use odradek_protocol::messages::peer_hello::{
+    HAND_OVER, PROBE, REPLICATION, SHARE_GROUPS, TRANSACTIONS,
+};
 use odradek_security::tls::{TlsError, TlsSettings, client::ClientConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -49,7 +51,8 @@ impl PeerSecurity {
     /// The settings for a connection with that purpose, see
     /// [`odradek_protocol::messages::peer_hello`].
     pub(super) fn of(&self, purpose: i8) -> Security {
-        let side = if [PROBE, REPLICATION, SHARE_GROUPS, TRANSACTIONS].contains(&purpose) {
+        let side = if [HAND_OVER, PROBE, REPLICATION, SHARE_GROUPS, TRANSACTIONS].contains(&purpose)
+        {
             &self.brokers
         } else {
             &self.controllers

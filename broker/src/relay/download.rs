@@ -27,7 +27,7 @@ use tokio::{
 };
 
 use super::{
-    PAUSE_WAITS, Relay, Transfers,
+    Relay, Transfers,
     report::{Operation, within},
 };
 use crate::replica::RelayEndpoint;
@@ -80,9 +80,11 @@ impl Downloader {
         let mut sources = self.sources.lock();
         let source = sources.entry(leader).or_default();
         source.has_failed = downloaded.is_err();
-        source
-            .breaker
-            .note(downloaded.is_ok(), PAUSE_WAITS * wait, Instant::now());
+        source.breaker.note(
+            downloaded.is_ok(),
+            self.relay.config.relay.pause(),
+            Instant::now(),
+        );
         downloaded
     }
 }

@@ -36,17 +36,19 @@ use self::{download::Downloader, report::Report};
 use crate::{
     disk::DiskPool,
     machine::{Machine, tasks::Tasks},
-    metadata::MetadataHandle,
+    metadata::{MetadataHandle, hand_over::NOTICE_TIME_MAX},
     replica::{RelayEndpoint, Replicas},
 };
 
-/// In units of `replication.bucket.wait.ms`: the life of an object, the pause after repeated
-/// failures, and the time between two listings.
+/// In units of `replication.bucket.wait.ms`: the life of an object, and the time between two
+/// listings.
 const LIFE_WAITS: u32 = 10;
-const PAUSE_WAITS: u32 = 30;
 const SWEEP_WAITS: u32 = 30;
 
-/// How often a stopping broker looks whether its followers have caught up.
+/// The time from the end of a notice until the leader knows its successor.
+const ELECTION_TIME: Duration = Duration::from_secs(1);
+
+/// How often a leader that hands over looks whether its followers have caught up.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// See the module's documentation.
@@ -144,11 +146,22 @@ impl Relay {
         downloader
     }
 
-    /// Sends all records directly from now on, and waits briefly until the followers have those
-    /// that were on their way. The next leaders would lose them, also after `acks=1`.
-    pub(crate) async fn drain(&self) {
-        let outbox = self.replicas.outbox();
-        outbox.close(Bypass::HandOver);
+    /// Sends all records directly from now on.
+    pub(crate) async fn prepare_to_stop(&self) {
+        self.replicas.outbox().close(Bypass::HandOver);
+        self.drain().await;
+    }
+
+    /// Sends all records directly, until the controller has elected or has given up.
+    pub(crate) async fn prepare_for_election(&self) {
+        self.replicas
+            .outbox()
+            .hand_over_until(Instant::now() + NOTICE_TIME_MAX + ELECTION_TIME);
+        self.drain().await;
+    }
+
+    /// Waits briefly until the followers have the records that were on their way.
+    async fn drain(&self) {
         let relayed = self
             .replicas
             .online()
@@ -158,7 +171,7 @@ impl Relay {
         for (_, partition) in &open {
             partition.wake_followers();
         }
-        let until = Instant::now() + outbox.deadlines.offer;
+        let until = Instant::now() + NOTICE_TIME_MAX;
         while !open.is_empty() && Instant::now() < until {
             sleep(DRAIN_INTERVAL).await;
             open.retain(|(end, partition)| {

@@ -40,6 +40,10 @@ const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
         Bypass::HandOver => ("hand_over", None),
         Bypass::Upload => ("upload", Some("uploads fail or are late")),
         Bypass::Download => ("download", Some("downloads fail or are late")),
+        Bypass::Backlog => (
+            "backlog",
+            Some("a producer falls behind: raise its batch.size, or check the store's latency"),
+        ),
         Bypass::Deletion => (
             "deletion",
             Some("relay objects cannot be listed or deleted"),
@@ -179,6 +183,9 @@ impl Report {
 
     pub(super) fn count_downloaded(&self, bytes: usize) {
         self.relayed.get_or_create(&DOWNLOAD).inc_by(bytes as u64);
+        if let Some(signs) = self.signs.lock().get_mut(&Bypass::MetadataVersion) {
+            signs.went_directly = None;
+        }
     }
 
     pub(super) fn count_objects(&self, count: usize) {
@@ -265,7 +272,10 @@ impl Report {
             failed_requests: requests(&["failed"]),
             direct_bytes: direct.collect(),
             objects: self.objects.get() as u64,
-            problem: signs.iter().find_map(|(reason, it)| it.problem(*reason)),
+            problem: signs
+                .iter()
+                .filter_map(|(reason, it)| it.problem(*reason))
+                .reduce(|all, it| format!("{all}; {it}")),
         }
     }
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::{
-    LIFE_WAITS, PAUSE_WAITS, Transfers,
+    LIFE_WAITS, Transfers,
     object::{self, Object},
     report::{Operation, within},
 };
@@ -73,7 +73,7 @@ impl Collector<'_> {
         if outbox.bypass(now).is_none() && garbage.lock().is_full(now) {
             outbox.pause(Bypass::Deletion, now + LIFE_WAITS * config.wait);
         }
-        outbox.took(bytes_max as u64);
+        let waiting = outbox.take_count();
         let partitions = self.by_replicas(outbox.due.take());
         if let Some(reason) = outbox.bypass(now) {
             for partition in partitions {
@@ -87,6 +87,7 @@ impl Collector<'_> {
         let object = relay.disk.submit(read).await.ok()?;
         if object.is_full {
             self.due = due;
+            outbox.count_again(waiting.saturating_sub(object.bytes.len() as u64));
         }
         if object.lacks_large_batch {
             let problem = format!("a batch is larger than a relay object ({bytes_max} bytes)");
@@ -144,7 +145,7 @@ async fn store(
         Err(error) => report.explain(Bypass::Upload, error),
     }
     let (mut breaker, now) = (breaker.lock(), Instant::now());
-    breaker.note(written.is_ok(), PAUSE_WAITS * wait, now);
+    breaker.note(written.is_ok(), relay.config.relay.pause(), now);
     if let Some(until) = breaker.open_until(now) {
         relay.replicas.outbox().pause(Bypass::Upload, until);
     }

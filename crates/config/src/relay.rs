@@ -22,9 +22,16 @@ pub struct RelayConfig {
     pub wait: Duration,
     /// `replication.bucket.min.bytes`.
     pub bytes_min: u64,
+    /// `replication.bucket.backlog.ms`; zero turns the rule off.
+    pub backlog: Duration,
 }
 
 impl RelayConfig {
+    /// How long records go directly after repeated failures.
+    pub fn pause(&self) -> Duration {
+        30 * self.wait
+    }
+
     pub(super) fn read(
         settings: &Settings,
         surroundings: &Surroundings,
@@ -50,6 +57,7 @@ impl RelayConfig {
             store: own.or_else(|| tier.store.clone().filter(|_| !is_rehearsal)),
             interval: interval.min(lag_max / 12),
             wait: wait.min(lag_max / 6),
+            backlog: settings.milliseconds("replication.bucket.backlog.ms"),
             bytes_min: settings.number("replication.bucket.min.bytes"),
         }
     }

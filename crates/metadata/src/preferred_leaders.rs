@@ -21,12 +21,7 @@ impl MetadataImage {
     /// The replica to which a preferred election would move the leadership now. `None` if the
     /// leadership would not move.
     pub fn better_leader(&self, topic: &TopicImage, index: i32) -> Option<BrokerId> {
-        self.better_leader_in(self.leader_racks(topic), topic.partition(index)?)
-    }
-
-    /// Whether a topic has `leader.racks`.
-    pub fn is_pinned(&self, topic: &TopicImage) -> bool {
-        !self.leader_racks(topic).is_empty()
+        self.better_leader_in(self.leader_racks(topic), topic.partition(index)?, None)
     }
 
     /// Whether any topic has `leader.racks`.
@@ -74,19 +69,29 @@ impl MetadataImage {
         best.filter(|id| racks.contains(self.rack_name(*id)))
     }
 
+    /// With `candidates`, no other broker may take over.
     pub(crate) fn better_leader_in(
         &self,
         racks: LeaderRacks<'_>,
         partition: &PartitionImage,
+        candidates: Option<&[BrokerId]>,
     ) -> Option<BrokerId> {
         let is_follower = |id: &BrokerId| partition.leader != Some(*id);
         let preferred = self
             .preferred_leader(racks, partition)
             .filter(is_follower)?;
         let is_usable = |id: &BrokerId| self.duty(*id) < Duty::Drained;
-        let usable = partition.isr.iter().copied().filter(is_usable);
+        let may_lead =
+            |id: &BrokerId| !is_follower(id) || candidates.is_none_or(|it| it.contains(id));
+        let usable = partition
+            .isr
+            .iter()
+            .copied()
+            .filter(is_usable)
+            .filter(may_lead);
         let best = self.pinned_leader(racks, usable).unwrap_or(preferred);
         let wins = is_follower(&best)
+            && may_lead(&best)
             && partition.isr.contains(&best)
             && (is_usable(&best) || !partition.isr.iter().any(is_usable));
         wins.then_some(best)

@@ -19,6 +19,8 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::backlog::Backlog;
+
 /// Limits the memory of a partition that commits nothing, as below `min.insync.replicas`.
 const SPANS_MAX: usize = 256;
 
@@ -46,6 +48,8 @@ pub enum Bypass {
     Upload,
     /// Downloads fail, or are late.
     Download,
+    /// The queue of a producer [grows](crate::backlog).
+    Backlog,
     /// Too many objects wait for their deletion.
     Deletion,
     /// This broker has no store.
@@ -100,6 +104,7 @@ pub(crate) struct Relay {
     spans: VecDeque<Span>,
     /// The followers whose last fetch asked for chunks.
     pub(crate) takers: SmallVec<[BrokerId; 2]>,
+    pub(crate) backlog: Backlog,
 }
 
 #[derive(Debug, Clone, Hash)]
@@ -143,9 +148,9 @@ impl Relay {
 
     /// Assigns the waiting records from `needed` on to `object`.
     pub(crate) fn claim(&mut self, object: Uuid, needed: i64) -> Option<Range<i64>> {
-        let span = self.waiting()?;
-        if span.offsets.end <= needed {
-            span.stage = Stage::Direct(Bypass::CatchingUp);
+        let (pause, span) = (self.pause(), self.waiting()?);
+        if pause.is_some() || span.offsets.end <= needed {
+            span.stage = Stage::Direct(pause.unwrap_or(Bypass::CatchingUp));
             return None;
         }
         span.offsets.start = span.offsets.start.max(needed);
@@ -186,7 +191,7 @@ impl Relay {
             return Offer::Direct(Bypass::CatchingUp);
         };
         let age = now.saturating_duration_since(first.since);
-        match (first.stage, pause) {
+        match (first.stage, pause.or_else(|| self.pause())) {
             (Stage::Direct(reason), _)
             | (Stage::Waiting, Some(reason))
             | (_, Some(reason @ Bypass::HandOver)) => Offer::Direct(reason),
@@ -213,6 +218,10 @@ impl Relay {
     /// A moment at which a log that ends at `log_end` was complete.
     pub(crate) fn complete_at(&self, log_end: i64) -> Option<Instant> {
         self.find(log_end).map(|(_, span)| span.since)
+    }
+
+    fn pause(&self) -> Option<Bypass> {
+        self.backlog.is_too_long().then_some(Bypass::Backlog)
     }
 
     fn find(&self, offset: i64) -> Option<(usize, &Span)> {

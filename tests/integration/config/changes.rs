@@ -396,6 +396,7 @@ const OWN_KEYS: &[&str] = &[
     "metrics.topics.max",
     "mirror.config.dir",
     "mirror.sync.interval.ms",
+    "replication.bucket.backlog.ms",
     "replication.bucket.interval.ms",
     "replication.bucket.min.bytes",
     "replication.bucket.wait.ms",

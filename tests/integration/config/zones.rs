@@ -102,8 +102,8 @@ fn every_api_names_what_the_cluster_lacks() {
     check_refused(&broker, PATH, "bucket", "two racks");
     check_refused(&broker, RACKS, "b,c", "known racks: a");
     check_refused(&broker, RACKS, "a,b,a", "each rack once");
-    set(&broker, TOPIC, "zoned", RACKS, "b, a");
-    assert_eq!(value(&broker, TOPIC, "zoned", RACKS).0, "b,a");
+    set(&broker, TOPIC, "zoned", RACKS, "a, b");
+    assert_eq!(value(&broker, TOPIC, "zoned", RACKS).0, "a,b");
     set(&broker, BROKER, ALL_BROKERS, DEFAULT_PATH, "bucket");
     assert_eq!(value(&broker, TOPIC, "zoned", PATH).0, "bucket");
 }

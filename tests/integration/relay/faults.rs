@@ -145,3 +145,14 @@ fn only_broker_3_replicates_directly(mistake: Setting, reason: &str) {
     zones.assert_replicated("leads");
     zones.assert_replicated("follows");
 }
+
+#[test]
+fn a_producer_whose_batches_are_too_small_for_the_latency_gets_the_direct_path() {
+    let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1000")]);
+    zones
+        .store
+        .inject(&[Put, Get], Fault::Delay(Duration::from_millis(400)));
+    let load = Load::with(&zones, "t", &[IDEMPOTENT, ("batch.num.messages", "1")]);
+    zones.write_until_fallback("t", "backlog");
+    load.finish(&zones);
+}

@@ -32,11 +32,15 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn start(zones: &Zones, topic: &'static str, setting: Setting) -> Self {
+        Self::with(zones, topic, &[setting])
+    }
+
+    pub(super) fn with(zones: &Zones, topic: &'static str, settings: &[Setting]) -> Self {
         let settings = [
-            setting,
-            ("linger.ms", "0"),
-            ("socket.nagle.disable", "true"),
-        ];
+            settings,
+            &[("linger.ms", "0"), ("socket.nagle.disable", "true")],
+        ]
+        .concat();
         let producer = producer(zones.broker(1), &settings);
         let (running, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {

@@ -3,7 +3,7 @@
 
 use odradek_protocol::{
     BrokerId, ErrorCode,
-    messages::peer_hello::{LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse},
+    messages::peer_hello::{HAND_OVER, LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse},
 };
 
 use crate::{
@@ -47,6 +47,9 @@ pub(in crate::api) async fn handle(
             let line = ctx.services.observer.life_line(PeerIdentity::of(&hello));
             // This cannot fail: `life_line` is unset, because `broker` was unset until now.
             let _ = ctx.connection.life_line.set(line);
+        }
+        if hello.purpose == HAND_OVER {
+            ctx.services.relay.prepare_for_election().await;
         }
         let all = &ctx.services.inbound;
         is_working = all.is_working(hello.silent_connection_id);

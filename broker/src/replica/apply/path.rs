@@ -25,14 +25,10 @@ fn if_relayed(image: &MetadataImage, place: &Place, config: &Config) -> Option<P
     if partition.leader != Some(me) {
         return is_far(partition.leader.as_ref()?).then_some(Path::Bucket);
     }
-    let moves_away = partition
-        .moving
-        .as_ref()
-        .is_some_and(|it| !it.to.contains(&me));
-    let is_replaced = (config.liveness.preferred_leaders_interval.is_some()
-        || image.is_pinned(topic))
-        && image.better_leader(topic, place.index).is_some();
-    let path = if moves_away || is_replaced {
+    // The end of a reassignment replaces the leader without a notice.
+    let target = partition.moving.as_ref().map(|it| &it.to);
+    let can_end = |target: &&Vec<_>| target.iter().all(|it| image.is_active(*it));
+    let path = if target.filter(can_end).is_some_and(|it| !it.contains(&me)) {
         Path::HandOver
     } else {
         Path::Bucket

@@ -4,7 +4,10 @@
 use std::{collections::VecDeque, time::Duration};
 
 use odradek_config::relay::RelayConfig;
-use odradek_replication::relay::{Bypass, Deadlines};
+use odradek_replication::{
+    backlog::BacklogLimits,
+    relay::{Bypass, Deadlines},
+};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
@@ -19,6 +22,7 @@ pub(crate) struct Outbox {
     /// The partitions with waiting records.
     pub(crate) due: Worklist<Partition>,
     pub(crate) deadlines: Deadlines,
+    pub(super) backlog: Option<BacklogLimits>,
     interval: Duration,
     window_bytes_min: u64,
     state: Mutex<State>,
@@ -33,6 +37,7 @@ struct State {
     /// The uploader wants to know when this many bytes wait.
     wake_at: Option<u64>,
     paused: Option<(Bypass, Instant)>,
+    hands_over_until: Option<Instant>,
     closed: Option<Bypass>,
 }
 
@@ -44,6 +49,11 @@ impl Outbox {
                 upload: config.interval + config.wait,
                 offer: config.interval + 2 * config.wait,
             },
+            backlog: (!config.backlog.is_zero()).then(|| BacklogLimits {
+                growth: config.backlog,
+                silence: config.interval + 3 * config.wait,
+                pause: config.pause(),
+            }),
             interval: config.interval,
             window_bytes_min: config.bytes_min.saturating_mul(WINDOW.into()),
             state: Mutex::default(),
@@ -81,12 +91,18 @@ impl Outbox {
         let is_low = recent.map(|it| it.1).sum::<u64>() < self.window_bytes_min;
         let low = is_low.then_some(Bypass::LowTraffic);
         let paused = state.paused.filter(|it| now < it.1).map(|it| it.0);
-        state.closed.or(paused).or(low)
+        let hands_over = (Some(now) < state.hands_over_until).then_some(Bypass::HandOver);
+        state.closed.or(hands_over).or(paused).or(low)
     }
 
     /// Sends new records directly until the given time.
     pub(crate) fn pause(&self, reason: Bypass, until: Instant) {
         self.state.lock().paused = Some((reason, until));
+    }
+
+    /// Sends all records directly until the given time, also those that are being uploaded.
+    pub(crate) fn hand_over_until(&self, until: Instant) {
+        self.state.lock().hands_over_until = Some(until);
     }
 
     /// Sends new records directly for the rest of this process.
@@ -110,10 +126,14 @@ impl Outbox {
         }
     }
 
-    /// Up to `bytes` no longer wait.
-    pub(crate) fn took(&self, bytes: u64) {
-        let mut state = self.state.lock();
-        state.waiting_bytes = state.waiting_bytes.saturating_sub(bytes);
+    /// Returns about how many bytes wait, and starts again at 0.
+    pub(crate) fn take_count(&self) -> u64 {
+        std::mem::take(&mut self.state.lock().waiting_bytes)
+    }
+
+    /// Adds the bytes that did not fit into an object.
+    pub(crate) fn count_again(&self, bytes: u64) {
+        self.state.lock().waiting_bytes += bytes;
     }
 }
 
@@ -129,6 +149,7 @@ mod tests {
             interval,
             wait: interval,
             bytes_min: 100,
+            backlog: Duration::ZERO,
         });
         outbox.appended(799, now);
         assert_eq!(outbox.bypass(now), Some(Bypass::LowTraffic));

@@ -2,8 +2,9 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use odradek_protocol::{BrokerId, LeaderEpoch};
+use odradek_protocol::{BrokerId, LeaderEpoch, records::BatchHeader};
 use odradek_replication::relay::{Bypass, Offer, Path};
+use odradek_storage::append::AppendRequest;
 use tokio::time::Instant;
 
 use super::Partition;
@@ -38,6 +39,19 @@ impl Partition {
     /// Lets the waiting fetches of followers look at this partition again.
     pub(crate) fn wake_followers(&self) {
         self.watchers.notify_of_uncommitted();
+    }
+
+    /// Counts an append of the leader.
+    pub(super) fn note_relayed(&self, requests: &[AppendRequest], bytes: u64) {
+        let (outbox, now) = (&self.services.outbox, Instant::now());
+        outbox.appended(bytes, now);
+        let Some(limits) = outbox.backlog else { return };
+        let headers = requests
+            .iter()
+            .filter_map(|it| BatchHeader::parse(&it.records).ok());
+        for header in headers.filter(|it| !it.attributes.is_control()) {
+            self.update(|it| it.produced((header.producer_id, header.max_timestamp), limits, now));
+        }
     }
 
     pub(super) fn upload_later(self: &Arc<Self>) {

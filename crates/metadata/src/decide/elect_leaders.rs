@@ -45,7 +45,7 @@ pub fn change_leader(
     let (is_needless, event, unavailable) = match election {
         Election::Preferred => {
             let wanted = image
-                .better_leader_in(rules.leader_racks, present)
+                .better_leader_in(rules.leader_racks, present, None)
                 .or(preferred);
             (
                 present.leader == preferred,
@@ -81,26 +81,36 @@ pub fn restore_preferred_leaders(
     partitions_max: usize,
     rules: ElectionRules,
 ) -> Vec<Record> {
-    let topics = image
-        .topics
-        .iter()
-        .map(|topic| (topic, image.leader_racks(topic)));
-    let topics = topics.filter(|(_, racks)| restored == Restored::All || !racks.is_empty());
-    let partitions = topics.flat_map(|(topic, racks)| {
-        let partitions = (0..).zip(&topic.partitions);
-        partitions.map(move |(index, partition)| (topic, racks, index, partition))
-    });
     let brokers = Brokers::of(image);
-    partitions
-        .filter_map(|(topic, racks, index, partition)| {
-            let better = image.better_leader_in(racks, partition);
-            let better = better.filter(|id| candidates.contains(id))?;
+    to_restore(image, candidates, restored)
+        .filter_map(|(topic, index, partition, better)| {
             let rules = rules.of_topic(image, &topic.name);
             let next = next_state(partition, Event::Prefer(better), &brokers, rules)?;
             Some(partition_record(topic.id, index, &next).into())
         })
         .take(partitions_max)
         .collect()
+}
+
+/// The partitions of [`restore_preferred_leaders`], each with its next leader.
+pub fn to_restore<'a>(
+    image: &'a MetadataImage,
+    candidates: &'a [BrokerId],
+    restored: Restored,
+) -> impl Iterator<Item = (&'a TopicImage, i32, &'a PartitionImage, BrokerId)> {
+    let topics = image
+        .topics
+        .iter()
+        .map(|topic| (topic, image.leader_racks(topic)));
+    let topics = topics.filter(move |(_, racks)| restored == Restored::All || !racks.is_empty());
+    let partitions = topics.flat_map(|(topic, racks)| {
+        let partitions = (0..).zip(&topic.partitions);
+        partitions.map(move |(index, partition)| (topic, racks, index, partition))
+    });
+    partitions.filter_map(move |(topic, racks, index, partition)| {
+        let better = image.better_leader_in(racks, partition, Some(candidates))?;
+        Some((&**topic, index, partition, better))
+    })
 }
 
 fn find<'a>(
@@ -217,6 +227,7 @@ mod tests {
         let mut cluster = pinned("r4,r3");
         assert_eq!(cluster.image.leaders_outside_racks(), 1);
         assert_eq!(restored(&mut cluster, &[1, 2]), Some(1));
+        assert_eq!(restored(&mut cluster, &[3]), Some(3));
         assert_eq!(restored(&mut cluster, &[4]), Some(4));
         assert_eq!(
             ask(&cluster, Election::Preferred),

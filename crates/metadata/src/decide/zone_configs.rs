@@ -91,12 +91,17 @@ fn check_relay(image: &MetadataImage, topic: &str, has_store: bool) -> Result<()
 fn check_leader_racks(image: &MetadataImage, list: &str) -> Result<(), String> {
     check_level(image, LEADER_RACKS)?;
     let known = racks(image);
-    if list.split(',').any(|rack| known.contains(&rack)) {
+    // A later rack may be a zone that the cluster has yet to get.
+    if list
+        .split(',')
+        .next()
+        .is_some_and(|rack| known.contains(&rack))
+    {
         return Ok(());
     }
     Err(format!(
-        "{LEADER_RACKS} names no rack of a registered broker ({}). List at least one value of \
-         broker.rack.",
+        "{LEADER_RACKS} names no rack of a registered broker in its first place ({}). Begin with \
+         a value of broker.rack.",
         describe(&known)
     ))
 }
@@ -143,7 +148,8 @@ mod tests {
             (30, "a b", REPLICATION_PATH, BUCKET, "metadata.version 31"),
             (31, "a a", REPLICATION_PATH, BUCKET, "(known racks: a)"),
             (30, "", REPLICATION_PATH, "direct", ""),
-            (31, "a", LEADER_RACKS, "c,a", ""),
+            (31, "a", LEADER_RACKS, "a,c", ""),
+            (31, "a", LEADER_RACKS, "c,a", "first place"),
             (30, "a", LEADER_RACKS, "a", "metadata.version 31"),
             (31, "b a", LEADER_RACKS, "A,c", "(known racks: a, b)"),
             (31, "", LEADER_RACKS, "a", "no broker has a rack"),

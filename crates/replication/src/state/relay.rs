@@ -10,7 +10,10 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Effect, ReplicaState};
-use crate::relay::{Bypass, Chunk, Deadlines, Offer, Path};
+use crate::{
+    backlog::BacklogLimits,
+    relay::{Bypass, Chunk, Deadlines, Offer, Path},
+};
 
 impl ReplicaState {
     /// Applies the path from the metadata.
@@ -19,6 +22,14 @@ impl ReplicaState {
             self.path = path;
             self.relay = (path == Path::Bucket).then(Box::default);
             self.effects.push(Effect::WakeReaders);
+        }
+    }
+
+    /// Notes the producer id and the highest timestamp of a batch, before its
+    /// [append](Self::appended) is reported.
+    pub fn produced(&mut self, batch: (i64, i64), limits: BacklogLimits, now: Instant) {
+        if let Some(relay) = &mut self.relay {
+            relay.backlog.note(batch, limits, now);
         }
     }
 

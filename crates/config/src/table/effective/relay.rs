@@ -46,4 +46,12 @@ pub(super) const KEYS: &[Key] = &[
          interval, averaged over eight intervals, because the requests would cost more than the \
          traffic. `0` relays any amount.",
     ),
+    key(
+        "replication.bucket.backlog.ms",
+        COUNT,
+        Some("10000"),
+        "Odradek only: a relayed partition goes directly for a while when the timestamps of one of \
+         its producers have fallen behind by this time, so that the producer's records do not \
+         expire. `0` turns this off.",
+    ),
 ];
