@@ -37,7 +37,7 @@ const HARMLESS: [&str; 3] = ["low_traffic", "catching_up", "hand_over"];
 #[derive(Debug)]
 pub(crate) struct Store {
     pub(crate) proxy: Proxy,
-    server: Server,
+    pub(crate) server: Server,
 }
 
 impl Store {

@@ -118,6 +118,12 @@ impl Server {
         Ok(())
     }
 
+    /// Lets every other process run first.
+    pub(crate) fn use_only_idle_cpu(&self) -> anyhow::Result<()> {
+        let pid = self.process.pid().to_string();
+        workspace::run(Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &pid]))
+    }
+
     /// The address of the S3 port.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address

@@ -51,15 +51,18 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     ensure!(has_ss, "install ss (package iproute2)");
     println!("building the broker and the clients");
     let folder = workspace::target_folder("bench/relay")?;
+    // A real store takes neither the disk nor the CPUs from the brokers.
+    let in_memory = tempfile::tempdir_in("/dev/shm").context("make a folder in /dev/shm")?;
     let setup = Setup {
         program: Program::Odradek(workspace::build_release("odradek-broker")?),
         load: Load(workspace::build_debug("odradek-load")?),
         client: build_franz_go()?,
-        store: Store::start(&s3::weed()?, &folder)?,
+        store: Store::start(&s3::weed()?, in_memory.path())?,
         folder,
         bytes_per_second: arguments.rate_mb * MB,
         half: Duration::from_secs(arguments.seconds),
     };
+    setup.store.server.use_only_idle_cpu()?;
     let latency = Duration::from_millis(arguments.latency_ms);
     setup.store.proxy.set_latency(latency);
     let mut comparisons = Vec::new();

@@ -50,6 +50,7 @@ const TIER_SETTINGS: &[&str] = &[
     "tier.upload.pause.intervals=0",
     // A backup would upload the measured topics too.
     "tier.backup.enable=false",
+    "quota.window.num=2",
 ];
 
 const DELETION_LIMIT: Duration = Duration::from_mins(1);
@@ -75,6 +76,9 @@ pub(super) struct Subject<'a> {
     partitions: i32,
     has_backfill: bool,
 }
+
+/// For each broker. A backfill at full speed saturates the S3 server, and measures only that.
+const BACKFILL_QUOTA: &str = "-quota=15000000";
 
 impl<'a> Subject<'a> {
     /// With a history, the cluster also has `tier.url`, and each round has a backfill.
@@ -111,6 +115,11 @@ impl<'a> Subject<'a> {
         };
         if has_backfill {
             load.create(&subject.cluster, HISTORY, OTHER_PARTITIONS, TIERED)?;
+            workspace::output(
+                subject
+                    .job("set-quota", HISTORY, OTHER_PARTITIONS)
+                    .arg(BACKFILL_QUOTA),
+            )?;
             let mut fill = subject.job("sustained", HISTORY, OTHER_PARTITIONS);
             workspace::output(fill.arg(format!("-bytes={history_bytes}")))?;
             let cluster = &mut subject.cluster;
@@ -218,7 +227,10 @@ impl<'a> Subject<'a> {
         let reads = || self.setup.store.proxy.done(Request::ReadSegment);
         let (begin, before, mut bytes) = (Instant::now(), reads(), 0.0_f64);
         while !is_over.load(Ordering::Relaxed) {
-            let report = workspace::output(&mut self.job("history", HISTORY, OTHER_PARTITIONS))?;
+            let report = workspace::output(
+                self.job("history", HISTORY, OTHER_PARTITIONS)
+                    .arg(BACKFILL_QUOTA),
+            )?;
             bytes += number(&serde_json::from_str::<Value>(&report)?, "bytes")?;
         }
         ensure!(before < reads(), "the backfill did not read the bucket");
