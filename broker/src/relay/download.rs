@@ -69,6 +69,7 @@ impl Downloader {
 
     async fn download(&self, leader: BrokerId, objects: Vec<RelayObject>) -> Downloaded {
         let (wait, (reply, answer)) = (self.relay.config.relay.wait, oneshot::channel());
+        let began = Instant::now();
         let downloaded = within(wait, async {
             // A job that is refused drops its reply.
             let _ = self.jobs.send((objects, reply)).await;
@@ -82,8 +83,8 @@ impl Downloader {
         source.has_failed = downloaded.is_err();
         source.breaker.note(
             downloaded.is_ok(),
+            began..Instant::now(),
             self.relay.config.relay.pause(),
-            Instant::now(),
         );
         downloaded
     }

@@ -129,7 +129,8 @@ async fn store(
         ..
     } = transfers;
     let (report, wait) = (&relay.report, relay.config.relay.wait);
-    garbage.lock().add(id, Instant::now() + LIFE_WAITS * wait);
+    let began = Instant::now();
+    garbage.lock().add(id, began + LIFE_WAITS * wait);
     report.count_objects(garbage.lock().own_count());
     let (key, len) = (key(id), object.bytes.len());
     let write = async {
@@ -145,7 +146,7 @@ async fn store(
         Err(error) => report.explain(Bypass::Upload, error),
     }
     let (mut breaker, now) = (breaker.lock(), Instant::now());
-    breaker.note(written.is_ok(), relay.config.relay.pause(), now);
+    breaker.note(written.is_ok(), began..now, relay.config.relay.pause());
     if let Some(until) = breaker.open_until(now) {
         relay.replicas.outbox().pause(Bypass::Upload, until);
     }

@@ -1,6 +1,6 @@
 //! A circuit breaker. Each failed transfer delays records, so a store that fails gets a pause.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use tokio::time::Instant;
 
@@ -11,19 +11,21 @@ const FAILURES_MAX: u32 = 3;
 #[derive(Debug, Default)]
 pub struct Breaker {
     failures: u32,
+    failed_at: Option<Instant>,
     open_until: Option<Instant>,
 }
 
 impl Breaker {
-    /// Notes the result of a transfer.
-    pub fn note(&mut self, has_worked: bool, pause: Duration, now: Instant) {
-        self.failures = if has_worked {
-            0
-        } else {
-            self.failures.saturating_add(1)
-        };
+    /// Notes the result of a transfer that took `time`. Failures that overlap count as one, so that
+    /// a single stall of the store begins no pause.
+    pub fn note(&mut self, has_worked: bool, time: Range<Instant>, pause: Duration) {
+        if has_worked {
+            self.failures = 0;
+        } else if self.failed_at <= Some(time.start) {
+            (self.failures, self.failed_at) = (self.failures.saturating_add(1), Some(time.end));
+        }
         if FAILURES_MAX <= self.failures {
-            self.open_until = Some(now + pause);
+            self.open_until = Some(time.end + pause);
         }
     }
 
@@ -38,15 +40,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn one_stall_of_many_uploads_begins_no_pause() {
+        let (mut breaker, now, second) =
+            (Breaker::default(), Instant::now(), Duration::from_secs(1));
+        for began in (0..8).map(|it| now + it * second / 4) {
+            breaker.note(false, began..began + second, 30 * second);
+        }
+        assert_eq!(breaker.open_until(now), None);
+    }
+
+    #[test]
     fn three_failures_in_a_row_begin_a_pause_and_one_more_the_next() {
         let (mut breaker, now, pause) =
             (Breaker::default(), Instant::now(), Duration::from_secs(30));
         for has_worked in [false, false, true, false, false] {
-            breaker.note(has_worked, pause, now);
+            breaker.note(has_worked, now..now, pause);
             assert_eq!(breaker.open_until(now), None);
         }
         for now in [now, now + pause] {
-            breaker.note(false, pause, now);
+            breaker.note(false, now..now, pause);
             assert_eq!(breaker.open_until(now), Some(now + pause));
             assert_eq!(breaker.open_until(now + pause), None);
         }
