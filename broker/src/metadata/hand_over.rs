@@ -5,9 +5,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
+use odradek_connection::Address;
 use odradek_metadata::{
-    MetadataImage, ResourceKind,
+    BrokerImage, MetadataImage, ResourceKind,
     decide::{
         alter_configs::{Alteration, Changes, Operation},
         reassign_partitions::Reassignment,
@@ -18,7 +19,7 @@ use odradek_metadata::{
 use odradek_protocol::{BrokerId, TopicPartition, messages::peer_hello::HAND_OVER};
 use tokio::time::timeout;
 
-use crate::peer::{dial::Dialler, directory};
+use crate::{diagnostics::error_chain::ErrorChain, peer::dial::Dialler};
 
 /// The longest delay of an election.
 pub(crate) const NOTICE_TIME_MAX: Duration = Duration::from_secs(3);
@@ -37,14 +38,36 @@ pub(crate) struct Announcer {
 impl Announcer {
     pub(super) async fn tell(&self, image: &MetadataImage, leaders: Leaders) {
         let brokers = leaders.iter().filter_map(|it| image.brokers.get(it));
-        let addresses: Vec<_> = brokers
-            .filter(|it| it.rack.is_some() && it.is_active() && ZONES <= image.metadata_version())
-            .filter_map(|it| directory::address_of(it, &self.listener))
-            .collect();
-        let each = addresses
-            .iter()
-            .map(|it| self.dialler.dial(None, it, HAND_OVER, NOTICE_TIME_MAX));
+        let relaying = brokers
+            .filter(|it| it.rack.is_some() && it.is_active() && ZONES <= image.metadata_version());
+        let each: Vec<_> = relaying.map(|it| self.tell_one(it)).collect();
         let _ = timeout(NOTICE_TIME_MAX, join_all(each)).await;
+    }
+
+    async fn tell_one(&self, broker: &BrokerImage) {
+        // A dedicated controller need not know the name of the listener.
+        let knows_name = broker.endpoint(&self.listener).is_some();
+        let mut calls = FuturesUnordered::new();
+        for endpoint in &broker.endpoints {
+            if !knows_name || *endpoint.listener == *self.listener {
+                let address = Address::new(&*endpoint.host, endpoint.port);
+                calls.push(async move {
+                    self.dialler
+                        .dial(None, &address, HAND_OVER, NOTICE_TIME_MAX)
+                        .await
+                });
+            }
+        }
+        while let Some(Err(error)) = calls.next().await {
+            if calls.is_empty() {
+                tracing::warn!(
+                    broker = %broker.id,
+                    error = %ErrorChain(&error),
+                    "cannot announce an election, so relayed records with acks=1 may be lost: \
+                     check inter.broker.listener.name and its security on this controller"
+                );
+            }
+        }
     }
 }
 

@@ -38,6 +38,7 @@ use crate::{
     machine::{Machine, tasks::Tasks},
     metadata::{MetadataHandle, hand_over::NOTICE_TIME_MAX},
     replica::{RelayEndpoint, Replicas},
+    telemetry::log_limiter::LogLimiter,
 };
 
 /// In units of `replication.bucket.wait.ms`: the life of an object, and the time between two
@@ -60,6 +61,7 @@ pub(crate) struct Relay {
     replicas: Arc<Replicas>,
     disk: Arc<DiskPool>,
     pub(crate) report: Report,
+    pub(crate) slow_producers: LogLimiter,
 }
 
 /// The state of the thread.
@@ -85,6 +87,7 @@ impl Relay {
             metadata: metadata.clone(),
             replicas: Arc::clone(replicas),
             disk: Arc::clone(disk),
+            slow_producers: LogLimiter::default(),
             report: Report::new(Arc::clone(config), registry),
         })
     }

@@ -42,7 +42,7 @@ const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
         Bypass::Download => ("download", Some("downloads fail or are late")),
         Bypass::Backlog => (
             "backlog",
-            Some("a producer falls behind: raise its batch.size, or check the store's latency"),
+            Some("a producer cannot keep up with the store's latency: the broker's log names it"),
         ),
         Bypass::Deletion => (
             "deletion",

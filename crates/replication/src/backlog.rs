@@ -1,83 +1,103 @@
 //! Notices a producer that cannot keep up with the latency of the relay, before its records expire.
 //!
-//! A producer has few requests in flight, so slow acknowledgements limit its throughput. Its queue
-//! then grows, and the timestamps of its batches advance more slowly than the time. Only that
-//! growth counts, so neither a wrong clock nor old event times look like a backlog.
+//! A connection has few requests in flight, so slow acknowledgements limit its throughput, also to
+//! direct topics. The producer's queue then grows, and its batches arrive older and older. Only
+//! that growth counts, so neither a wrong clock nor old event times look like a backlog.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// With more producers on one partition, each of them has little to send.
-const PRODUCERS_MAX: usize = 32;
+/// The oldest batch of each such part of [`BacklogLimits::growth`] stands for the queue.
+const WINDOWS: u32 = 4;
+
+/// A timestamp that differs more from the clock is not the time at which its record was queued.
+const AGE_MS_MAX: u64 = 3_600_000;
+
+/// The pause doubles with each repetition, this many times.
+const DOUBLINGS_MAX: u32 = 5;
 
 /// The times of the rule.
 #[derive(Debug, Clone, Copy)]
 pub struct BacklogLimits {
     /// `replication.bucket.backlog.ms`.
     pub growth: Duration,
-    /// A producer that is silent for longer has no queue: it has had its acknowledgement.
+    /// After this time without a relayed batch, the relay no longer delays the connection.
     pub silence: Duration,
-    /// How long records then go directly.
+    /// How long records first go directly.
     pub pause: Duration,
 }
 
-/// The producers of one partition. Producers without idempotence count as one.
-#[derive(Debug, Clone, Default, Hash)]
-pub(crate) struct Backlog {
-    producers: Vec<Producer>,
-    direct_until: Option<Instant>,
+/// One batch with `acks=all`.
+#[derive(Debug, Clone, Copy)]
+pub struct Arrival {
+    /// Its highest timestamp.
+    pub timestamp_ms: i64,
+    /// The broker's time of day.
+    pub now_ms: i64,
+    /// Whether its topic is relayed.
+    pub is_relayed: bool,
 }
 
-#[derive(Debug, Clone, Copy, Hash)]
-struct Producer {
-    id: i64,
-    appended_at: Instant,
-    newest_ms: i64,
+/// The batches of one connection.
+#[derive(Debug, Default)]
+pub struct Backlog {
+    relayed_at: Option<Instant>,
+    window: Option<Window>,
+    previous: Option<Window>,
     /// The growth of the queue since it was shortest.
-    behind: Duration,
+    behind_ms: i64,
+    direct_until: Option<Instant>,
+    repeats: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Window {
+    began: Instant,
+    /// The age and the timestamp of its oldest batch.
+    oldest: (i64, i64),
 }
 
 impl Backlog {
-    /// Notes a batch of a producer, with its highest timestamp.
-    pub(crate) fn note(
-        &mut self,
-        (id, timestamp_ms): (i64, i64),
-        limits: BacklogLimits,
-        now: Instant,
-    ) {
-        self.direct_until.take_if(|it| *it <= now);
-        if self.is_too_long() {
-            return;
-        }
-        self.producers
-            .retain(|it| now <= it.appended_at + limits.silence);
-        let Some(known) = self.producers.iter_mut().find(|it| it.id == id) else {
-            if self.producers.len() < PRODUCERS_MAX {
-                self.producers.push(Producer {
-                    id,
-                    appended_at: now,
-                    newest_ms: timestamp_ms,
-                    behind: Duration::ZERO,
-                });
-            }
-            return;
-        };
-        known.behind += now - std::mem::replace(&mut known.appended_at, now);
-        // Timestamps that stand still say nothing about a queue.
-        if known.newest_ms < timestamp_ms {
-            let advance = Duration::from_millis(timestamp_ms.abs_diff(known.newest_ms));
-            (known.newest_ms, known.behind) = (timestamp_ms, known.behind.saturating_sub(advance));
-            if limits.growth < known.behind {
-                self.producers.clear();
-                self.direct_until = Some(now + limits.pause);
-            }
-        }
+    /// Whether the connection's records should go directly.
+    pub fn is_too_long(&self, now: Instant) -> bool {
+        Some(now) < self.direct_until
     }
 
-    /// Whether the last batch should go directly.
-    pub(crate) const fn is_too_long(&self) -> bool {
-        self.direct_until.is_some()
+    /// Returns whether this batch makes the backlog too long.
+    pub fn note(&mut self, batch: Arrival, limits: BacklogLimits, now: Instant) -> bool {
+        if self.is_too_long(now) || self.relayed_at.is_none_or(|it| it + limits.silence < now) {
+            (self.window, self.previous, self.behind_ms) = (None, None, 0);
+        }
+        self.relayed_at = self.relayed_at.max(batch.is_relayed.then_some(now));
+        if AGE_MS_MAX < batch.now_ms.abs_diff(batch.timestamp_ms) {
+            return false;
+        }
+        if let Some(ended) = self.window.take_if(|it| it.began + limits.growth / WINDOWS <= now)
+            && let Some(before) = self.previous.replace(ended)
+            // Timestamps that stand still say nothing about a queue.
+            && before.oldest.1 != ended.oldest.1
+        {
+            // No queue grows faster than the time passes. That limits the weight of an outlier.
+            let passed_ms = (now - ended.began).as_millis() as i64;
+            self.behind_ms =
+                (self.behind_ms + passed_ms.min(ended.oldest.0 - before.oldest.0)).max(0);
+        }
+        let oldest = (batch.now_ms - batch.timestamp_ms, batch.timestamp_ms);
+        let window = self.window.get_or_insert(Window { began: now, oldest });
+        window.oldest = window.oldest.max(oldest);
+        let is_too_long = limits.growth.as_millis() <= self.behind_ms as u128;
+        if is_too_long {
+            let pause_max = limits.pause * (1 << DOUBLINGS_MAX);
+            let is_repeat = self.direct_until.is_some_and(|it| now < it + pause_max);
+            self.repeats = if is_repeat {
+                DOUBLINGS_MAX.min(self.repeats + 1)
+            } else {
+                0
+            };
+            self.direct_until = Some(now + limits.pause * (1 << self.repeats));
+        }
+        is_too_long
     }
 }
 
@@ -86,44 +106,65 @@ mod tests {
     use super::*;
 
     const LIMITS: BacklogLimits = BacklogLimits {
-        growth: Duration::from_secs(10),
+        growth: Duration::from_secs(8),
         silence: Duration::from_secs(3),
         pause: Duration::from_secs(30),
     };
 
-    /// The seconds of one minute in which records go directly. Another producer keeps up.
-    fn direct_seconds(timestamp_at: impl Fn(i64) -> Option<i64>) -> Vec<i64> {
+    const EPOCH_MS: i64 = 1_800_000_000_000;
+
+    /// The seconds at which pauses begin. Each second has a direct batch with the given timestamp,
+    /// and every `period` seconds have a fresh relayed one.
+    fn pauses(period: i64, timestamp_at: fn(i64) -> i64) -> Vec<i64> {
         let (mut backlog, began) = (Backlog::default(), Instant::now());
-        let is_direct = |second: &i64| {
-            let now = began + Duration::from_secs(*second as u64);
-            backlog.note((1, second * 1000), LIMITS, now);
-            if let Some(timestamp_ms) = timestamp_at(*second) {
-                backlog.note((2, timestamp_ms), LIMITS, now);
-            }
-            backlog.is_too_long()
+        let begins = |&second: &i64| {
+            let (now, now_ms) = (
+                began + Duration::from_secs(second as u64),
+                EPOCH_MS + second * 1000,
+            );
+            let mut note = |timestamp_ms, is_relayed| {
+                backlog.note(
+                    Arrival {
+                        timestamp_ms,
+                        now_ms,
+                        is_relayed,
+                    },
+                    LIMITS,
+                    now,
+                )
+            };
+            note(EPOCH_MS + timestamp_at(second), false) | note(now_ms, second % period == 0)
         };
-        (0..60).filter(is_direct).collect()
+        (0..150).filter(begins).collect()
     }
 
     #[test]
-    fn a_producer_that_gets_half_of_its_records_through_has_a_pause() {
+    fn a_queue_that_grows_behind_relayed_batches_gets_ever_longer_pauses() {
+        assert_eq!(pauses(1, |it| it * 500), [18, 65, 142]);
         assert_eq!(
-            direct_seconds(|it| Some(it * 500)),
-            (21..51).collect::<Vec<_>>()
+            pauses(1, |it| if it == 4 { 600_000 } else { it * 500 })[0],
+            18
         );
     }
 
     #[test]
-    fn wrong_clocks_replays_coarse_timestamps_and_pauses_are_no_backlog() {
-        let cases: [fn(i64) -> Option<i64>; 5] = [
-            |it| Some(it * 1000 - 3_600_000),
-            |it| Some(it * 60_000),
-            |_| Some(-1),
-            |it| Some(it / 20 * 20_000),
-            |it| (it % 20 < 2).then_some(it),
+    fn a_queue_that_the_relay_has_not_caused_gets_none() {
+        assert!(pauses(10, |it| it * 500).is_empty());
+    }
+
+    #[test]
+    fn wrong_clocks_replays_outliers_and_odd_timestamps_are_no_backlog() {
+        let cases: [fn(i64) -> i64; 7] = [
+            |it| it * 1000 - 600_000,
+            |it| it * 5000 - 600_000,
+            |it| it * 1000 + if it == 30 { 15_000 } else { 0 },
+            |it| it * 1000 - if it == 30 { 600_000 } else { 0 },
+            |it| it / 20 * 20_000,
+            |it| EPOCH_MS / 1000 + it - EPOCH_MS,
+            |_| 0,
         ];
-        for case in cases {
-            assert!(direct_seconds(case).is_empty());
+        for (number, case) in cases.into_iter().enumerate() {
+            assert!(pauses(1, case).is_empty(), "case {number}");
         }
     }
 }

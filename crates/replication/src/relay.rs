@@ -19,8 +19,6 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::backlog::Backlog;
-
 /// Limits the memory of a partition that commits nothing, as below `min.insync.replicas`.
 const SPANS_MAX: usize = 256;
 
@@ -104,7 +102,8 @@ pub(crate) struct Relay {
     spans: VecDeque<Span>,
     /// The followers whose last fetch asked for chunks.
     pub(crate) takers: SmallVec<[BrokerId; 2]>,
-    pub(crate) backlog: Backlog,
+    /// Records that are appended before this time go directly, because of a backlog.
+    pub(crate) direct_until: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Hash)]
@@ -126,6 +125,7 @@ enum Stage {
 impl Relay {
     /// Returns whether no records were waiting before.
     pub(crate) fn appended(&mut self, offsets: Range<i64>, now: Instant) -> bool {
+        self.direct_until.take_if(|it| *it <= now);
         if let Some(waiting) = self.waiting() {
             waiting.offsets.end = offsets.end;
             return false;
@@ -221,7 +221,7 @@ impl Relay {
     }
 
     fn pause(&self) -> Option<Bypass> {
-        self.backlog.is_too_long().then_some(Bypass::Backlog)
+        self.direct_until.map(|_| Bypass::Backlog)
     }
 
     fn find(&self, offset: i64) -> Option<(usize, &Span)> {

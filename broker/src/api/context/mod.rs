@@ -279,6 +279,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) transactional_produces: Turns,
     /// The connection's batches that are in flight, or that were refused and will be retried.
     pub(super) sequence_gaps: SequenceGaps,
+    /// Set by the first produce to a relayed topic.
+    pub(super) backlog: OnceLock<Box<parking_lot::Mutex<odradek_replication::backlog::Backlog>>>,
     /// Whether a request is queued behind the requests in flight. Only the connection writes this
     /// flag.
     pub(crate) has_waiting_request: AtomicBool,
@@ -320,6 +322,7 @@ impl ConnectionInfo {
             inbound: OnceLock::new(),
             transactional_produces: Turns::default(),
             sequence_gaps: SequenceGaps::default(),
+            backlog: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),
             end_poll: Notify::new(),
             mute: Arc::default(),

@@ -2,6 +2,7 @@
 //!
 //! Beside the handlers:
 //! - [`transactional_produce`]: asks the coordinator before a batch begins a transaction.
+//! - [`relayed_produce`]: slow producers and planned elections of relayed topics.
 //! - [`leader_hint`]: names the current leader in an error response.
 //! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
 
@@ -12,5 +13,6 @@ pub(super) mod leader_hint;
 pub(super) mod list_offsets;
 pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;
+mod relayed_produce;
 pub(crate) mod remote_ends;
 pub(super) mod transactional_produce;

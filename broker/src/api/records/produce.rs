@@ -33,6 +33,7 @@ use uuid::Uuid;
 
 use super::{
     leader_hint::LeaderHints,
+    relayed_produce::{outlasts_hand_over, watch_backlog},
     transactional_produce::{Admissions, admissions, unconfirmed},
 };
 use crate::{
@@ -276,6 +277,11 @@ impl StartedTopic {
                     };
                     let records = records.unwrap_or_default();
                     let header = BatchHeader::parse(&records).ok();
+                    if let (Ok(partition), Some(header), Ok(RequiredAcks::All)) =
+                        (&partition, &header, acks)
+                    {
+                        watch_backlog(ctx, partition, header);
+                    }
                     let span = header.and_then(|it| Span::of((&name, topic_id, index), &it));
                     let request = AppendRequest {
                         follows_unacknowledged: span.is_some_and(|span| gaps.begin(span)),
@@ -440,6 +446,12 @@ impl Enqueued {
                 }
                 Err(_) => return Err(ErrorCode::RequestTimedOut.into()),
             }
+        } else if acks == Ok(RequiredAcks::Leader)
+            && self.partition.hands_over()
+            && let Some(committed) = self.partition.committed(&in_log)
+            && !outlasts_hand_over(committed, deadline).await
+        {
+            return Err(ErrorCode::NotLeaderOrFollower.into());
         }
         Ok(appended)
     }

@@ -22,7 +22,7 @@ pub(crate) struct Outbox {
     /// The partitions with waiting records.
     pub(crate) due: Worklist<Partition>,
     pub(crate) deadlines: Deadlines,
-    pub(super) backlog: Option<BacklogLimits>,
+    pub(crate) backlog: Option<BacklogLimits>,
     interval: Duration,
     window_bytes_min: u64,
     state: Mutex<State>,

@@ -2,9 +2,8 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use odradek_protocol::{BrokerId, LeaderEpoch, records::BatchHeader};
+use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_replication::relay::{Bypass, Offer, Path};
-use odradek_storage::append::AppendRequest;
 use tokio::time::Instant;
 
 use super::Partition;
@@ -41,17 +40,11 @@ impl Partition {
         self.watchers.notify_of_uncommitted();
     }
 
-    /// Counts an append of the leader.
-    pub(super) fn note_relayed(&self, requests: &[AppendRequest], bytes: u64) {
-        let (outbox, now) = (&self.services.outbox, Instant::now());
-        outbox.appended(bytes, now);
-        let Some(limits) = outbox.backlog else { return };
-        let headers = requests
-            .iter()
-            .filter_map(|it| BatchHeader::parse(&it.records).ok());
-        for header in headers.filter(|it| !it.attributes.is_control()) {
-            self.update(|it| it.produced((header.producer_id, header.max_timestamp), limits, now));
-        }
+    /// Whether this broker prepares a planned election, and the followers can commit records.
+    pub(crate) fn hands_over(&self) -> bool {
+        self.is_relayed()
+            && self.services.outbox.bypass(Instant::now()) == Some(Bypass::HandOver)
+            && !self.is_under_min_isr()
     }
 
     pub(super) fn upload_later(self: &Arc<Self>) {

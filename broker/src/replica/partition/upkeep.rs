@@ -90,7 +90,7 @@ impl Partition {
             self.services.busy.note(partition, now_ms);
         }
         if self.is_relayed() && self.is_leader() {
-            self.note_relayed(requests, bytes);
+            self.services.outbox.appended(bytes, Instant::now());
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.
         self.services.unflushed.add(bytes, &self.topic_share);

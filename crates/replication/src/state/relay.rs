@@ -10,10 +10,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Effect, ReplicaState};
-use crate::{
-    backlog::BacklogLimits,
-    relay::{Bypass, Chunk, Deadlines, Offer, Path},
-};
+use crate::relay::{Bypass, Chunk, Deadlines, Offer, Path};
 
 impl ReplicaState {
     /// Applies the path from the metadata.
@@ -25,11 +22,10 @@ impl ReplicaState {
         }
     }
 
-    /// Notes the producer id and the highest timestamp of a batch, before its
-    /// [append](Self::appended) is reported.
-    pub fn produced(&mut self, batch: (i64, i64), limits: BacklogLimits, now: Instant) {
+    /// A producer with a [backlog](crate::backlog) is about to append.
+    pub fn send_directly_until(&mut self, until: Instant) {
         if let Some(relay) = &mut self.relay {
-            relay.backlog.note(batch, limits, now);
+            relay.direct_until = Some(until);
         }
     }
 
