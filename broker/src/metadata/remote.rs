@@ -20,7 +20,7 @@ use odradek_metadata::{
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::{
-        allocate_producer_ids::AllocateProducerIdsRequest,
+        allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse},
         alter_partition::AlterPartitionResponse,
         alter_tier::{AlterTierRequest, AlterTierResponse},
         broker_registration::{BrokerRegistrationRequest, Feature, Listener},
@@ -150,8 +150,7 @@ impl RemoteController {
                 |_| true,
             )
             .await?;
-        let start = answer.producer_id_start;
-        Ok(start..start + i64::from(answer.producer_id_len))
+        block_of(&answer)
     }
 
     /// Reports the records that are in the bucket. A repetition changes nothing.
@@ -309,6 +308,17 @@ impl RemoteController {
     }
 }
 
+fn block_of(answer: &AllocateProducerIdsResponse) -> Result<Range<i64>, Refusal> {
+    if answer.error_code.is_error() {
+        return Err(Refusal::new(
+            answer.error_code,
+            "the controller has given no producer ids",
+        ));
+    }
+    let start = answer.producer_id_start;
+    Ok(start..start + i64::from(answer.producer_id_len))
+}
+
 fn creatable(topic: NewTopic, settings: TopicSettings) -> CreatableTopic {
     // Uses the defaults of this broker, because the client has asked this broker.
     let is_placed = !topic.assignments.is_empty();
@@ -377,5 +387,15 @@ mod tests {
         drop(quorum);
         remote.wait_for_another().await;
         assert!(2 * RETRY_AFTER <= begin.elapsed());
+    }
+
+    #[test]
+    fn a_failed_allocation_is_an_error_and_not_an_empty_block() {
+        let error_code = ErrorCode::RequestTimedOut;
+        let answer = AllocateProducerIdsResponse {
+            error_code,
+            ..Default::default()
+        };
+        assert_eq!(block_of(&answer).map_err(|it| it.code), Err(error_code));
     }
 }
