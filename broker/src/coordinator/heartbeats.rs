@@ -7,7 +7,7 @@ use odradek_coordinator::{
 };
 use odradek_metadata::MetadataImage;
 
-use super::{Coordinator, shard::Shard};
+use super::{Coordinator, offsets::tombstone, shard::Shard, state_log::StateLogError};
 
 impl Coordinator {
     /// Checks that the cluster serves this kind of group.
@@ -71,6 +71,12 @@ impl Coordinator {
         // The next coordinator may lack the loaded assignment. The session is renewed all the same.
         if shard.log().has_uncommitted_past() {
             return Err(GroupError::Loading);
+        }
+        // An uncommitted record on another replica may have ended this member's session. Any commit
+        // rules that record out, and this tombstone deletes nothing.
+        if answer.is_ok() && shard.log().may_be_disputed() {
+            let nothing = tombstone(group, "", 0).map_err(StateLogError::from)?;
+            shard.log().append(vec![nothing]).await?;
         }
         answer
     }

@@ -219,6 +219,18 @@ impl StateLog {
         }
     }
 
+    /// Whether the next leader may have older records that this log lacks, unless this leader first
+    /// commits one of its own.
+    pub(super) fn may_be_disputed(&self) -> bool {
+        self.shared.partition().is_ok_and(|partition| {
+            partition.state(|state| {
+                state
+                    .leading()
+                    .is_some_and(|it| it.may_be_disputed(state.high_watermark()))
+            })
+        })
+    }
+
     /// Appends the records and resolves when every in-sync replica has them. They are enqueued
     /// before this returns, so dropping the future does not cancel the append.
     pub(crate) fn append(

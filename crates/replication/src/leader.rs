@@ -177,6 +177,13 @@ impl Leader {
         self.is_unconfirmed
     }
 
+    /// Whether a replica with a longer log may still dispute this leader, and bring back records
+    /// that were never committed. The first commit of this epoch ends that.
+    pub fn may_be_disputed(&self, high_watermark: i64) -> bool {
+        self.epoch_start.is_none_or(|it| high_watermark <= it)
+            && self.followers.iter().any(|it| it.replica.is_unverified)
+    }
+
     /// A broker for which the new replicas of a reassignment wait. They would copy any log, and
     /// let this leader commit records in the place of those that only that broker has.
     pub(crate) fn reassignment_waits_for(&self) -> Option<BrokerId> {

@@ -523,3 +523,16 @@ fn a_relayed_follower_that_never_reaches_the_log_end_stays_in_sync_until_it_stop
     });
     assert_eq!(shrinks_at, Some(128));
 }
+
+#[test]
+fn an_unverified_replica_can_dispute_a_leader_until_its_first_commit() {
+    let mut state = replica(&led_by(1));
+    state.epoch_began(EPOCH, 120);
+    let leader = state.leading().unwrap();
+    for high_watermark in [120, 121] {
+        assert_eq!(
+            leader.may_be_disputed(high_watermark),
+            high_watermark == 120
+        );
+    }
+}
