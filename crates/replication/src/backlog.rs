@@ -75,8 +75,8 @@ impl Backlog {
         }
         if let Some(ended) = self.window.take_if(|it| it.began + limits.growth / WINDOWS <= now)
             && let Some(before) = self.previous.replace(ended)
-            // Timestamps that stand still say nothing about a queue.
-            && before.oldest.1 != ended.oldest.1
+            // A burst may have one timestamp, but a round one is rather the start of a period.
+            && (before.oldest.1 != ended.oldest.1 || ended.oldest.1 % 1000 != 0)
         {
             // No queue grows faster than the time passes. That limits the weight of an outlier.
             let passed_ms = (now - ended.began).as_millis() as i64;
@@ -145,6 +145,11 @@ mod tests {
             pauses(1, |it| if it == 4 { 600_000 } else { it * 500 })[0],
             18
         );
+    }
+
+    #[test]
+    fn a_burst_that_takes_long_is_a_backlog() {
+        assert_eq!(pauses(1, |_| 1)[0], 10);
     }
 
     #[test]

@@ -102,8 +102,6 @@ pub(crate) struct Relay {
     spans: VecDeque<Span>,
     /// The followers whose last fetch asked for chunks.
     pub(crate) takers: SmallVec<[BrokerId; 2]>,
-    /// Records that are appended before this time go directly, because of a backlog.
-    pub(crate) direct_until: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Hash)]
@@ -125,7 +123,6 @@ enum Stage {
 impl Relay {
     /// Returns whether no records were waiting before.
     pub(crate) fn appended(&mut self, offsets: Range<i64>, now: Instant) -> bool {
-        self.direct_until.take_if(|it| *it <= now);
         if let Some(waiting) = self.waiting() {
             waiting.offsets.end = offsets.end;
             return false;
@@ -148,9 +145,9 @@ impl Relay {
 
     /// Assigns the waiting records from `needed` on to `object`.
     pub(crate) fn claim(&mut self, object: Uuid, needed: i64) -> Option<Range<i64>> {
-        let (pause, span) = (self.pause(), self.waiting()?);
-        if pause.is_some() || span.offsets.end <= needed {
-            span.stage = Stage::Direct(pause.unwrap_or(Bypass::CatchingUp));
+        let span = self.waiting()?;
+        if span.offsets.end <= needed {
+            span.stage = Stage::Direct(Bypass::CatchingUp);
             return None;
         }
         span.offsets.start = span.offsets.start.max(needed);
@@ -191,7 +188,7 @@ impl Relay {
             return Offer::Direct(Bypass::CatchingUp);
         };
         let age = now.saturating_duration_since(first.since);
-        match (first.stage, pause.or_else(|| self.pause())) {
+        match (first.stage, pause) {
             (Stage::Direct(reason), _)
             | (Stage::Waiting, Some(reason))
             | (_, Some(reason @ Bypass::HandOver)) => Offer::Direct(reason),
@@ -218,10 +215,6 @@ impl Relay {
     /// A moment at which a log that ends at `log_end` was complete.
     pub(crate) fn complete_at(&self, log_end: i64) -> Option<Instant> {
         self.find(log_end).map(|(_, span)| span.since)
-    }
-
-    fn pause(&self) -> Option<Bypass> {
-        self.direct_until.map(|_| Bypass::Backlog)
     }
 
     fn find(&self, offset: i64) -> Option<(usize, &Span)> {

@@ -152,7 +152,10 @@ fn a_producer_whose_batches_are_too_small_for_the_latency_gets_the_direct_path()
     zones
         .store
         .inject(&[Put, Get], Fault::Delay(Duration::from_millis(400)));
+    zones.create("beside", "1:2:3", &[]);
+    let neighbour = Load::start(&zones, "beside", LEADER_ONLY);
     let load = Load::with(&zones, "t", &[IDEMPOTENT, ("batch.num.messages", "1")]);
     zones.write_until_fallback("t", "backlog");
     load.finish(&zones);
+    neighbour.finish(&zones);
 }

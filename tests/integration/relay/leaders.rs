@@ -125,21 +125,3 @@ fn a_reassignment_that_ends_at_once_loses_no_record() {
         );
     });
 }
-
-#[test]
-fn an_election_under_load_loses_no_record_that_was_acknowledged_after_its_notice() {
-    let zones = Zones::relaying(&[("leader.imbalance.check.interval.seconds", "1")]);
-    let mut count = fill_the_relay(&zones);
-    pin_to_broker_2(&zones);
-    odradek_harness::wait::until("broker 2 leads", || {
-        zones.write_with_acks("t", &count.to_string(), 1);
-        count += 1;
-        (zones.leader("t") == 2).then_some(())
-    });
-    zones.store.repair();
-    zones.write("t", "probe");
-    let mut values = committed(&zones, "t");
-    // A retry without idempotence may repeat a record.
-    values.dedup();
-    assert_eq!(values, numbers(0..count));
-}

@@ -2,7 +2,7 @@
 //!
 //! Beside the handlers:
 //! - [`transactional_produce`]: asks the coordinator before a batch begins a transaction.
-//! - [`relayed_produce`]: slow producers and planned elections of relayed topics.
+//! - [`relayed_produce`]: notices producers for which the relay is too slow.
 //! - [`leader_hint`]: names the current leader in an error response.
 //! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
 

@@ -33,7 +33,7 @@ use uuid::Uuid;
 
 use super::{
     leader_hint::LeaderHints,
-    relayed_produce::{outlasts_hand_over, watch_backlog},
+    relayed_produce::watch_backlog,
     transactional_produce::{Admissions, admissions, unconfirmed},
 };
 use crate::{
@@ -446,12 +446,6 @@ impl Enqueued {
                 }
                 Err(_) => return Err(ErrorCode::RequestTimedOut.into()),
             }
-        } else if acks == Ok(RequiredAcks::Leader)
-            && self.partition.hands_over()
-            && let Some(committed) = self.partition.committed(&in_log)
-            && !outlasts_hand_over(committed, deadline).await
-        {
-            return Err(ErrorCode::NotLeaderOrFollower.into());
         }
         Ok(appended)
     }

@@ -1,21 +1,26 @@
-//! The two cases in which a produce must care about the relay: a producer that falls behind, and
-//! `acks=1` just before a planned election.
+//! Sends records directly while a producer has a [backlog](odradek_replication::backlog).
+//!
+//! That applies to all partitions of this broker. A follower appends a response only after its
+//! downloads, so one direct partition beside relayed ones would hardly be faster.
 
-use odradek_protocol::records::BatchHeader;
-use odradek_replication::backlog::Arrival;
-use tokio::{
-    sync::oneshot,
-    time::{Instant, timeout_at},
-};
+use odradek_protocol::{quota::QuotaKind, records::BatchHeader};
+use odradek_replication::{backlog::Arrival, relay::Bypass};
+use tokio::time::Instant;
 
-use crate::{
-    api::context::RequestContext, metadata::hand_over::NOTICE_TIME_MAX, replica::Partition,
-};
+use crate::{api::context::RequestContext, replica::Partition};
 
 /// Call this before a batch with `acks=all` is enqueued.
 pub(super) fn watch_backlog(ctx: &RequestContext, partition: &Partition, header: &BatchHeader) {
     let (is_relayed, backlog) = (partition.is_relayed(), &ctx.connection.backlog);
     if !is_relayed && backlog.get().is_none() {
+        return;
+    }
+    // The direct path would not help a producer that waits for its quota.
+    if ctx
+        .meter
+        .as_ref()
+        .is_some_and(|it| it.is_exceeded(QuotaKind::Produce))
+    {
         return;
     }
     let services = &ctx.services;
@@ -47,20 +52,13 @@ pub(super) fn watch_backlog(ctx: &RequestContext, partition: &Partition, header:
             peer = %ctx.connection.peer,
             client_id = ctx.client_id,
             topic = %partition.topic(),
-            "a producer cannot keep up with the relay, so its records go directly{left_out}"
+            "a producer cannot keep up with the relay, so all records go directly{left_out}"
         );
     }
     if is_too_long && is_relayed {
-        partition.update(|it| it.send_directly_until(now + services.config.relay.wait));
+        services
+            .replicas
+            .outbox()
+            .pause(Bypass::Backlog, now + services.config.relay.wait);
     }
-}
-
-/// Holds the answer for `acks=1` briefly. Returns `false` if the leader was replaced before the
-/// commit: the producer must then send the records again.
-pub(super) async fn outlasts_hand_over(
-    committed: oneshot::Receiver<()>,
-    deadline: Instant,
-) -> bool {
-    let until = deadline.min(Instant::now() + NOTICE_TIME_MAX);
-    !matches!(timeout_at(until, committed).await, Ok(Err(_)))
 }

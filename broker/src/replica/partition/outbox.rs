@@ -95,9 +95,10 @@ impl Outbox {
         state.closed.or(hands_over).or(paused).or(low)
     }
 
-    /// Sends new records directly until the given time.
+    /// Sends new records directly, at least until the given time.
     pub(crate) fn pause(&self, reason: Bypass, until: Instant) {
-        self.state.lock().paused = Some((reason, until));
+        let paused = &mut self.state.lock().paused;
+        *paused = paused.filter(|it| until < it.1).or(Some((reason, until)));
     }
 
     /// Sends all records directly until the given time, also those that are being uploaded.

@@ -40,13 +40,6 @@ impl Partition {
         self.watchers.notify_of_uncommitted();
     }
 
-    /// Whether this broker prepares a planned election, and the followers can commit records.
-    pub(crate) fn hands_over(&self) -> bool {
-        self.is_relayed()
-            && self.services.outbox.bypass(Instant::now()) == Some(Bypass::HandOver)
-            && !self.is_under_min_isr()
-    }
-
     pub(super) fn upload_later(self: &Arc<Self>) {
         if !self.services.outbox.is_closed() {
             self.add_to(&self.services.outbox.due);

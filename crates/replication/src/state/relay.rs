@@ -22,13 +22,6 @@ impl ReplicaState {
         }
     }
 
-    /// A producer with a [backlog](crate::backlog) is about to append.
-    pub fn send_directly_until(&mut self, until: Instant) {
-        if let Some(relay) = &mut self.relay {
-            relay.direct_until = Some(until);
-        }
-    }
-
     /// Answers a follower that has fetched from `offset` in `epoch`, and asks for chunks. `pause`
     /// is the reason why this broker uploads nothing at present.
     pub fn offer(

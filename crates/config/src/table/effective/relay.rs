@@ -50,7 +50,7 @@ pub(super) const KEYS: &[Key] = &[
         "replication.bucket.backlog.ms",
         COUNT,
         Some("10000"),
-        "Odradek only: a relayed partition goes directly for a while when the timestamps of one of \
+        "Odradek only: a leader sends all records directly for a while when the timestamps of one of \
          its producers have fallen behind by this time, so that the producer's records do not \
          expire. `0` turns this off.",
     ),
