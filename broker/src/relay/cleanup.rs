@@ -17,6 +17,10 @@ use super::{
 /// The deletions in flight. Not every store has a request for many objects.
 const DELETIONS_MAX: usize = 32;
 
+/// All brokers find the same leftovers, and some stores stall if many requests wait for one key. So
+/// each broker deletes few of them at a time, in an order of its own.
+const SWEPT_MAX: usize = 4;
+
 /// The time limit of a deletion or a listing, for which no record waits.
 const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 
@@ -41,7 +45,7 @@ pub(super) async fn delete_at_stop(transfers: &Transfers) {
 
 async fn delete_due(transfers: &Transfers, now: Instant) {
     let due: Vec<_> = transfers.garbage.lock().due(now).collect();
-    delete(transfers, &due).await;
+    delete(transfers, &due, DELETIONS_MAX).await;
 }
 
 /// Lists the folder after the start, and while the relay is in use. Runs until it is dropped.
@@ -68,8 +72,10 @@ pub(super) async fn sweep(transfers: &Transfers) {
         match relay.report.counted(Operation::List, listing).await {
             Ok(listing) => {
                 sweeps_left -= 1;
-                let leftovers = garbage.lock().leftovers(&listing);
-                delete(transfers, &leftovers).await;
+                let mut leftovers = garbage.lock().leftovers(&listing);
+                let (count, me) = (leftovers.len(), relay.config.node_id.0 as usize);
+                leftovers.rotate_left(me * 3 * SWEPT_MAX % count.max(1));
+                delete(transfers, &leftovers, SWEPT_MAX).await;
             }
             Err(error) if is_used => relay.report.explain(Bypass::Deletion, &error),
             Err(_) => {}
@@ -78,7 +84,7 @@ pub(super) async fn sweep(transfers: &Transfers) {
 }
 
 /// Gives up for now when a whole group of deletions fails.
-async fn delete(transfers: &Transfers, ids: &[Uuid]) {
+async fn delete(transfers: &Transfers, ids: &[Uuid], group_size: usize) {
     let Transfers {
         relay,
         store,
@@ -96,7 +102,7 @@ async fn delete(transfers: &Transfers, ids: &[Uuid]) {
         relay.report.count_objects(garbage.lock().own_count());
         deleted.is_ok()
     };
-    for group in ids.chunks(DELETIONS_MAX) {
+    for group in ids.chunks(group_size) {
         if !join_all(group.iter().copied().map(delete_one))
             .await
             .contains(&true)

@@ -154,6 +154,8 @@ impl<'a> Subject<'a> {
     /// Ends the cluster, and frees its disk space. Fails if a broker has logged an error, or if the
     /// records did not go through the bucket.
     pub(super) fn delete(self) -> anyhow::Result<()> {
+        // The next cluster would sweep the objects of this one during its rounds.
+        self.settle()?;
         let used = self.setup.store.check_use(&self.cluster);
         let logged = self.cluster.check_logs();
         self.cluster.delete_data().and(logged).and(used)
