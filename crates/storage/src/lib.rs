@@ -86,5 +86,7 @@ pub use odradek_disk as disk;
 pub use odradek_protocol::uuid_text;
 
 #[cfg(test)]
+mod race_tests;
+#[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod test_support;

@@ -232,7 +232,9 @@ impl LogView {
         if request.offset < self.state.local_start() || log_end_offset < request.offset {
             return Ok(Located::OutOfRange);
         }
-        if log_end_offset.min(request.upper_offset) <= request.offset {
+        // The writer may append meanwhile, so the end of a file is no bound.
+        let upper = log_end_offset.min(request.upper_offset);
+        if upper <= request.offset {
             return Ok(Located::Empty);
         }
         let segments = self.state.segments();
@@ -258,16 +260,16 @@ impl LogView {
                 let file = segment.handle()?;
                 return Ok(Located::Slice(slice(segment, file, start, end, hot)));
             }
-            let upper = log_end_offset.min(request.upper_offset);
-            let covers_segment = segments.end_offset(index, log_end_offset) <= upper;
             let Some(start) = find_start(segment, &wanted, request.offset, is_follower)? else {
                 check_no_hole(segment)?;
                 continue;
             };
+            if is_withheld(&start, upper, segments.end_offset(index, log_end_offset)) {
+                break;
+            }
             let is_passed = !is_follower
                 && !has_records_from(segment, start)?
                 && check_no_hole(segment).is_ok();
-            let upper = (!covers_segment).then_some(upper);
             let found = find_end(segment, start, request, upper, cuts)?;
             if !matches!(found, Located::Slice(_)) {
                 break;
@@ -337,6 +339,13 @@ fn find_start(
     }
 }
 
+/// Whether a reader must wait for `batch`. One that claims to pass the end of its segment is
+/// corrupt: only its verification starts a repair, so it is not withheld.
+fn is_withheld(batch: &BatchAt, upper_offset: i64, segment_end: i64) -> bool {
+    upper_offset <= batch.header.base_offset
+        || (upper_offset..segment_end).contains(&batch.header.last_offset())
+}
+
 /// Whether this batch, or a later one in its segment, has records.
 fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError> {
     if start.header.record_count != 0 {
@@ -352,20 +361,14 @@ fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError
 }
 
 /// Finds the end of the range that begins with `start`: the last batch that fits into the request
-/// and lies below `upper_offset`. `upper_offset` is set only if it is in this segment. `cuts` is
-/// the count from before `start` was found.
+/// and lies below `upper_offset`. `cuts` is the count from before `start` was found.
 fn find_end(
     segment: &Segment,
     start: BatchAt,
     request: &ReadRequest,
-    upper_offset: Option<i64>,
+    upper_offset: i64,
     cuts: u64,
 ) -> Result<Located, ReadError> {
-    let is_allowed =
-        |batch: &BatchAt| upper_offset.is_none_or(|upper| batch.header.last_offset() < upper);
-    if !is_allowed(&start) {
-        return Ok(Located::Empty);
-    }
     let position_max = start
         .position
         .saturating_add(request.max_bytes)
@@ -378,9 +381,8 @@ fn find_end(
     let mut entry = None;
     if first_end < position_max {
         let in_reach = segment.offset_index.at_or_below_position(position_max)?;
-        entry = in_reach.filter(|entry| {
-            first_end < entry.position && upper_offset.is_none_or(|upper| entry.last_offset < upper)
-        });
+        entry =
+            in_reach.filter(|entry| first_end < entry.position && entry.last_offset < upper_offset);
     }
     let mut end = end_of(segment, &start);
     let mut walk = segment.walk_from(entry, first_end)?;
@@ -396,7 +398,7 @@ fn find_end(
     // An unreadable batch ends the slice. The error is reported when a read starts at that batch.
     while let Ok(Some(batch)) = walk.next_batch() {
         let next = start_of(segment, &batch);
-        if position_max < batch.end_position() || !is_allowed(&batch) {
+        if position_max < batch.end_position() || upper_offset <= batch.header.last_offset() {
             // Two batches confirm this offset. After a gap, the next read searches with checks.
             if next == end {
                 segment.positions.remember_served(end, cuts);

@@ -254,6 +254,31 @@ fn a_corrupt_header_is_an_error_only_for_who_asks_for_it() {
 }
 
 #[test]
+fn a_batch_with_a_raised_last_offset_fails_its_reader_and_is_not_awaited() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    fill_to(&mut log, 20, 300);
+    log.close_clean(0).unwrap();
+    let log = place.open();
+    let path = place.file("00000000000000000000.log");
+    let mut bytes = std::fs::read(&path).unwrap();
+    let len = bytes.len() / 20;
+    // The last offset delta of batch 5.
+    bytes[5 * len + 25] = 1;
+    std::fs::write(&path, bytes).unwrap();
+    for upper_offset in [10, 20] {
+        let request = ReadRequest {
+            offset: 5,
+            upper_offset,
+            ..ALL
+        };
+        let found = log.view().locate_on_disk(&request);
+        let verified = found.and_then(|it| expect_slice(it).verified(false));
+        assert!(verified.unwrap_err().is_damage());
+    }
+}
+
+#[test]
 fn a_damaged_index_never_hides_a_record() {
     let config = LogConfig {
         segment_bytes: 1 << 20,

@@ -1,15 +1,9 @@
 //! Helpers for the tests of the log engine: a log in a temporary directory, batches, and reading
 //! everything back.
 
-use std::{
-    io::{self, IoSlice},
-    ops::Range,
-    path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-};
+mod hooked_disk;
+
+use std::{path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use odradek_logged_errors::ErrorCheck;
@@ -18,12 +12,11 @@ use odradek_protocol::{
     records::{BatchBuilder, BatchRecords, Batches},
 };
 
+pub(crate) use self::hooked_disk::{FullDisk, HookedDisk, Hooks};
 use crate::{
     append::{AppendContext, AppendOrigin, AppendRequest, Appended},
     config::LogConfig,
-    disk::{
-        DirEntry, Disk, DiskFile, FileLock, FileStat, OpenMode, PageCacheIdentity, RealDisk, Space,
-    },
+    disk::{Disk, RealDisk},
     error::{AppendError, OpenError},
     file_cache::FileCache,
     journal::Journal,
@@ -219,117 +212,4 @@ pub(crate) fn assert_filled(view: &LogView, from: i64, to: i64) {
         assert_eq!(number, offset);
     }
     assert_eq!(view.log_end_offset(), to);
-}
-
-/// A disk that is full for some of the operations that would need space.
-#[derive(Debug)]
-pub(crate) struct FullDisk {
-    disk: Arc<dyn Disk>,
-    count: Arc<AtomicUsize>,
-    full: Range<usize>,
-}
-
-impl FullDisk {
-    /// The operations in `full`, counted from 0, fail with a full disk.
-    pub(crate) fn new(disk: Arc<dyn Disk>, full: Range<usize>) -> Self {
-        Self {
-            disk,
-            count: Arc::default(),
-            full,
-        }
-    }
-
-    /// The number of operations that needed space.
-    pub(crate) fn operations(&self) -> usize {
-        self.count.load(Ordering::Relaxed)
-    }
-}
-
-fn take_space(count: &AtomicUsize, full: &Range<usize>) -> io::Result<()> {
-    let operation = count.fetch_add(1, Ordering::Relaxed);
-    if full.contains(&operation) {
-        Err(io::ErrorKind::StorageFull.into())
-    } else {
-        Ok(())
-    }
-}
-
-impl Disk for FullDisk {
-    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        let creates = matches!(mode, OpenMode::Create | OpenMode::CreateEmpty);
-        if creates && self.disk.stat(path).is_err() {
-            take_space(&self.count, &self.full)?;
-        }
-        let file = self.disk.open(path, mode)?;
-        let (count, full) = (Arc::clone(&self.count), self.full.clone());
-        Ok(Arc::new(FullFile { file, count, full }))
-    }
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.rename(from, to)
-    }
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove_file(path)
-    }
-    fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.disk.create_dir(path)
-    }
-    fn remove_dir(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove_dir(path)
-    }
-    fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        self.disk.sync_dir(path)
-    }
-    fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
-        self.disk.list(path)
-    }
-    fn stat(&self, path: &Path) -> io::Result<FileStat> {
-        self.disk.stat(path)
-    }
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
-        self.disk.lock(path)
-    }
-    fn page_cache_identity(&self, dir: &Path) -> io::Result<PageCacheIdentity> {
-        self.disk.page_cache_identity(dir)
-    }
-    fn space(&self, dir: &Path) -> io::Result<Space> {
-        self.disk.space(dir)
-    }
-}
-
-#[derive(Debug)]
-struct FullFile {
-    file: Arc<dyn DiskFile>,
-    count: Arc<AtomicUsize>,
-    full: Range<usize>,
-}
-
-impl DiskFile for FullFile {
-    fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        self.file.read_at(buffer, position)
-    }
-    fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> io::Result<()> {
-        let Err(full) = take_space(&self.count, &self.full) else {
-            return self.file.write_all_at(parts, position);
-        };
-        // A part of the write still fits.
-        let half = parts.len().div_ceil(2);
-        self.file.write_all_at(&mut parts[..half], position)?;
-        Err(full)
-    }
-    fn len(&self) -> io::Result<u64> {
-        self.file.len()
-    }
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
-    }
-    fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
-    }
-    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
-        take_space(&self.count, &self.full)?;
-        self.file.preallocate(bytes)
-    }
-    fn fd(&self) -> Option<std::os::fd::BorrowedFd<'_>> {
-        self.file.fd()
-    }
 }

@@ -1,0 +1,115 @@
+//! Reads during which the writer changes the log. The simulation has none, because it runs each job
+//! of the disk pool in one step.
+#![allow(clippy::unwrap_used)]
+
+use std::{fmt, path::Path, sync::Arc};
+
+use parking_lot::Mutex;
+
+use crate::{
+    log::Log,
+    read::{Located, LogView, ReadRequest},
+    test_support::{HookedDisk, Hooks, Place, fill_to, small_segments},
+};
+
+/// The log end when a read begins. The log has three segments.
+const END: i64 = 120;
+const VALUE_BYTES: usize = 100;
+
+type Change = Box<dyn FnOnce() + Send>;
+
+/// A change, and the number of reads of segment files that come before it.
+#[derive(Default)]
+struct Interruption(Mutex<Option<(usize, Change)>>);
+
+impl fmt::Debug for Interruption {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Interruption")
+    }
+}
+
+impl Hooks for Interruption {
+    fn before_read(&self, path: &Path) {
+        if path.extension().is_none_or(|it| it != "log") {
+            return;
+        }
+        let planned = self.0.lock().take();
+        match planned {
+            Some((0, change)) => change(),
+            Some((reads, change)) => *self.0.lock() = Some((reads - 1, change)),
+            None => {}
+        }
+    }
+}
+
+/// Runs `read` once for each of its accesses to a segment file, with `change` just before that one.
+fn at_each_step(change: fn(&mut Log), read: impl Fn(&LogView)) {
+    for step in 0.. {
+        let mut place = Place::new(small_segments());
+        let mut log = place.open();
+        fill_to(&mut log, END, VALUE_BYTES);
+        // After a restart, no position is in memory.
+        log.close_clean(0).unwrap();
+        let interruption = Arc::new(Interruption::default());
+        let (disk, hooks) = (Arc::clone(&place.disk), Arc::clone(&interruption));
+        place.disk = Arc::new(HookedDisk { disk, hooks });
+        let mut log = place.open();
+        let view = log.view().clone();
+        *interruption.0.lock() = Some((step, Box::new(move || change(&mut log))));
+        read(&view);
+        if interruption.0.lock().take().is_some() {
+            assert!(0 < step, "the read needed no file");
+            return;
+        }
+    }
+}
+
+/// A few batches, enough for index entries, and enough for a new segment.
+const APPENDS: [fn(&mut Log); 3] = [
+    |log| fill_to(log, END + 1, VALUE_BYTES),
+    |log| fill_to(log, END + 20, VALUE_BYTES),
+    |log| fill_to(log, END + 80, VALUE_BYTES),
+];
+
+#[test]
+fn a_slice_ends_at_its_upper_offset_although_the_log_grows() {
+    for append in APPENDS {
+        for upper_offset in [END - 1, END, i64::MAX] {
+            let request = ReadRequest {
+                offset: END - 2,
+                upper_offset,
+                max_bytes: u32::MAX,
+                at_least_one: true,
+            };
+            at_each_step(append, |view| match view.locate_on_disk(&request) {
+                Ok(Located::Slice(slice)) => {
+                    assert_eq!(slice.end_offset, Some(upper_offset.min(END)))
+                }
+                other => panic!("{other:?}"),
+            });
+        }
+    }
+}
+
+#[test]
+fn a_verified_read_ends_at_its_upper_offset_although_the_log_grows() {
+    for append in APPENDS {
+        at_each_step(append, |view| {
+            let chunk = view.read_verified(&(END - 2..END), usize::MAX).unwrap();
+            assert_eq!(
+                (chunk.batches.len(), chunk.next_offset, chunk.damaged),
+                (2, END, None)
+            );
+        });
+    }
+}
+
+#[test]
+fn an_append_does_not_look_like_damage() {
+    for append in APPENDS {
+        at_each_step(append, |view| {
+            assert_eq!(view.find_damage(&(END - 2..i64::MAX)).unwrap(), None);
+            view.verify(&(END - 2..i64::MAX)).unwrap();
+        });
+    }
+}
