@@ -239,7 +239,7 @@ impl<'a> Lookup<'a> {
             return Some(Err(ErrorCode::NotLeaderOrFollower));
         }
         if self.is_cold(offset) {
-            (reading.slice, reading.aborted) = (None, Vec::new());
+            (reading.slice, reading.aborted, reading.starved) = (None, Vec::new(), false);
             return None;
         }
         Some(found)
@@ -277,7 +277,13 @@ impl<'a> Lookup<'a> {
             Reader::ReadUncommitted => partition.consumer_reads(offset),
             Reader::ReadCommitted => {
                 let end = slice.end_offset.unwrap_or(reading.last_stable);
-                reading.aborted = view.aborted_transactions(&(offset..end));
+                let aborted = view.aborted_transactions(&(offset..end));
+                if !view.holds(&slice) {
+                    // The consumer asks again at once.
+                    reading.starved = true;
+                    return Ok(());
+                }
+                reading.aborted = aborted;
                 partition.consumer_reads(offset);
             }
             Reader::Mirror => {

@@ -63,6 +63,7 @@ fn range(file: &Arc<dyn DiskFile>, position: u64, len: u32, hot: bool) -> LogSli
         hot,
         first_offset: 0,
         end_offset: None,
+        origin: None,
     }
 }
 

@@ -423,6 +423,7 @@ impl ColdBlock {
             hot: true,
             first_offset: header.base_offset,
             end_offset: Some(end_offset),
+            origin: None,
         };
         Cold::Batches(slice, aborted.collect())
     }
@@ -441,6 +442,7 @@ pub(crate) fn detached(slice: &LogSlice) -> io::Result<LogSlice> {
     Ok(LogSlice {
         file,
         position: 0,
+        origin: None,
         ..*slice
     })
 }

@@ -156,18 +156,24 @@ impl Scan {
             && !partition.must_verify(&slice)
             && let Ok(scan) = of(&view, slice)
             && !scan.has_gaps()
+            && view.holds(&scan.slice)
         {
             return Ok(Some(scan));
         }
         let source = Arc::clone(partition);
         let job = move || {
-            let Located::Slice(mut slice) = view.locate_on_disk(&request)? else {
-                return Ok(None);
+            let mut scan = loop {
+                let Located::Slice(mut slice) = view.locate_on_disk(&request)? else {
+                    return Ok(None);
+                };
+                if source.must_verify(&slice) {
+                    slice = slice.verified(source.is_compacted_at(from))?;
+                }
+                let scan = of(&view, slice)?;
+                if view.holds(&scan.slice) {
+                    break scan;
+                }
             };
-            if source.must_verify(&slice) {
-                slice = slice.verified(source.is_compacted_at(from))?;
-            }
-            let mut scan = of(&view, slice)?;
             if scan.verify(&view).is_err() {
                 // The batches before the damage can still be delivered.
                 scan.batches.truncate(1);

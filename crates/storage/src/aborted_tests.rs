@@ -15,7 +15,7 @@ use crate::{
     log::{Log, OpenOptions},
     log_dir::PreviousStop,
     producer_state::Confirmation,
-    test_support::{NOW_MS, Place, append, batch, from_client, small_segments},
+    test_support::{NOW_MS, Place, append, batch, from_client, slice_of, small_segments},
 };
 
 /// Appends a transactional batch or a marker. Returns the offset.
@@ -167,6 +167,7 @@ fn an_index_goes_with_its_segment() {
     assert_eq!(end(&mut log, 1, Outcome::Abort), 8);
     log.flusher().flush(NOW_MS).unwrap();
     assert_eq!(place.file_names(".txnindex").len(), 2);
+    let slices = [0, 7].map(|offset| slice_of(log.view(), offset..9));
     log.advance_log_start(7).unwrap();
     let deleted = log.delete_old_segments(Offset(9), NOW_MS).unwrap();
     deleted.unwrap().remove(&place.disk).unwrap();
@@ -175,6 +176,7 @@ fn an_index_goes_with_its_segment() {
         ["00000000000000000007.txnindex"]
     );
     assert_eq!(aborted(&log, 0..9), [(7, 8)]);
+    assert_eq!(slices.map(|it| log.view().holds(&it)), [false, true]);
 }
 
 #[test]

@@ -16,6 +16,7 @@
 //! - [`writeback`]: leaves a flush little to do; [`journal`]: one sync for the appends of many logs
 //! - `journaling`: a log's entries there, and their replay; `stray`: those of a log set aside
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
+//! - [`origin`]: whether such a range still has its batches
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
 //! - [`cleaner`]: compaction, which keeps the last record of each key
 //! - [`purge_point`], `copy`: whether a follower can continue to copy a compacted log
@@ -47,6 +48,7 @@ pub mod journal;
 pub mod leader_epoch;
 pub mod log;
 pub mod log_dir;
+pub mod origin;
 pub mod positions;
 pub mod producer_state;
 pub mod promoted;

@@ -148,8 +148,8 @@ struct Known {
     /// Where the segment ends.
     end: BatchStart,
     hot_marks: VecDeque<HotMark>,
-    /// How often the segment was truncated.
-    cuts: u64,
+    /// The size of the segment after each truncation.
+    cuts: Vec<u32>,
 }
 
 /// The process-wide count of appended bytes at the time when `position` was written.
@@ -168,7 +168,7 @@ impl SegmentPositions {
                 recent: VecDeque::new(),
                 end,
                 hot_marks: VecDeque::new(),
-                cuts: 0,
+                cuts: Vec::new(),
             }),
             served: Mutex::default(),
         })
@@ -244,13 +244,18 @@ impl SegmentPositions {
         known.recent.retain(stays);
         known.hot_marks.retain(|mark| mark.position < end.position);
         known.end = end;
-        known.cuts += 1;
+        known.cuts.push(end.position);
         self.served.lock().clear();
     }
 
     /// How often the segment was truncated. A read that uses the disk notes this before it begins.
-    pub(crate) fn cuts(&self) -> u64 {
-        self.known.read().cuts
+    pub(crate) fn cuts(&self) -> usize {
+        self.known.read().cuts.len()
+    }
+
+    /// The smallest size that the truncations after the first `cuts` have left.
+    pub(crate) fn lowest_cut_since(&self, cuts: usize) -> Option<u32> {
+        self.known.read().cuts.iter().skip(cuts).copied().min()
     }
 
     /// Finds whole batches from the wanted offset on.
@@ -277,9 +282,9 @@ impl SegmentPositions {
     /// Remembers where a read from the disk ended, because the next read starts there. `cuts` is
     /// the count from before that read. If the segment was truncated since, another batch may be at
     /// this position, so nothing is remembered.
-    pub(crate) fn remember_served(&self, end: BatchStart, cuts: u64) {
+    pub(crate) fn remember_served(&self, end: BatchStart, cuts: usize) {
         let known = self.known.read();
-        if known.cuts == cuts {
+        if known.cuts.len() == cuts {
             self.remember(&known, end);
         }
     }

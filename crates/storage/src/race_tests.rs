@@ -4,12 +4,13 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
+use odradek_protocol::Offset;
 use parking_lot::Mutex;
 
 use crate::{
     log::Log,
     read::{Located, LogView, ReadRequest},
-    test_support::{HookedDisk, Hooks, Place, fill_to, small_segments},
+    test_support::{HookedDisk, Hooks, NOW_MS, Place, fill_to, slice_of, small_segments},
 };
 
 /// The log end when a read begins. The log has three segments.
@@ -112,4 +113,18 @@ fn an_append_does_not_look_like_damage() {
             view.verify(&(END - 2..i64::MAX)).unwrap();
         });
     }
+}
+
+#[test]
+fn a_slice_shows_that_other_batches_have_replaced_its_own() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    fill_to(&mut log, 20, VALUE_BYTES);
+    let slices = [10, 11].map(|end| slice_of(log.view(), 5..end));
+    for offset in [10, 15] {
+        log.truncate_to(Offset(offset), NOW_MS).unwrap();
+        fill_to(&mut log, 20, VALUE_BYTES);
+    }
+    assert_eq!(slices.map(|it| log.view().holds(&it)), [true, false]);
+    assert!(log.view().holds(&slice_of(log.view(), 5..20)));
 }

@@ -15,6 +15,7 @@ use crate::{
     error::ReadError,
     index::transaction::AbortedTransaction,
     leader_epoch::EpochEnd,
+    origin::Origin,
     positions::{BatchStart, Found, Wanted},
     producer_state::ProducerSummary,
     scan::{BatchAt, BatchWalk},
@@ -68,6 +69,8 @@ pub struct LogSlice {
     pub first_offset: i64,
     /// The offset after the last batch, where that is known without reading the file.
     pub end_offset: Option<i64>,
+    /// `None` for bytes that are not in a local segment.
+    pub origin: Option<Origin>,
 }
 
 /// The read side of one log. Cheap to clone; reads never wait for the writer.
@@ -165,6 +168,15 @@ impl LogView {
         self.state.aborted.read().overlapping(offsets)
     }
 
+    /// Whether `slice` is still a part of the log. Ask this after the
+    /// [aborted transactions](Self::aborted_transactions) of its records: retention, compaction and
+    /// truncation forget them, while the slice stays readable.
+    pub fn holds(&self, slice: &LogSlice) -> bool {
+        let end = slice.position + u64::from(slice.len);
+        (slice.origin.as_ref())
+            .is_some_and(|it| it.is_in(&self.state.segments()) && !it.was_cut_below(end))
+    }
+
     /// The epoch of the last batch, or the one this replica began to lead in.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.state.epochs.read().latest().map(|latest| latest.epoch)
@@ -209,12 +221,13 @@ impl LogView {
             return Located::OutOfRange;
         };
         let wanted = wanted(segment, request, log_end_offset);
+        let origin = Origin::of(segment);
         match segment
             .positions
             .find(&self.state.context.positions, &wanted)
         {
             Found::Range { start, end, hot } => match segment.log().handle_if_open() {
-                Some(file) => Located::Slice(slice(segment, file, start, end, hot)),
+                Some(file) => Located::Slice(slice(segment, origin, file, start, end, hot)),
                 None => Located::NeedsDisk,
             },
             Found::Nothing => Located::Empty,
@@ -252,13 +265,15 @@ impl LogView {
                 break;
             };
             let wanted = wanted(segment, request, log_end_offset);
-            let cuts = segment.positions.cuts();
+            let origin = Origin::of(segment);
             let known = segment
                 .positions
                 .find(&self.state.context.positions, &wanted);
             if let Found::Range { start, end, hot } = known {
                 let file = segment.handle()?;
-                return Ok(Located::Slice(slice(segment, file, start, end, hot)));
+                return Ok(Located::Slice(slice(
+                    segment, origin, file, start, end, hot,
+                )));
             }
             let Some(start) = find_start(segment, &wanted, request.offset, is_follower)? else {
                 check_no_hole(segment)?;
@@ -270,7 +285,7 @@ impl LogView {
             let is_passed = !is_follower
                 && !has_records_from(segment, start)?
                 && check_no_hole(segment).is_ok();
-            let found = find_end(segment, start, request, upper, cuts)?;
+            let found = find_end(segment, start, request, upper, origin)?;
             if !matches!(found, Located::Slice(_)) {
                 break;
             }
@@ -294,6 +309,7 @@ fn wanted(segment: &Segment, request: &ReadRequest, log_end_offset: i64) -> Want
 
 fn slice(
     segment: &Segment,
+    origin: Origin,
     file: Arc<dyn DiskFile>,
     start: BatchStart,
     end: BatchStart,
@@ -309,6 +325,7 @@ fn slice(
         hot,
         first_offset: segment.base_offset() + i64::from(start.relative_offset),
         end_offset: Some(segment.base_offset() + i64::from(end.relative_offset)),
+        origin: Some(origin),
     }
 }
 
@@ -361,13 +378,13 @@ fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError
 }
 
 /// Finds the end of the range that begins with `start`: the last batch that fits into the request
-/// and lies below `upper_offset`. `cuts` is the count from before `start` was found.
+/// and lies below `upper_offset`. `origin` is from before `start` was found.
 fn find_end(
     segment: &Segment,
     start: BatchAt,
     request: &ReadRequest,
     upper_offset: i64,
-    cuts: u64,
+    origin: Origin,
 ) -> Result<Located, ReadError> {
     let position_max = start
         .position
@@ -401,7 +418,7 @@ fn find_end(
         if position_max < batch.end_position() || upper_offset <= batch.header.last_offset() {
             // Two batches confirm this offset. After a gap, the next read searches with checks.
             if next == end {
-                segment.positions.remember_served(end, cuts);
+                segment.positions.remember_served(end, origin.cuts);
             }
             following = next;
             break;
@@ -419,6 +436,7 @@ fn find_end(
     let file = segment.handle()?;
     Ok(Located::Slice(slice(
         segment,
+        origin,
         file,
         start_of(segment, &start),
         end,

@@ -33,7 +33,7 @@ pub struct Scrubbed {
 pub struct CorruptRange {
     segment: Arc<Segment>,
     /// The truncations of the segment so far. Another one makes the positions void.
-    cuts: u64,
+    cuts: usize,
     offsets: Range<i64>,
     /// Empty if the records were in a file that was missing at the start.
     positions: Range<u32>,

@@ -3,7 +3,7 @@
 
 mod hooked_disk;
 
-use std::{path::PathBuf, sync::Arc};
+use std::{ops::Range, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use odradek_logged_errors::ErrorCheck;
@@ -157,6 +157,20 @@ pub(crate) fn read(view: &LogView, request: &ReadRequest) -> Located {
     match view.locate(request) {
         Located::NeedsDisk => view.locate_on_disk(request).unwrap(),
         located => located,
+    }
+}
+
+/// The first slice of these offsets.
+pub(crate) fn slice_of(view: &LogView, offsets: Range<i64>) -> LogSlice {
+    let request = ReadRequest {
+        offset: offsets.start,
+        upper_offset: offsets.end,
+        max_bytes: u32::MAX,
+        at_least_one: true,
+    };
+    match read(view, &request) {
+        Located::Slice(slice) => slice,
+        other => panic!("{other:?}"),
     }
 }
 

@@ -212,19 +212,26 @@ pub(super) fn read_chunk(
         max_bytes: CHUNK_BYTES as u32,
         at_least_one: true,
     };
-    let (records, end) = match partition.view().locate_on_disk(&request).map_err(local)? {
-        Located::Slice(slice) => {
-            let mut records = vec![0; slice.len as usize];
-            slice
-                .file
-                .read_exact_at(&mut records, slice.position)
-                .map_err(local)?;
-            (records, slice.end_offset.unwrap_or(upper_offset))
+    let view = partition.view();
+    let (records, aborted) = loop {
+        let slice = match view.locate_on_disk(&request).map_err(local)? {
+            Located::Slice(slice) => slice,
+            Located::Empty => break (Vec::new(), Vec::new()),
+            Located::NeedsDisk | Located::OutOfRange => {
+                return Err(local("the log start has moved"));
+            }
+        };
+        let mut records = vec![0; slice.len as usize];
+        slice
+            .file
+            .read_exact_at(&mut records, slice.position)
+            .map_err(local)?;
+        let aborted =
+            view.aborted_transactions(&(offset..slice.end_offset.unwrap_or(upper_offset)));
+        if view.holds(&slice) {
+            break (records, aborted);
         }
-        Located::Empty => (Vec::new(), offset),
-        Located::NeedsDisk | Located::OutOfRange => return Err(local("the log start has moved")),
     };
-    let aborted = partition.view().aborted_transactions(&(offset..end));
     Ok(Chunk {
         records: records.into(),
         aborted: aborted

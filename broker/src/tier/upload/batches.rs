@@ -3,7 +3,7 @@
 use std::{ops::Range, sync::Arc};
 
 use odradek_protocol::records::RecordBatch;
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{purge_point::PurgePoint, read::LogView};
 
 use crate::{replica::Partition, tier::problems::TierError};
 
@@ -44,10 +44,21 @@ pub(super) fn read(
         }
         next = chunk.next_offset.max(next + 1);
     }
+    check_whole(view, offsets.start, copied_from)?;
+    Ok(batches)
+}
+
+/// Fails if retention or compaction may have taken something that a copy from `start` on needs.
+/// Call this after the read.
+pub(super) fn check_whole(
+    view: &LogView,
+    start: i64,
+    copied_from: Option<PurgePoint>,
+) -> Result<(), TierError> {
     let purge_point = view.purge_point();
-    let is_whole = purge_point.offset <= offsets.start || copied_from == Some(purge_point);
-    if offsets.start < partition.local_start().0 || !is_whole {
+    let is_whole = purge_point.offset <= start || copied_from == Some(purge_point);
+    if start < view.local_start().0 || !is_whole {
         return Err(TierError::Outdated);
     }
-    Ok(batches)
+    Ok(())
 }

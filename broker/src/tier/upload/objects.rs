@@ -190,7 +190,7 @@ pub(super) async fn write_object(
         return Ok(None);
     };
     let max_timestamp = blocks.iter().map(|it| it.max_timestamp).max().unwrap_or(-1);
-    let (aborted, state) = state_of(tier, source.partition, offsets.start..end).await?;
+    let (aborted, state) = state_of(tier, source, offsets.start..end).await?;
     let index = SegmentIndex {
         blocks,
         aborted,
@@ -250,10 +250,10 @@ async fn read_block(
 /// The aborted transactions in `offsets`, and the state at their end.
 async fn state_of(
     tier: &Tier,
-    partition: &Partition,
+    source: &Source<'_>,
     offsets: Range<i64>,
 ) -> Result<(Vec<Aborted>, SegmentState), TierError> {
-    let view = partition.view().clone();
+    let (view, copied_from) = (source.partition.view().clone(), source.copied_from);
     let read = move || {
         let aborted = view
             .aborted_transactions(&offsets)
@@ -264,10 +264,8 @@ async fn state_of(
                 last_offset: it.last_offset,
             });
         let history_state = view.state_at(offsets.end)?.encode();
-        // Retention forgets the transactions of the segments that it deletes.
-        if offsets.start < view.local_start().0 {
-            return Err(TierError::Outdated);
-        }
+        // Retention and compaction forget transactions. `state_at` has waited for a running swap.
+        batches::check_whole(&view, offsets.start, copied_from)?;
         Ok((aborted.collect(), SegmentState { history_state }))
     };
     tier.disk.run(read).await?
