@@ -19,7 +19,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use odradek_storage::{disk::DiskFile, read::LogSlice};
+use odradek_storage::{disk::DiskFile, origin::Origin, read::LogSlice};
 use smallvec::SmallVec;
 use tokio::{
     io::Interest,
@@ -86,6 +86,7 @@ struct Range {
     position: u64,
     bytes: usize,
     hot: bool,
+    origin: Option<Origin>,
 }
 
 /// Why a response could not be sent. Each of these errors closes the connection.
@@ -97,7 +98,7 @@ pub(crate) enum WriteError {
     /// An I/O error of the socket, or of the file being sent.
     #[error("send an answer")]
     Send(#[source] io::Error),
-    /// The response announced more bytes than the file has now: it was truncated meanwhile.
+    /// The response announced bytes that a truncation has removed meanwhile.
     #[error("a log file ended before the end of the range to send")]
     FileEnded,
     /// A file without a descriptor could not be read.
@@ -186,6 +187,7 @@ impl ResponseWriter {
                 position,
                 len,
                 hot,
+                origin,
                 ..
             } = ranges.next().ok_or(WriteError::GapsAndRangesDiffer)?;
             let bytes = len as usize;
@@ -197,6 +199,7 @@ impl ResponseWriter {
                 position,
                 bytes,
                 hot,
+                origin,
             }));
         }
         Ok(())
@@ -270,7 +273,7 @@ impl ResponseWriter {
                         return Err(WriteError::FileEnded);
                     };
                     buffer.advance(read);
-                    self.advance_range(read);
+                    self.advance_range(read)?;
                 }
             }
         }
@@ -395,7 +398,7 @@ impl ResponseWriter {
         match self.or_wait(outcome, pace, resources).await? {
             None => {}
             Some(0) => return Err(WriteError::FileEnded),
-            Some(sent) => self.advance_range(sent),
+            Some(sent) => self.advance_range(sent)?,
         }
         Ok(())
     }
@@ -422,18 +425,22 @@ impl ResponseWriter {
         if read.is_empty() {
             return Err(WriteError::FileEnded);
         }
-        self.advance_range(read.len());
+        self.advance_range(read.len())?;
         self.parts.push_front(Part::Memory(read));
         Ok(())
     }
 
-    fn advance_range(&mut self, bytes: usize) {
+    fn advance_range(&mut self, bytes: usize) -> Result<(), WriteError> {
         // Even a short range costs a system call.
         self.unyielded_bytes += bytes.max(COPIED_RANGE_BYTES_MAX);
         if let Some(Part::Range(range)) = self.parts.front_mut() {
+            if range.was_cut() {
+                return Err(WriteError::FileEnded);
+            }
             range.position += bytes as u64;
             range.bytes = range.bytes.saturating_sub(bytes);
         }
+        Ok(())
     }
 
     /// Counts the bytes of an attempt; if the socket was full, waits for room and returns `None`.
@@ -484,15 +491,25 @@ impl Range {
         self.hot && self.bytes <= COPIED_RANGE_BYTES_MAX
     }
 
+    /// After a truncation, the file may have other batches here, even uncommitted ones.
+    fn was_cut(&self) -> bool {
+        let end = self.position + self.bytes as u64;
+        self.origin.as_ref().is_some_and(|it| it.was_cut_below(end))
+    }
+
     fn share(&self) -> Self {
         Self {
             file: Arc::clone(&self.file),
+            origin: self.origin.clone(),
             ..*self
         }
     }
 
-    /// Calls `sendfile` once. Returns 0 at the end of the file.
+    /// Calls `sendfile` once. Returns 0 at the end of the file, and after a truncation.
     fn send(&self, socket: &TcpStream) -> io::Result<usize> {
+        if self.was_cut() {
+            return Ok(0);
+        }
         let file = self.file.fd().ok_or(io::ErrorKind::Unsupported)?;
         socket.try_io(Interest::WRITABLE, || {
             let step = self.bytes.min(STEP_BYTES);

@@ -4,7 +4,10 @@
 use std::{io::Write, num::NonZeroUsize, path::Path, time::Duration};
 
 use odradek_protocol::{Gap, frame::EncodedFrame};
-use odradek_storage::disk::{Disk, OpenMode, RealDisk};
+use odradek_storage::{
+    disk::{Disk, OpenMode, RealDisk},
+    read::{Located, ReadRequest},
+};
 use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 
 use super::*;
@@ -12,6 +15,7 @@ use crate::{
     disk::pool::DiskPool,
     machine::threads::Threads,
     network::{budgets::Budgets, buffer_pool::BufferPool},
+    replica::test_support::{TestBroker, append, cut_from},
 };
 
 const LONG: Duration = Duration::from_mins(1);
@@ -137,6 +141,44 @@ async fn many_small_answers_leave_together() {
     let answers = (0..100).map(|i| response(&[i, i], &[], vec![])).collect();
     let expected: Vec<u8> = (0..100).flat_map(|i| [i, i]).collect();
     assert_eq!(exchange(answers).await, expected);
+}
+
+#[tokio::test]
+async fn no_byte_is_sent_of_a_range_that_was_truncated_and_written_again() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    append(&broker, "t", 0, "kept").await;
+    append(&broker, "t", 0, "cut").await;
+    let partition = broker.partition("t", 0);
+    let request = ReadRequest {
+        offset: 1,
+        upper_offset: 2,
+        max_bytes: 1000,
+        at_least_one: true,
+    };
+    let Ok(Located::Slice(slice)) = partition.view().locate_on_disk(&request) else {
+        panic!("no slice");
+    };
+    broker.elect("t", 0, 2, &[2]);
+    cut_from(&partition, 1);
+    let directory = tempfile::tempdir().unwrap();
+    for hot in [true, false] {
+        let file = file(directory.path(), 1000);
+        let ranges = vec![LogSlice {
+            file,
+            hot,
+            ..slice.clone()
+        }];
+        let (mut client, mut writer) = connected().await;
+        writer
+            .queue(response(b"", &[(0, slice.len)], ranges))
+            .unwrap();
+        let flushed = writer.flush(&resources(LONG), false).await;
+        assert!(matches!(flushed, Err(WriteError::FileEnded)));
+        drop(writer);
+        let received = timeout(LONG, client.read(&mut [0])).await;
+        assert_eq!(received.unwrap().unwrap(), 0);
+    }
 }
 
 #[tokio::test]

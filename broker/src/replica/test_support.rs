@@ -455,6 +455,13 @@ pub(crate) fn copy_as_committed(follower: &Arc<Partition>, batches: Bytes) {
     follower.append_fetched(epoch, batches, told).unwrap();
 }
 
+/// Truncates a follower's log, as if it had diverged from that of its leader.
+pub(crate) fn cut_from(follower: &Arc<Partition>, offset: i64) {
+    follower
+        .truncate(permit(follower, Cut::From(offset)), None)
+        .unwrap();
+}
+
 impl Partition {
     /// The log is compacted below this offset.
     pub(crate) fn cleaned_to(&self) -> i64 {
