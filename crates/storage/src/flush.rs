@@ -84,7 +84,8 @@ pub(crate) fn flush_with_producers(
         // the newest snapshot.
         return Ok(state.recovery_point());
     }
-    for (offset, producers) in state.take_roll_snapshots() {
+    // The writer may have rolled meanwhile, with batches and epochs that are not saved.
+    for (offset, producers) in state.take_roll_snapshots(end) {
         save_producers(state, flushing, &producers, offset)?;
     }
     if let Some(producers) = producers {

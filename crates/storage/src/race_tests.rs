@@ -1,8 +1,8 @@
-//! Reads during which the writer changes the log. The simulation has none, because it runs each job
-//! of the disk pool in one step.
+//! Reads and flushes during which the writer changes the log. The simulation has none, because it
+//! runs each job of the disk pool in one step.
 #![allow(clippy::unwrap_used)]
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{fmt, io, path::Path, sync::Arc};
 
 use odradek_protocol::Offset;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ const VALUE_BYTES: usize = 100;
 
 type Change = Box<dyn FnOnce() + Send>;
 
-/// A change, and the number of reads of segment files that come before it.
+/// A change, and the number of writes and segment reads that come before it.
 #[derive(Default)]
 struct Interruption(Mutex<Option<(usize, Change)>>);
 
@@ -31,13 +31,30 @@ impl fmt::Debug for Interruption {
 
 impl Hooks for Interruption {
     fn before_read(&self, path: &Path) {
-        if path.extension().is_none_or(|it| it != "log") {
-            return;
+        if path.extension().is_some_and(|it| it == "log") {
+            self.step();
         }
+    }
+
+    fn take_space(&self) -> io::Result<()> {
+        self.step();
+        Ok(())
+    }
+}
+
+impl Interruption {
+    fn of(place: &mut Place) -> Arc<Self> {
+        let interruption = Arc::new(Self::default());
+        let (disk, hooks) = (Arc::clone(&place.disk), Arc::clone(&interruption));
+        place.disk = Arc::new(HookedDisk { disk, hooks });
+        interruption
+    }
+
+    fn step(&self) {
         let planned = self.0.lock().take();
         match planned {
             Some((0, change)) => change(),
-            Some((reads, change)) => *self.0.lock() = Some((reads - 1, change)),
+            Some((steps, change)) => *self.0.lock() = Some((steps - 1, change)),
             None => {}
         }
     }
@@ -51,9 +68,7 @@ fn at_each_step(change: fn(&mut Log), read: impl Fn(&LogView)) {
         fill_to(&mut log, END, VALUE_BYTES);
         // After a restart, no position is in memory.
         log.close_clean(0).unwrap();
-        let interruption = Arc::new(Interruption::default());
-        let (disk, hooks) = (Arc::clone(&place.disk), Arc::clone(&interruption));
-        place.disk = Arc::new(HookedDisk { disk, hooks });
+        let interruption = Interruption::of(&mut place);
         let mut log = place.open();
         let view = log.view().clone();
         *interruption.0.lock() = Some((step, Box::new(move || change(&mut log))));
@@ -84,7 +99,7 @@ fn a_slice_ends_at_its_upper_offset_although_the_log_grows() {
             };
             at_each_step(append, |view| match view.locate_on_disk(&request) {
                 Ok(Located::Slice(slice)) => {
-                    assert_eq!(slice.end_offset, Some(upper_offset.min(END)))
+                    assert_eq!(slice.end_offset, Some(upper_offset.min(END)));
                 }
                 other => panic!("{other:?}"),
             });
@@ -127,4 +142,21 @@ fn a_slice_shows_that_other_batches_have_replaced_its_own() {
     }
     assert_eq!(slices.map(|it| log.view().holds(&it)), [true, false]);
     assert!(log.view().holds(&slice_of(log.view(), 5..20)));
+}
+
+#[test]
+fn a_flush_saves_no_snapshot_beyond_the_batches_that_it_has_synced() {
+    let mut place = Place::new(small_segments());
+    let interruption = Interruption::of(&mut place);
+    let mut log = place.open();
+    fill_to(&mut log, 5, VALUE_BYTES);
+    let flusher = log.flusher();
+    let roll = move || {
+        fill_to(&mut log, 6, VALUE_BYTES);
+        log.roll(NOW_MS).unwrap();
+    };
+    *interruption.0.lock() = Some((0, Box::new(roll)));
+    let has_snapshot = || place.file("00000000000000000006.snapshot").exists();
+    assert_eq!((flusher.flush(NOW_MS).unwrap(), has_snapshot()), (5, false));
+    assert_eq!((flusher.flush(NOW_MS).unwrap(), has_snapshot()), (6, true));
 }

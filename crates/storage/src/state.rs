@@ -390,8 +390,10 @@ impl LogState {
         snapshots.push((offset, producers));
     }
 
-    pub(crate) fn take_roll_snapshots(&self) -> Vec<(i64, ProducerState)> {
-        std::mem::take(&mut self.roll_snapshots.lock())
+    /// Takes those up to `end`.
+    pub(crate) fn take_roll_snapshots(&self, end: i64) -> Vec<(i64, ProducerState)> {
+        let mut snapshots = self.roll_snapshots.lock();
+        snapshots.extract_if(.., |it| it.0 <= end).collect()
     }
 
     /// Makes the name of the log's directory durable, if it may not be yet.

@@ -83,7 +83,7 @@ impl Log {
         }
         state.names_unsynced.store(true, Ordering::Release);
         self.writer = cut_segment(segment, position, Offset(end_offset), now_ms)?;
-        state.take_roll_snapshots();
+        state.take_roll_snapshots(i64::MAX);
         let replayed = replay_producers(&state.context, state.dir(), &kept, end_offset)?;
         flushing.snapshot_offset = replayed.snapshot_offset;
         flushing.transaction_indexes = replayed.transaction_indexes;
@@ -126,7 +126,7 @@ impl Log {
         self.writer = SegmentWriter::new(Arc::clone(&segment), now_ms, None)?;
         state.replace_segments(Segments::new(vec![segment]));
         state.restart_at(offset);
-        state.take_roll_snapshots();
+        state.take_roll_snapshots(i64::MAX);
         for snapshot in list_snapshots(state.disk(), state.dir())? {
             remove_snapshot(state.disk(), state.dir(), snapshot)?;
         }
