@@ -58,7 +58,7 @@ pub(crate) struct Reading {
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// The reader's log diverges from ours after this point (KIP-595).
     pub(crate) diverging: Option<EpochEnd>,
-    /// There are records, but no room for a batch of them.
+    /// There are records, but no room for a batch of them, or they have moved during the lookup.
     pub(crate) starved: bool,
     /// The preferred read replica: the reader should fetch from that broker.
     pub(crate) nearer: Option<BrokerId>,

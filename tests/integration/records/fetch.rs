@@ -278,3 +278,27 @@ async fn a_busy_partition_does_not_hold_back_a_large_batch_in_a_session() {
         assert_eq!(batches(large).len(), usize::from(is_sent));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lookup_on_disk_ends_at_the_high_watermark_while_a_producer_appends() {
+    let broker = Broker::start();
+    create_topic(&broker, "busy", 1, &[]).await;
+    let (mut reader, mut writer) = (Wire::connect(&broker), Wire::connect(&broker));
+    let id = topic_id(&mut reader, "busy");
+    let mut append = move || produce(&mut writer, id, 0, batch_of(2, 10)).unwrap();
+    append();
+    let appends = thread::spawn(move || {
+        for _ in 0..2000 {
+            append();
+        }
+    });
+    // No position in memory is inside a batch.
+    let mut offset = 1;
+    while !appends.is_finished() {
+        let response: FetchResponse = reader.call(VERSION, &request(id, vec![asked(0, offset)]));
+        let partition = only_partition(&response);
+        offset = batches(partition).last().unwrap().header().last_offset();
+        assert!(offset < partition.high_watermark);
+    }
+    appends.join().unwrap();
+}
