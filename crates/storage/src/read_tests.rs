@@ -358,3 +358,18 @@ fn a_log_that_was_cut_in_a_gap_opens_again() {
         assert_eq!(log.view().log_end_offset(), end, "{cut}");
     }
 }
+
+#[test]
+fn the_largest_timestamp_is_found_below_each_bound() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    let times: Vec<usize> = (0..200).map(|it| it + it * 7 % 30).collect();
+    for &time in &times {
+        append(&mut log, batch(time, 1, 100));
+    }
+    for end in 0..=times.len() {
+        let expected = (0..end).rev().max_by_key(|&it| times[it]);
+        let found = log.view().max_timestamp_below(end as i64).unwrap();
+        assert_eq!(found.map(|it| it.offset as usize), expected, "{end}");
+    }
+}

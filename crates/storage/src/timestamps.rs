@@ -8,6 +8,7 @@ use odradek_protocol::{
 
 use crate::{
     error::ReadError,
+    index::time::TimeEntry,
     read::LogView,
     scan::{BatchAt, BatchWalk},
     segment::Segment,
@@ -57,7 +58,7 @@ impl LogView {
                 timestamp: NO_TIMESTAMP,
                 leader_epoch: self.latest_epoch(),
             })),
-            TimestampQuery::MaxTimestamp => self.first_with_max_timestamp(),
+            TimestampQuery::MaxTimestamp => self.max_timestamp_below(i64::MAX),
             TimestampQuery::AtOrAfter(timestamp) => self.first_at_or_after(timestamp),
         }
     }
@@ -72,11 +73,16 @@ impl LogView {
         }
     }
 
-    fn first_with_max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
+    /// The first record with the largest timestamp below `end`. Searches only this disk. Blocks.
+    pub fn max_timestamp_below(&self, end: i64) -> Result<Option<TimestampOffset>, ReadError> {
         let segments = self.state.segments();
-        let mut newest = (segments.first(), segments.first().largest_timestamp()?);
-        for segment in segments.iter().skip(1) {
-            let largest = segment.largest_timestamp()?;
+        let mut newest = (segments.first(), largest_below(segments.first(), end)?);
+        for segment in segments
+            .iter()
+            .skip(1)
+            .take_while(|it| it.base_offset() < end)
+        {
+            let largest = largest_below(segment, end)?;
             if newest.1.timestamp < largest.timestamp {
                 newest = (segment, largest);
             }
@@ -89,6 +95,7 @@ impl LogView {
             largest.timestamp,
             Offset(segment.base_offset()),
         )
+        .map(|found| found.filter(|it| it.offset < end))
     }
 
     fn first_at_or_after(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
@@ -120,6 +127,32 @@ impl LogView {
         }
         Ok(None)
     }
+}
+
+/// The largest timestamp of the batches of `segment` that end below `end`.
+fn largest_below(segment: &Segment, end: i64) -> Result<TimeEntry, ReadError> {
+    let of_all = segment.largest_timestamp()?;
+    if of_all.last_offset < end {
+        return Ok(of_all);
+    }
+    let none = TimeEntry {
+        timestamp: NO_TIMESTAMP,
+        last_offset: segment.base_offset(),
+    };
+    let mut largest = segment.time_index.below_offset(end)?.unwrap_or(none);
+    let mut walk = segment.walk_to(largest.last_offset)?;
+    while let Some(batch) = walk
+        .next_batch()?
+        .filter(|it| it.header.last_offset() < end)
+    {
+        if largest.timestamp < batch.max_timestamp() {
+            largest = TimeEntry {
+                timestamp: batch.max_timestamp(),
+                last_offset: batch.header.last_offset(),
+            };
+        }
+    }
+    Ok(largest)
 }
 
 /// The first record of `walk` that is at or above `offset_min` and whose timestamp is at least

@@ -3,6 +3,7 @@
 use std::thread;
 
 use odradek_harness::wait::PATIENCE;
+use odradek_protocol::messages::list_offsets::{EARLIEST_TIMESTAMP, MAX_TIMESTAMP};
 use rdkafka::producer::Producer as _;
 
 use super::{
@@ -22,6 +23,7 @@ use crate::{
         member::{ACCEPT, Member, RELEASE},
     },
     raw::wire::Wire,
+    records::list_offsets::offset_at,
 };
 
 /// A cluster that relays the topic `t` with these configs.
@@ -144,5 +146,34 @@ fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
     });
     ann.tell(second..end, RELEASE);
     assert_eq!(ann.take(), [(second..end, 2)]);
+    zones.assert_replicated("t");
+}
+
+#[test]
+fn the_largest_timestamp_is_found_while_newer_records_wait_for_the_bucket() {
+    let zones = Zones::relaying(&[]);
+    let mut wire = Wire::connect(zones.broker(1));
+    let before = offset_at(&mut wire, "t", MAX_TIMESTAMP);
+    assert!(0 <= before.0);
+    zones.store.inject(&[Put], Fault::Hang);
+    let newest = zones.write_with_acks("t", "waits", 1);
+    assert_eq!(offset_at(&mut wire, "t", MAX_TIMESTAMP), before);
+    zones.store.repair();
+    eventually("the commit", || {
+        offset_at(&mut wire, "t", MAX_TIMESTAMP).0 == newest
+    });
+}
+
+#[test]
+fn a_topic_at_its_retention_limit_stays_relayed() {
+    let configs = [("retention.bytes", "300"), ("segment.ms", "1")];
+    let zones = with_topic(&[("log.retention.check.interval.ms", "50")], &configs);
+    let mut wire = Wire::connect(zones.broker(1));
+    zones.assert_all_relayed(|| {
+        eventually("twenty records have expired", || {
+            zones.write("t", "short-lived");
+            20 <= offset_at(&mut wire, "t", EARLIEST_TIMESTAMP).0
+        });
+    });
     zones.assert_replicated("t");
 }

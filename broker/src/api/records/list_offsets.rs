@@ -193,6 +193,13 @@ impl Lookup {
     fn find_local(&mut self) {
         let (partition, view) = (&self.partition, self.partition.view());
         let history = partition.pointer().and_then(|it| it.history());
+        let report = |error| {
+            tracing::error!(
+                partition = %partition.identity(), error = %ErrorChain(&error),
+                "cannot find an offset by its timestamp"
+            );
+            error_code::of_read(&error)
+        };
         self.local = match self.query {
             Query::LatestTiered => Ok(history.map(|it| view.plain_offset(it.end - 1))),
             Query::EarliestPendingUpload if !partition.is_tiered() => Ok(None),
@@ -205,13 +212,11 @@ impl Lookup {
                 timestamp: -1,
                 leader_epoch: partition.state(|it| it.latest_epoch(self.end.0, view)),
             })),
-            Query::Log(query) => view.offset_for_timestamp(query).map_err(|error| {
-                tracing::error!(
-                    partition = %partition.identity(), error = %ErrorChain(&error),
-                    "cannot find an offset by its timestamp"
-                );
-                error_code::of_read(&error)
-            }),
+            // On a busy partition, the newest record is seldom committed yet.
+            Query::Log(TimestampQuery::MaxTimestamp) => {
+                view.max_timestamp_below(self.end.0).map_err(report)
+            }
+            Query::Log(query) => view.offset_for_timestamp(query).map_err(report),
         };
     }
 

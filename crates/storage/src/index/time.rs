@@ -81,6 +81,14 @@ impl TimeIndex {
         Ok(found.map(|entry| self.decode(entry)))
     }
 
+    /// The last entry whose batch ends below `offset`.
+    pub(crate) fn below_offset(&self, offset: i64) -> Result<Option<TimeEntry>, IoError> {
+        let found = self
+            .file
+            .last_while(|entry| self.decode(*entry).last_offset < offset)?;
+        Ok(found.map(|entry| self.decode(entry)))
+    }
+
     /// The last entry: the largest timestamp of a segment that is not written to any more.
     pub(crate) fn last(&self) -> Result<Option<TimeEntry>, IoError> {
         Ok(self.file.last()?.map(|entry| self.decode(entry)))
