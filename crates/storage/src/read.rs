@@ -8,7 +8,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use odradek_protocol::LeaderEpoch;
+use odradek_protocol::{LeaderEpoch, records::HEADER_LEN};
 
 use crate::{
     disk::DiskFile,
@@ -279,7 +279,7 @@ impl LogView {
                 check_no_hole(segment)?;
                 continue;
             };
-            if is_withheld(&start, upper, segments.end_offset(index, log_end_offset)) {
+            if is_withheld(segment, &start, upper) {
                 break;
             }
             let is_passed = !is_follower
@@ -348,29 +348,51 @@ fn find_start(
         // This follower may have the only sound copy of an earlier batch, so it must catch up.
         return walk.seek(offset);
     }
-    loop {
+    let mut passed = None;
+    let found = loop {
         match walk.next_batch()? {
-            Some(batch) if batch.header.last_offset() < offset => {}
-            found => return Ok(found),
+            Some(batch) if batch.header.last_offset() < offset => passed = Some(batch),
+            found => break found,
         }
+    };
+    // A wrong length or last offset looks like a gap after its batch.
+    if let Some(passed) = passed
+        && found.is_none_or(|it| offset < it.header.base_offset)
+    {
+        verify_crc(segment, &passed)?;
     }
+    Ok(found)
 }
 
-/// Whether a reader must wait for `batch`. One that claims to pass the end of its segment is
-/// corrupt: only its verification starts a repair, so it is not withheld.
-fn is_withheld(batch: &BatchAt, upper_offset: i64, segment_end: i64) -> bool {
+/// A header alone is no reason to skip records or to wait for them. A corrupt batch must come into
+/// a slice or cause an error, because only that starts its repair.
+fn verify_crc(segment: &Segment, batch: &BatchAt) -> Result<(), ReadError> {
+    let positions = batch.position..batch.end_position();
+    BatchWalk::verified_from(segment.log(), positions, 0)?
+        .next_batch()
+        .map(drop)
+}
+
+/// Whether a reader must wait for `batch`.
+fn is_withheld(segment: &Segment, batch: &BatchAt, upper_offset: i64) -> bool {
+    let is_corrupt = || verify_crc(segment, batch).is_err_and(|it| it.is_damage());
     upper_offset <= batch.header.base_offset
-        || (upper_offset..segment_end).contains(&batch.header.last_offset())
+        || (upper_offset <= batch.header.last_offset() && !is_corrupt())
 }
 
-/// Whether this batch, or a later one in its segment, has records.
+/// Whether this batch, or a later one in its segment, may have records.
 fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError> {
-    if start.header.record_count != 0 {
+    // Of the empty batches, only those that replace damage have a body.
+    let is_empty = |batch: &BatchAt| {
+        batch.header.record_count == 0
+            && (batch.header.total_len() == HEADER_LEN || verify_crc(segment, batch).is_ok())
+    };
+    if !is_empty(&start) {
         return Ok(true);
     }
     let mut walk = BatchWalk::headers(segment.log(), start.end_position()..segment.size())?;
     while let Some(batch) = walk.next_batch()? {
-        if batch.header.record_count != 0 {
+        if !is_empty(&batch) {
             return Ok(true);
         }
     }

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
+use std::os::unix::fs::FileExt;
+
 use odradek_protocol::{
     LeaderEpoch,
     records::{BatchHeader, HEADER_LEN},
@@ -9,7 +11,9 @@ use super::*;
 use crate::{
     config::LogConfig,
     log_dir::PreviousStop,
-    test_support::{Place, append, assert_filled, batch, bytes_of, fill_to, read, small_segments},
+    test_support::{
+        NOW_MS, Place, append, assert_filled, batch, bytes_of, fill_to, read, small_segments,
+    },
 };
 
 const ALL: ReadRequest = ReadRequest {
@@ -254,28 +258,66 @@ fn a_corrupt_header_is_an_error_only_for_who_asks_for_it() {
 }
 
 #[test]
-fn a_batch_with_a_raised_last_offset_fails_its_reader_and_is_not_awaited() {
+fn no_flipped_bit_in_a_header_makes_a_consumer_skip_records_or_wait() {
     let place = Place::new(small_segments());
     let mut log = place.open();
-    fill_to(&mut log, 20, 300);
+    for number in 0..12 {
+        append(&mut log, batch(4 * number, 4, 10));
+        if number == 5 {
+            log.roll(NOW_MS).unwrap();
+        }
+    }
+    log.close_clean(0).unwrap();
+    let log = place.open();
+    let mut wrong = Vec::new();
+    // The first batch, one in the middle and the last one, of a closed and of the active segment.
+    for number in [0, 2, 5, 6, 8, 11] {
+        let path = place.file(&format!("{:020}.log", number / 6 * 24));
+        let sound = std::fs::read(&path).unwrap();
+        let file = std::fs::File::options().write(true).open(path).unwrap();
+        let base = 4 * number as i64;
+        for bit in 0..8 * HEADER_LEN {
+            let at = sound.len() / 6 * (number % 6) + bit / 8;
+            file.write_all_at(&[sound[at] ^ (1 << (bit % 8))], at as u64)
+                .unwrap();
+            for (offset, upper_offset) in [(base, base + 4), (base, 48), (base + 3, 48)] {
+                let is_right = match log.view().locate_on_disk(&ReadRequest {
+                    offset,
+                    upper_offset,
+                    ..ALL
+                }) {
+                    Ok(Located::Slice(slice)) => slice
+                        .verified(false)
+                        .map_or_else(|error| error.is_damage(), |it| it.first_offset == base),
+                    Ok(_) => false,
+                    Err(error) => error.is_damage(),
+                };
+                wrong.extend((!is_right).then_some((bit, offset..upper_offset)));
+            }
+            file.write_all_at(&[sound[at]], at as u64).unwrap();
+        }
+    }
+    assert_eq!(wrong, []);
+}
+
+#[test]
+fn a_length_that_covers_the_next_batch_does_not_look_like_a_gap() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    fill_to(&mut log, 10, 59);
     log.close_clean(0).unwrap();
     let log = place.open();
     let path = place.file("00000000000000000000.log");
     let mut bytes = std::fs::read(&path).unwrap();
-    let len = bytes.len() / 20;
-    // The last offset delta of batch 5.
-    bytes[5 * len + 25] = 1;
+    assert_eq!(bytes.len(), 10 * 128);
+    bytes[11] ^= 128;
     std::fs::write(&path, bytes).unwrap();
-    for upper_offset in [10, 20] {
-        let request = ReadRequest {
-            offset: 5,
-            upper_offset,
-            ..ALL
-        };
-        let found = log.view().locate_on_disk(&request);
-        let verified = found.and_then(|it| expect_slice(it).verified(false));
-        assert!(verified.unwrap_err().is_damage());
-    }
+    let request = ReadRequest {
+        offset: 1,
+        upper_offset: 10,
+        ..ALL
+    };
+    assert!(log.view().locate_on_disk(&request).unwrap_err().is_damage());
 }
 
 #[test]
