@@ -14,6 +14,7 @@ use crate::{
     test_support::{
         NOW_MS, Place, append, assert_filled, batch, bytes_of, fill_to, read, small_segments,
     },
+    timestamps::TimestampQuery,
 };
 
 const ALL: ReadRequest = ReadRequest {
@@ -413,5 +414,24 @@ fn the_largest_timestamp_is_found_below_each_bound() {
         let expected = (0..end).rev().max_by_key(|&it| times[it]);
         let found = log.view().max_timestamp_below(end as i64).unwrap();
         assert_eq!(found.map(|it| it.offset as usize), expected, "{end}");
+    }
+}
+
+#[test]
+fn a_search_by_time_does_not_pass_a_batch_with_a_corrupt_timestamp() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    fill_to(&mut log, 10, 100);
+    let path = place.file("00000000000000000000.log");
+    let sound = std::fs::read(&path).unwrap();
+    // The base timestamp and the largest timestamp of batch 5.
+    for bit in 8 * 27..8 * 43 {
+        let mut bytes = sound.clone();
+        bytes[sound.len() / 2 + bit / 8] ^= 1 << (bit % 8);
+        std::fs::write(&path, bytes).unwrap();
+        let found = log
+            .view()
+            .offset_for_timestamp(TimestampQuery::AtOrAfter(NOW_MS + 5));
+        assert_eq!(found.unwrap().unwrap().offset, 5, "bit {bit}");
     }
 }

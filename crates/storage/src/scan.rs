@@ -153,6 +153,17 @@ impl BatchWalk {
         RecordBatch::parse(&Bytes::copy_from_slice(bytes)).map_err(|error| self.corrupt(error))
     }
 
+    /// Verifies a batch that a header walk has just returned.
+    pub(crate) fn has_right_crc(&mut self, batch: &BatchAt) -> Result<bool, ReadError> {
+        self.back_to(batch);
+        let verified = self.verify_crc(&batch.header);
+        self.move_to(batch.end_position());
+        match verified {
+            Err(ReadError::Corrupt { .. }) => Ok(false),
+            verified => verified.map(|()| true),
+        }
+    }
+
     /// Tries every position from the current one, and returns the first valid batch that `fits`.
     pub(crate) fn search(
         &mut self,

@@ -7,11 +7,7 @@ use odradek_protocol::{
 };
 
 use crate::{
-    error::ReadError,
-    index::time::TimeEntry,
-    read::LogView,
-    scan::{BatchAt, BatchWalk},
-    segment::Segment,
+    error::ReadError, index::time::TimeEntry, read::LogView, scan::BatchAt, segment::Segment,
     verify::check_no_hole,
 };
 
@@ -88,10 +84,9 @@ impl LogView {
             }
         }
         let (segment, largest) = newest;
-        let walk = segment.walk_to(largest.last_offset)?;
         first_record(
             segment,
-            walk,
+            largest.last_offset,
             largest.timestamp,
             Offset(segment.base_offset()),
         )
@@ -109,8 +104,7 @@ impl LogView {
             let from_offset = before.map_or(log_start_offset, |entry| {
                 log_start_offset.max(entry.last_offset)
             });
-            let walk = segment.walk_to(from_offset)?;
-            let found = first_record(segment, walk, timestamp, Offset(log_start_offset))?;
+            let found = first_record(segment, from_offset, timestamp, Offset(log_start_offset))?;
             // This segment's matching record may be below the log start offset.
             if let Some(first) = found {
                 if first.offset == segment.base_offset() && log_start_offset < first.offset {
@@ -155,20 +149,33 @@ fn largest_below(segment: &Segment, end: i64) -> Result<TimeEntry, ReadError> {
     Ok(largest)
 }
 
-/// The first record of `walk` that is at or above `offset_min` and whose timestamp is at least
-/// `timestamp`.
+/// The first record that is at or above `offset_min` and whose timestamp is at least `timestamp`.
+/// The time index says that no batch below `from` has one.
+///
+/// A corrupt batch may have that record, so the search ends there. The fetch starts its repair.
 fn first_record(
     segment: &Segment,
-    mut walk: BatchWalk,
+    from: i64,
     timestamp: i64,
     offset_min: Offset,
 ) -> Result<Option<TimestampOffset>, ReadError> {
-    while let Some(batch) = walk.next_batch()? {
-        let header = &batch.header;
-        if header.max_timestamp < timestamp || header.last_offset() < offset_min.0 {
+    let mut walk = segment.walk_to(from)?;
+    while let Some(at) = walk.next_batch()? {
+        let header = &at.header;
+        if header.last_offset() < offset_min.0 {
             continue;
         }
-        let found = record_in(&read_batch(segment, &batch)?, timestamp, offset_min);
+        if from <= header.last_offset() && !walk.has_right_crc(&at)? {
+            return Ok(Some(TimestampOffset {
+                offset: header.base_offset.max(offset_min.0),
+                timestamp,
+                leader_epoch: LeaderEpoch::from_wire(header.partition_leader_epoch),
+            }));
+        }
+        if header.max_timestamp < timestamp {
+            continue;
+        }
+        let found = record_in(&read_batch(segment, &at)?, timestamp, offset_min);
         if found.is_some() {
             return Ok(found);
         }
