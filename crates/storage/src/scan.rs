@@ -242,7 +242,7 @@ impl BatchWalk {
     fn verify_crc(&mut self, header: &BatchHeader) -> Result<(), ReadError> {
         let end = self.position + header.total_len() as u64;
         let mut at = self.position + CRC_COVERS_FROM;
-        let mut computed = 0;
+        let mut crc = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
         while at < end {
             let bytes = self.bytes_at(at..at + 1, WINDOW_BYTES)?;
             let piece = bytes.get(..(end - at) as usize).unwrap_or(bytes);
@@ -251,9 +251,10 @@ impl BatchWalk {
                 let needed = header.total_len();
                 return Err(self.corrupt(BatchError::Incomplete { needed, available }));
             }
-            computed = crc32c::crc32c_append(computed, piece);
+            crc.update(piece);
             at += piece.len() as u64;
         }
+        let computed = crc.finalize() as u32;
         if computed == header.crc {
             Ok(())
         } else {
