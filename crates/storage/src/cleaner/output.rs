@@ -68,15 +68,22 @@ impl Output {
         Ok(())
     }
 
+    /// Hands the bytes to the disk at once, and waits for the earlier ones. Otherwise the final
+    /// sync would put the whole segment into the disk's queue, ahead of all other writers.
     fn write(&mut self) -> Result<(), IoError> {
-        if !self.buffer.is_empty() {
-            self.file
-                .write_all_at(&mut [IoSlice::new(&self.buffer)], self.written)
-                .map_err(|source| self.segment.error("append to", source))?;
-            self.written += self.buffer.len() as u64;
-            self.buffer.clear();
+        if self.buffer.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let start = self.written;
+        self.file
+            .write_all_at(&mut [IoSlice::new(&self.buffer)], start)
+            .map_err(|source| self.segment.error("append to", source))?;
+        self.written += self.buffer.len() as u64;
+        self.buffer.clear();
+        self.file.start_writeback(start..self.written);
+        self.file
+            .await_writeback(0..start)
+            .map_err(|source| self.segment.error("write back", source))
     }
 
     /// Completes the files of a segment that ends at `end_offset`, and makes their content durable.
