@@ -8,6 +8,9 @@
 //! for followers under load: new records arrive all the time, so these followers never have all
 //! records. A relayed follower is also behind by the uploads in flight, so for it the age of the
 //! first record that it lacks counts too.
+//!
+//! A follower with a slow disk is always several fetches behind. It stays in the ISR as long as it
+//! reaches the log end of an earlier fetch in time. To join, it must keep up in the first two ways.
 
 use std::time::Duration;
 
@@ -80,6 +83,8 @@ pub(crate) struct Follower {
     log: Option<FollowerLog>,
     broker_epoch: Option<u64>,
     last_fetch: Option<LastFetch>,
+    /// An earlier fetch of an in-sync follower that still lacks records from before it.
+    unreached: Option<LastFetch>,
     /// When the follower's log end last changed; at first, when the leader learned of the follower.
     moved_at: Instant,
     /// When the follower last had all records; `None` if it never had them in this leader epoch.
@@ -108,6 +113,7 @@ impl Follower {
             log: None,
             broker_epoch: None,
             last_fetch: None,
+            unreached: None,
             moved_at: now,
             complete_at: replica.in_sync.then_some(now),
             keeps_up: false,
@@ -136,6 +142,12 @@ impl Follower {
             self.complete_at = self.complete_at.max(complete_at);
             self.keeps_up = true;
             self.has_left = false;
+            self.unreached = None;
+        } else if self.replica.in_sync {
+            if let Some(reached) = self.unreached.take_if(|it| it.leader_log_end <= log.end) {
+                self.was_complete_at(reached.at);
+            }
+            self.unreached = self.unreached.or(self.last_fetch);
         }
         let lacked = |last: LastFetch| log.end < last.leader_log_end;
         let is_repeat = self.log_end() == Some(log.end) && self.last_fetch.is_some_and(lacked);
@@ -151,7 +163,7 @@ impl Follower {
         });
     }
 
-    /// Keeps a relayed follower in sync. One that is catching up gets its records directly.
+    /// Keeps a relayed or slow follower in sync. It does not help one that is catching up.
     pub(crate) fn was_complete_at(&mut self, at: Instant) {
         self.complete_at = self.complete_at.map(|known| known.max(at));
     }
@@ -160,6 +172,7 @@ impl Follower {
     pub(crate) const fn forget_log(&mut self) {
         self.log = None;
         self.last_fetch = None;
+        self.unreached = None;
         self.complete_at = None;
         self.keeps_up = false;
     }
@@ -243,6 +256,7 @@ impl Follower {
             return Self {
                 replica,
                 last_fetch: None,
+                unreached: None,
                 complete_at: None,
                 keeps_up: false,
                 has_left: true,
@@ -298,6 +312,21 @@ mod tests {
         }
         follower.check_lag(1000, start + seconds(100), LAG_MAX);
         assert!(follower.keeps_up);
+    }
+
+    #[test]
+    fn a_follower_that_stays_five_fetches_behind_stays_in_sync_but_cannot_join() {
+        for in_sync in [true, false] {
+            let start = Instant::now();
+            let mut follower = follower(in_sync, start);
+            for round in 0..100_u64 {
+                let end = 10 * round as i64;
+                let now = start + seconds(round);
+                follower.fetched(to(end), None, end + 50, now);
+                follower.check_lag(end + 50, now, LAG_MAX);
+                assert_eq!(follower.keeps_up, in_sync);
+            }
+        }
     }
 
     #[test]
