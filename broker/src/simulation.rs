@@ -56,6 +56,8 @@ pub struct SimulatedMachine {
     pub disk: Arc<dyn Disk>,
     /// The delays of blocking work on partition logs.
     pub log_delays: Delays,
+    /// The same for writeback and background flushes, which wait for the device.
+    pub flush_delays: Delays,
     /// The delays of blocking work on the metadata log.
     pub metadata_delays: Delays,
     /// The seed for ids and for the random choices of the metadata quorum.
@@ -168,6 +170,7 @@ impl From<SimulatedMachine> for Machine {
             random: Random::Seeded(Arc::new(Mutex::new(random))),
             threads: Threads::Tasks {
                 logs: machine.log_delays,
+                flushes: machine.flush_delays,
                 metadata: machine.metadata_delays,
             },
             network: machine.network,
@@ -246,6 +249,13 @@ impl SimulatedBroker {
             controllers,
             runtime: tokio::runtime::Handle::current(),
         })
+    }
+
+    /// Whether the broker reports that producers keep waiting for its disk.
+    pub fn is_disk_slow(&self) -> bool {
+        let _clock = self.runtime.enter();
+        let speed = self.node.services.replicas.disk_speed();
+        speed.slow_for_ms.is_some()
     }
 
     /// The offsets of every partition whose log is open.

@@ -306,7 +306,8 @@ impl DiskPool {
         &self.reserved[work as usize]
     }
 
-    const fn has_real_threads(&self) -> bool {
+    /// `false` in the simulation, where a job must not sleep.
+    pub(crate) const fn has_real_threads(&self) -> bool {
         matches!(self.source, Threads::System)
     }
 
@@ -331,8 +332,9 @@ impl DiskPool {
                 self.threads.lock().push(thread);
             }
             #[cfg(feature = "simulation")]
-            Threads::Tasks { logs, .. } => {
-                let delays = logs.clone();
+            Threads::Tasks { logs, flushes, .. } => {
+                let is_for_flushes = Arc::ptr_eq(&queue, self.queue(Work::Flush));
+                let delays = if is_for_flushes { flushes } else { logs }.clone();
                 tokio::spawn(async move { queue.work_as_task(delays).await });
             }
         }

@@ -15,6 +15,8 @@ pub(crate) enum Threads {
     Tasks {
         /// For partitions.
         logs: odradek_quorum::simulation::Delays,
+        /// For their writeback and their background flushes.
+        flushes: odradek_quorum::simulation::Delays,
         /// For the metadata log.
         metadata: odradek_quorum::simulation::Delays,
     },

@@ -293,6 +293,7 @@ impl Observed {
             reserve_bytes,
             produces_refused,
             failure: self.dir.health().offline().map(|it| self.shown(it)),
+            speed: Some(self.services.replicas.disk_speed()),
         }
     }
 

@@ -87,8 +87,9 @@ fn of_compaction(replicas: &Replicas) -> [Gauge; 6] {
     ]
 }
 
-fn of_disk(replicas: &Replicas) -> [Gauge; 7] {
+fn of_disk(replicas: &Replicas) -> [Gauge; 9] {
     let space = replicas.space().report();
+    let speed = replicas.disk_speed();
     [
         Gauge {
             name: "odradek_log_corrupt_replicas",
@@ -122,7 +123,17 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 7] {
         Gauge {
             name: "odradek_storage_writeback_backlog_bytes",
             help: "Bytes of records that wait for the disk. It grows while the disk is too slow",
-            value: replicas.services.unflushed.backlog(),
+            value: replicas.services.flow.backlog_bytes(),
+        },
+        Gauge {
+            name: "odradek_storage_disk_slow",
+            help: "1 while producers keep waiting for this broker's disk, as leader or as follower",
+            value: u64::from(speed.slow_for_ms.is_some()),
+        },
+        Gauge {
+            name: "odradek_storage_disk_bytes_per_second",
+            help: "The rate at which the disk last wrote records while it had work; 0 if unknown",
+            value: speed.bytes_per_second.unwrap_or(0),
         },
         Gauge {
             name: "odradek_storage_journal_bytes",

@@ -7,7 +7,7 @@
 //! The other modules:
 //! - [`manager`]: starts, runs and stops the other modules.
 //! - [`apply`]: creates, deletes and configures partitions as the metadata says.
-//! - [`background`]: flushes, compaction, retention.
+//! - [`background`]: flushes, compaction, retention. [`flow`]: shares the disk among its writers.
 //! - [`replication`]: copies partitions that other brokers lead, and keeps the in-sync sets up to
 //!   date.
 //! - [`checkpoints`]: the offsets that the next start reads. [`log_dirs`]: the directory of the
@@ -32,6 +32,7 @@ pub(crate) mod cuts;
 mod deletions;
 #[cfg(test)]
 mod fault_tests;
+mod flow;
 mod gauges;
 #[cfg(test)]
 mod leadership_tests;
@@ -64,6 +65,7 @@ pub(crate) use apply::inventory::Incarnation;
 pub(crate) use apply::tiered_strays::tiered_strays;
 pub(crate) use catalog::PartitionError;
 pub(crate) use deletions::DeletedTopic;
+pub(crate) use flow::WriterKind;
 pub(crate) use gauges::gauges;
 pub(crate) use log_dirs::Logs;
 pub(crate) use loss_reports::report_losses;

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_admin_api::broker::DiskSpeed;
 use odradek_config::{Config, dynamic::LiveConfig};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, health::LogHealth, resignation::ResigningLog};
@@ -32,6 +33,7 @@ use super::{
     checkpoints::CheckpointWriter,
     cold_cache::ColdCache,
     deletions::Deletions,
+    flow::{Flow, writeback::Writeback},
     log_dirs::Logs,
     lost_leaders::LostLeaders,
     partition::{
@@ -42,7 +44,6 @@ use super::{
         outbox::Outbox,
         record_deletion::{DeleteBelow, DeleteRecordsError},
         space::DiskSpace,
-        unflushed::Unflushed,
     },
 };
 use crate::{
@@ -96,7 +97,6 @@ impl Drop for Replicas {
         drop(self.services.to_follow.take());
         drop(self.services.isr_due.take());
         drop(self.services.outbox.due.take());
-        self.services.unflushed.forget_parked();
     }
 }
 
@@ -109,7 +109,8 @@ impl Replicas {
         clock: Clock,
         metrics: Arc<Metrics>,
     ) -> Self {
-        let unflushed = Arc::new(Unflushed::new(config.storage.flush_bytes));
+        let flow = Arc::new(Flow::new(config.storage.flush_bytes));
+        let writeback = Arc::new(Writeback::new(Arc::clone(&flow), Arc::clone(&pool)));
         let space = Arc::new(DiskSpace::new(&logs.dir, config.storage.min_free_bytes));
         let live_config = LiveConfig::new(Arc::clone(&config));
         Self {
@@ -120,8 +121,11 @@ impl Replicas {
                 pool,
                 clock: clock.clone(),
                 metrics,
-                unflushed,
-                writeback: Arc::default(),
+                flow,
+                writeback,
+                parked: Arc::default(),
+                wakeups: Arc::default(),
+                flush_deadlines: Arc::default(),
                 journal: Arc::new(JournalSyncs::new(Arc::clone(&logs.context.journal))),
                 space,
                 copy_limits: Arc::new(CopyLimits::new(&config.replication)),
@@ -293,7 +297,16 @@ impl Replicas {
 
     /// Bytes appended and not flushed, over all partitions.
     pub(super) fn unflushed_bytes(&self) -> u64 {
-        self.services.unflushed.bytes()
+        self.services.flow.unflushed_bytes()
+    }
+
+    /// Whether the disk keeps up with the writes.
+    pub(crate) fn disk_speed(&self) -> DiskSpeed {
+        let flow = &self.services.flow;
+        DiskSpeed {
+            bytes_per_second: flow.rate(),
+            slow_for_ms: flow.slow_for().map(|it| it.as_millis() as u64),
+        }
     }
 
     /// How much there is to compact.

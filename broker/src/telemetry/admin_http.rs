@@ -254,6 +254,7 @@ mod tests {
                 reserve_bytes: 2,
                 produces_refused: true,
                 failure: None,
+                speed: None,
             },
             metadata_log_failure: None,
             deletion_by_age_suspended: None,

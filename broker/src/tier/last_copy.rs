@@ -29,7 +29,7 @@ use super::{
     problems::{TierError, Work},
     stored::Blocks,
 };
-use crate::replica::{Partition, cuts::compact_again_from};
+use crate::replica::{Partition, WriterKind, cuts::compact_again_from};
 
 /// The repair of one log. Compaction leaves the log alone meanwhile.
 struct Repair<'a> {
@@ -219,6 +219,8 @@ impl Repair<'_> {
                 resumes_at = block.offsets.start;
                 break;
             }
+            let bytes = block.bytes.len();
+            self.partition.until_turn(WriterKind::Restore, bytes).await;
             let mut batches = self.batches(block.bytes);
             batches.retain(|it| (next + 1..=room.end).contains(&it.header().next_offset()));
             transactions.note_all(&batches);

@@ -74,6 +74,18 @@ pub struct StorageStatus {
     pub produces_refused: bool,
     /// The failure of the log directory, if it has failed. Only a restart can end it.
     pub failure: Option<String>,
+    /// Whether the disk keeps up with the writes. `None` from a broker that does not measure this.
+    pub speed: Option<DiskSpeed>,
+}
+
+/// Whether a disk keeps up with the writes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskSpeed {
+    /// The rate at which the disk last wrote records while it had work. `None` until it is known.
+    pub bytes_per_second: Option<u64>,
+    /// How long producers have kept waiting for this disk, in ms. `None` while it keeps up.
+    pub slow_for_ms: Option<u64>,
 }
 
 /// One listener.

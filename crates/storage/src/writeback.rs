@@ -43,6 +43,21 @@ impl DirtyRange {
         u64::from(self.positions.end - self.positions.start)
     }
 
+    /// Shortens the range to about `bytes`, and returns the rest, if there is any.
+    pub fn split_off(&mut self, bytes: u64) -> Option<Self> {
+        let kept = u32::try_from(bytes.next_multiple_of(ALIGNMENT_BYTES.into())).ok()?;
+        let end = self
+            .positions
+            .start
+            .checked_add(kept.max(ALIGNMENT_BYTES))?;
+        let rest = (end < self.positions.end).then(|| Self {
+            positions: end..self.positions.end,
+            ..self.clone()
+        })?;
+        self.positions.end = end;
+        Some(rest)
+    }
+
     /// Hands the range to the disk. Blocks while the disk's queue is full.
     pub fn start(&self) {
         let segment = self.segment.upgrade();
@@ -119,5 +134,18 @@ mod tests {
         }
         assert_eq!(ranges, [0..1, 1..3, 3..4, 0..1]);
         assert!(log.view().has_unflushed());
+    }
+
+    #[test]
+    fn a_range_splits_only_between_aligned_parts() {
+        let place = Place::new(LogConfig::default());
+        let requests = [request(batch(0, 1, 800_000))];
+        let mut dirty = place.open().append_group(&requests, from_client()).dirty;
+        let mut first = dirty.pop().unwrap();
+        assert!(first.split_off(700_000).is_none() && first.split_off(1 << 40).is_none());
+        let mut rest = first.split_off(0).unwrap();
+        assert!(rest.split_off(300_000).is_none());
+        assert_eq!(first.positions, 0..1 << 18);
+        assert_eq!(rest.positions, 1 << 18..3 << 18);
     }
 }

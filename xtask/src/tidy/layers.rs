@@ -43,7 +43,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "checkpoints",
             "catalog deletions",
             "partition",
-            "log_dirs backlog cold_cache lost_leaders",
+            "log_dirs backlog cold_cache flow lost_leaders",
         ],
     ),
     (

@@ -148,6 +148,61 @@ async fn a_full_disk_delays_no_commit_and_leads_nothing() {
     assert_eq!(in_sync(&cluster), [2]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_whose_disk_is_behind_delays_only_the_commits_of_the_heavy_topic() {
+    const FLUSH_BYTES: u64 = 8_000_000;
+    let config = format!("log.recovery.flush.bytes={FLUSH_BYTES}\nreplica.lag.time.max.ms=3600000");
+    let cluster = Cluster::start(&config).await;
+    cluster.create("t", &ALL, &[]).await;
+    let others = [("light", 1), ("led", 3), ("__consumer_offsets", 1)];
+    for (topic, leader) in others {
+        cluster.create(topic, &[leader, 2, 4 - leader], &[]).await;
+    }
+    cluster.disk(3).hold_syncs(true);
+    let heavy = cluster.replica(1, "t");
+    let value = "x".repeat(100_000);
+    for _ in 0..200 {
+        enqueue(&heavy, records(&[&value])).await.unwrap().unwrap();
+    }
+    let unflushed = || cluster.replica(3, "t").view().unflushed_bytes();
+    until(|| 2 * FLUSH_BYTES - FLUSH_BYTES / 8 <= unflushed()).await;
+    for (topic, leader) in others {
+        for _ in 0..10 {
+            produce_soon(&cluster.replica(leader, topic), "a").await;
+        }
+    }
+    assert!(unflushed() < 2 * FLUSH_BYTES && heavy.high_watermark() < 200);
+
+    cluster.disk(3).hold_syncs(false);
+    assert_eq!(produce_soon(&heavy, "last").await, 200);
+    assert_eq!(in_sync(&cluster), ALL);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_sync_on_a_follower_delays_no_commit_of_another_topic() {
+    let cluster = Cluster::start("replica.lag.time.max.ms=3600000\nlog.journal.bytes=0").await;
+    cluster.create("t", &ALL, &[("flush.messages", "1")]).await;
+    cluster.create("other", &ALL, &[]).await;
+    let synced = cluster.replica(1, "t");
+    produce_soon(&synced, "a").await;
+    cluster.disk(3).hold_syncs(true);
+    enqueue(&synced, records(&["b"])).await.unwrap().unwrap();
+    until(|| cluster.disk(3).waiting_syncs() == 1).await;
+    for _ in 0..3 {
+        produce_soon(&cluster.replica(1, "other"), "a").await;
+    }
+    // A change of the metadata may hand the partition to a fetcher at any time.
+    cluster.replica(3, "t").follow();
+    for _ in 0..3 {
+        produce_soon(&cluster.replica(1, "other"), "a").await;
+    }
+    assert_eq!(synced.high_watermark(), 1, "3 has not synced the record");
+
+    cluster.disk(3).hold_syncs(false);
+    assert_eq!(produce_soon(&synced, "c").await, 2);
+    assert_eq!(in_sync(&cluster), ALL);
+}
+
 /// A hanging disk reports no error. Writes to it just block.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {

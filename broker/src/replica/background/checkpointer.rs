@@ -8,7 +8,7 @@ use odradek_storage::checkpoint::Checkpoint;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::replica::{partition::unflushed::Wake, replicas::Replicas};
+use crate::replica::{partition::wakeups::Wake, replicas::Replicas};
 
 /// The shortest time between two writes of the recovery points. Rounds of flushes can be far more
 /// frequent, and the file lists every partition.
@@ -16,14 +16,15 @@ const RECOVERY_POINT_PAUSE: Duration = Duration::from_millis(250);
 
 /// Writes checkpoints until `shutdown`. The manager writes all files when it stops.
 pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
-    let (unflushed, config) = (&replicas.services.unflushed, &replicas.config.storage);
+    let wakeups = &replicas.services.wakeups;
+    let config = &replicas.config.storage;
     let at_interval = |checkpoint, reason, interval| async move {
         let due = || async move {
-            unflushed.wait_for(reason).await;
+            wakeups.wait_for(reason).await;
             sleep(interval).await;
         };
         while shutdown.run_until_cancelled(due()).await.is_some() {
-            unflushed.listen_again();
+            wakeups.listen_again();
             replicas.checkpoint(checkpoint).await;
         }
     };
@@ -38,7 +39,7 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
         config.log_start_checkpoint_interval,
     );
     let recovery_points = async {
-        let flushed = || unflushed.wait_for(Wake::RecoveryPoints);
+        let flushed = || wakeups.wait_for(Wake::RecoveryPoints);
         while shutdown.run_until_cancelled(flushed()).await.is_some() {
             replicas.checkpoint(Checkpoint::RecoveryPoint).await;
             let pause = sleep(RECOVERY_POINT_PAUSE.min(config.flush_interval));

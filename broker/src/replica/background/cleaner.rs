@@ -33,6 +33,7 @@ use uuid::Uuid;
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{
+        flow::WriterKind,
         partition::{Partition, cleaning::Progress},
         replicas::Replicas,
     },
@@ -256,8 +257,8 @@ fn metrics(replicas: &Replicas) -> &Metrics {
     &replicas.services.metrics
 }
 
-/// Keeps a compaction below `log.cleaner.io.max.bytes.per.second`. Stops the compaction at a
-/// shutdown, or when the log is deleted or truncated.
+/// Keeps a compaction below `log.cleaner.io.max.bytes.per.second`, and within its share of a slow
+/// disk. Stops the compaction at a shutdown, or when the log is deleted or truncated.
 struct Throttle<'a> {
     replicas: &'a Replicas,
     partition: &'a Partition,
@@ -287,12 +288,18 @@ impl Supervisor for Throttle<'_> {
     fn may_go_on(&mut self, bytes: u64) -> bool {
         self.bytes += bytes;
         let due = self.due();
+        let services = &self.replicas.services;
+        // The tasks that stand for threads in the simulation cannot sleep.
+        let asks = services.flow.is_pacing() && services.pool.has_real_threads();
+        let writer = self.partition.writer(WriterKind::Cleaner);
+        let turn = asks.then(|| services.flow.reserve(writer, bytes));
         while !self.must_stop() {
-            let early = due.saturating_sub(self.began.elapsed());
-            if early < NAP {
-                return true;
+            let is_early = NAP <= due.saturating_sub(self.began.elapsed());
+            let for_disk = || services.flow.pause(turn?);
+            match is_early.then_some(NAP).or_else(for_disk) {
+                Some(pause) => thread::sleep(pause),
+                None => return true,
             }
-            thread::sleep(NAP);
         }
         false
     }

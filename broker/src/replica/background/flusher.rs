@@ -1,9 +1,10 @@
 //! The background flusher: it flushes every partition at least once per interval, so that a start
 //! after a crash has little to read. It begins earlier when too many bytes or files are unflushed.
 //!
-//! Partitions are flushed in parallel, the largest first. The flusher sleeps while nothing is
-//! appended: [`Unflushed`](crate::replica::partition::unflushed) wakes it at the next append. A
-//! round over all partitions also frees the journal.
+//! Partitions are flushed the largest first, and with as few at a time as the round's schedule
+//! allows: each running flush delays the journal's syncs and the reads of appends. A round over all
+//! partitions also frees the journal. The flusher sleeps while nothing is appended, and the next
+//! append [wakes](crate::replica::partition::wakeups) it.
 //!
 //! After a failed flush the log engine takes the log directory offline, and the flusher does not
 //! try again.
@@ -19,7 +20,7 @@ use crate::{
     diagnostics::error_chain::ErrorChain,
     disk::Work,
     replica::{
-        partition::{Partition, unflushed::Wake},
+        partition::{Partition, wakeups::Wake},
         replicas::Replicas,
     },
 };
@@ -33,11 +34,11 @@ const CHECKPOINT_BYTES: u64 = 64 << 20;
 /// belong to a flush that a writer runs.
 const ROUND_PAUSE: Duration = Duration::from_millis(2);
 
-/// A round begins with this many flushes at a time. After the writeback they are usually short.
-const RUNNING_MIN: usize = 4;
+/// A round should take at most this long, or a third of the flush interval.
+const ROUND: Duration = Duration::from_secs(5);
 
-/// A round runs one more flush at a time whenever it has lasted this much longer.
-const WIDEN_EVERY: Duration = Duration::from_millis(200);
+/// A round compares its progress with its schedule at least this often.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Flushes until `shutdown`. The manager flushes the rest when it stops.
 pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
@@ -48,29 +49,31 @@ pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &Cancell
 }
 
 async fn run_rounds(replicas: &Replicas, shutdown: &CancellationToken) {
-    let (unflushed, config) = (&replicas.services.unflushed, &replicas.config.storage);
+    let flow = &replicas.services.flow;
+    let wakeups = &replicas.services.wakeups;
+    let config = &replicas.config.storage;
     let (files, journal) = (&replicas.logs.context.files, &replicas.logs.context.journal);
-    let (mut deadline, mut is_due) = (None, false);
+    let mut deadline = None;
     loop {
+        let mut is_due = false;
         tokio::select! {
             biased; // Constant load must not postpone the interval.
             () = shutdown.cancelled() => return,
             () = at(deadline) => {
-                (deadline, is_due) = (None, true);
-                unflushed.listen_again();
+                deadline = None;
+                is_due = true;
+                wakeups.listen_again();
             }
-            () = unflushed.wait_for(Wake::FlushLater) => {
+            () = wakeups.wait_for(Wake::FlushLater) => {
                 deadline.get_or_insert_with(|| Instant::now() + config.flush_interval);
             }
-            () = unflushed.wait_for(Wake::FlushNow) => {}
-            () = sleep(ROUND_PAUSE), if is_due || unflushed.are_many() => {}
+            () = wakeups.wait_for(Wake::FlushNow) => {}
+            () = sleep(ROUND_PAUSE), if flow.needs_flush() => {}
         }
-        let may_flush = !unflushed.is_disk_behind();
-        if files.needs_flush() || journal.needs_checkpoint() || is_due && may_flush {
-            is_due = false;
+        if is_due || files.needs_flush() || journal.needs_checkpoint() {
             flush_all(replicas, shutdown).await;
-        } else if unflushed.are_many() && may_flush {
-            flush_largest(replicas, config.flush_bytes / 4, shutdown).await;
+        } else if flow.needs_flush() && !flow.should_flush_wait() {
+            flush_largest(replicas, flow.flush_bytes() / 4, shutdown).await;
         }
     }
 }
@@ -93,7 +96,7 @@ async fn flush_all(replicas: &Replicas, shutdown: &CancellationToken) {
 
 /// Flushes each partition when its `flush.ms` has passed.
 async fn keep_deadlines(replicas: &Replicas, shutdown: &CancellationToken) {
-    let unflushed = &replicas.services.unflushed;
+    let deadlines = &replicas.services.flush_deadlines;
     let running_max = replicas.services.pool.threads_max(Work::Flush);
     let mut running = FuturesUnordered::new();
     loop {
@@ -101,11 +104,11 @@ async fn keep_deadlines(replicas: &Replicas, shutdown: &CancellationToken) {
             biased; // Shutdown first.
             () = shutdown.cancelled() => break,
             Some(()) = running.next() => {}
-            () = at(unflushed.first_due()), if running.len() < running_max => {
-                let due = unflushed.take_due(Instant::now()).and_then(|it| it.upgrade());
+            () = at(deadlines.first()), if running.len() < running_max => {
+                let due = deadlines.take_due(Instant::now()).and_then(|it| it.upgrade());
                 running.extend(due.map(|partition| flush(replicas, partition)));
             }
-            () = unflushed.wait_for(Wake::Deadline) => {}
+            () = deadlines.added() => {}
         }
     }
     running.count().await;
@@ -114,46 +117,64 @@ async fn keep_deadlines(replicas: &Replicas, shutdown: &CancellationToken) {
 /// Flushes the partitions with new records, except for the smallest ones, which together have
 /// fewer than `spared_bytes`.
 async fn flush_largest(replicas: &Replicas, spared_bytes: u64, shutdown: &CancellationToken) {
-    let unflushed = &replicas.services.unflushed;
+    let flow = &replicas.services.flow;
     let dirty = replicas.online().into_iter().filter(|it| it.needs_flush());
     let mut dirty: Vec<_> = dirty.map(|it| (it.bytes_to_flush(), it)).collect();
     dirty.sort_by_key(|(bytes, _)| Reverse(*bytes));
     let mut left: u64 = dirty.iter().map(|(bytes, _)| bytes).sum();
-    let (began, threads) = (
-        Instant::now(),
-        replicas.services.pool.threads_max(Work::Flush),
-    );
-    let running_max = || {
-        if unflushed.is_flush_urgent() || replicas.logs.context.files.needs_flush() {
-            return threads;
-        }
-        let more = began.elapsed().as_millis() / WIDEN_EVERY.as_millis();
-        threads.min(RUNNING_MIN + more as usize)
-    };
-    let (mut running, mut checkpointed) = (FuturesUnordered::new(), unflushed.flushed());
+    let began = Instant::now();
+    let count = dirty.len();
+    let mut running = FuturesUnordered::new();
+    let mut checkpointed = flow.flushed_bytes();
+    let mut round_bytes = 0;
+    let mut round_partitions = 0;
     for (bytes, partition) in dirty {
         if left < spared_bytes || shutdown.is_cancelled() {
             break;
         }
         left -= bytes;
+        round_bytes += bytes;
+        round_partitions += 1;
         running.push(flush(replicas, partition));
-        while running_max() <= running.len() {
-            let _ = timeout(WIDEN_EVERY, running.next()).await;
+        loop {
+            let done = round_partitions - running.len();
+            if running.len() < running_max(replicas, began, count, done) {
+                break;
+            }
+            let _ = timeout(LOOK_EVERY, running.next()).await;
             ask_for_checkpoint(replicas, &mut checkpointed);
         }
     }
     while running.next().await.is_some() {
         ask_for_checkpoint(replicas, &mut checkpointed);
     }
-    unflushed.wake(Wake::RecoveryPoints);
+    flow.flushed_round(round_bytes, round_partitions as u64, began.elapsed());
+    replicas.services.wakeups.wake(Wake::RecoveryPoints);
+}
+
+/// How many flushes may run at a time in a round of `count` partitions, of which `done` are done:
+/// one, and one more for each that is late. All threads help if appends are about to wait.
+fn running_max(replicas: &Replicas, began: Instant, count: usize, done: usize) -> usize {
+    let config = &replicas.config.storage;
+    let context = &replicas.logs.context;
+    let threads = replicas.services.pool.threads_max(Work::Flush);
+    let is_journal_full = config.journal_bytes / 4 * 3 < context.journal.used_bytes();
+    if is_journal_full || context.files.needs_flush() {
+        return threads;
+    }
+    let schedule = ROUND.min(config.flush_interval / 3);
+    let due = count as f64 * began.elapsed().div_duration_f64(schedule);
+    let late = (due as usize).saturating_sub(done);
+    let pressed = threads as f64 * replicas.services.flow.flush_pressure();
+    late.max(pressed as usize).saturating_add(1).min(threads)
 }
 
 /// Has the recovery points written, if enough was flushed since the count was `checkpointed`.
 fn ask_for_checkpoint(replicas: &Replicas, checkpointed: &mut u64) {
-    let unflushed = &replicas.services.unflushed;
-    if *checkpointed + CHECKPOINT_BYTES <= unflushed.flushed() {
-        *checkpointed = unflushed.flushed();
-        unflushed.wake(Wake::RecoveryPoints);
+    let flow = &replicas.services.flow;
+    if *checkpointed + CHECKPOINT_BYTES <= flow.flushed_bytes() {
+        *checkpointed = flow.flushed_bytes();
+        replicas.services.wakeups.wake(Wake::RecoveryPoints);
     }
 }
 

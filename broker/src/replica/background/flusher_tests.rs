@@ -112,7 +112,9 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
     let _running = broker.run();
     broker.disk.hold_syncs(true);
     let value = "x".repeat(1000);
-    let unflushed = &broker.replicas().services.unflushed;
+    let services = &broker.replicas().services;
+    // The only busy topic leaves a sixteenth of the room to others. It may be one batch ahead.
+    let bound = 2 * FLUSH_BYTES - FLUSH_BYTES / 8;
     let mut waiting = None;
     for number in 0..100 {
         let mut reply = enqueue(&broker.partition("t", number % 2), records(&[&value]));
@@ -120,7 +122,7 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
         let mut answered = false;
         until(|| {
             answered = reply.try_recv().is_ok_and(|appended| appended.is_ok());
-            answered || unflushed.parked() == 1
+            answered || bound <= services.flow.unflushed_bytes() && services.parked.count() == 1
         })
         .await;
         if !answered {
@@ -128,17 +130,19 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
             break;
         }
     }
-    let bytes = unflushed.bytes();
-    // The only busy topic leaves a sixteenth of the room to others.
-    let bound = 2 * FLUSH_BYTES - FLUSH_BYTES / 8;
-    assert!((bound..bound + 1100).contains(&bytes), "{bytes}");
+    let bytes = services.flow.unflushed_bytes();
+    assert!((bound..bound + 2 * 1100).contains(&bytes), "{bytes}");
     let more = (0..100).map(|number| {
         let partition = broker.partition("t", number % 2);
         enqueue(&partition, records(&[&value]))
     });
     let replies: Vec<_> = waiting.into_iter().chain(more).collect();
-    until(|| unflushed.parked() == 2).await;
-    assert_eq!(unflushed.bytes(), bytes, "those that wait are not written");
+    until(|| services.parked.count() == 2).await;
+    assert_eq!(
+        services.flow.unflushed_bytes(),
+        bytes,
+        "those that wait are not written"
+    );
     // Waiting appends hold no disk thread.
     broker.pool.run(|| ()).await.unwrap();
     broker.disk.hold_syncs(false);

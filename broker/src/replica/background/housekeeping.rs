@@ -24,9 +24,6 @@ use crate::{
 /// broker was down are deleted soon.
 const FIRST_CHECK_AFTER_MAX: Duration = Duration::from_secs(30);
 
-/// Retention waits at most this long for the writeback.
-const BACKLOG_WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// Checks retention and removes files until `shutdown`.
 pub(in crate::replica) async fn run(replicas: &Replicas, shutdown: &CancellationToken) {
     let every = replicas.config.storage.retention_check_interval;
@@ -68,7 +65,6 @@ async fn make_room(replicas: &Replicas, shutdown: &CancellationToken) {
 async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
     // The other half of the threads stays free for new logs and truncations.
     let running_max = replicas.services.pool.threads_max(Work::Upkeep).div_ceil(2);
-    await_short_backlog(replicas, shutdown).await;
     let mut running = FuturesUnordered::new();
     for partition in replicas.online() {
         if shutdown.is_cancelled() {
@@ -80,18 +76,6 @@ async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
         }
     }
     running.count().await;
-}
-
-/// Retention flushes a log, which would put its whole backlog into the disk's queue.
-async fn await_short_backlog(replicas: &Replicas, shutdown: &CancellationToken) {
-    let began = Instant::now();
-    while replicas.services.unflushed.is_disk_behind()
-        && !replicas.space().is_low()
-        && !shutdown.is_cancelled()
-        && began.elapsed() < BACKLOG_WAIT_MAX
-    {
-        sleep(Duration::from_millis(100)).await;
-    }
 }
 
 /// Resolves when the next files may be removed. Cancellation safe: the files stay in the list.

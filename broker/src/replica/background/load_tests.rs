@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::time::Duration;
+
 use odradek_protocol::records::{
     BatchBuilder,
     control::{EndTransactionMarker, Outcome},
@@ -125,7 +127,7 @@ async fn markers_coordinators_and_role_changes_pass_clients_that_wait_for_a_flus
     append(&broker, 0, &"x".repeat(200)).await;
     let partition = broker.partition("t", 0);
     let mut waiting = enqueue(&partition, records(&["x"]));
-    until(|| broker.replicas().services.unflushed.parked() == 1).await;
+    until(|| broker.replicas().services.parked.count() == 1).await;
 
     let marker = EndTransactionMarker {
         outcome: Outcome::Abort,
@@ -191,22 +193,30 @@ async fn appends_reach_the_disk_without_a_sync_and_a_failure_there_is_not_forgot
 
 #[tokio::test]
 async fn a_slow_disk_holds_back_the_busy_topic_and_not_the_quiet_one() {
-    let mut broker = started("log.recovery.flush.bytes=64000000", 1).await;
+    let mut broker = started("", 1).await;
     broker.create("quiet", 1, &[]).await;
-    broker.disk.hold_writeback(true);
+    let _running = broker.run();
     let value = "x".repeat(1_000_000);
-    let unflushed = &broker.replicas().services.unflushed;
+    let services = &broker.replicas().services;
+    // The first step of the writeback takes so long that the disk counts as slow.
+    broker.disk.hold_writeback(true);
+    append(&broker, 0, &value).await;
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    broker.disk.hold_writeback(false);
+    until(|| services.flow.rate().is_some()).await;
+    broker.disk.hold_writeback(true);
+
     let parked = loop {
         let mut reply = enqueue(&broker.partition("t", 0), records(&[&value]));
         tokio::select! {
             _ = &mut reply => {}
-            () = until(|| unflushed.parked() == 1) => break reply,
+            () = until(|| services.parked.count() == 1) => break reply,
         }
     };
-    assert!(unflushed.bytes() < 64_000_000);
+    assert!(services.flow.unflushed_bytes() < 20_000_000);
     let quiet = enqueue(&broker.partition("quiet", 0), records(&["x"]));
     quiet.await.unwrap().unwrap();
-    // The writeback alone lets it go on.
     broker.disk.hold_writeback(false);
     parked.await.unwrap().unwrap();
     assert_eq!(broker.disk.segment_syncs(), 0);

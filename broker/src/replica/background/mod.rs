@@ -8,7 +8,7 @@
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
 //! - [`metering`]: forgets the old traffic of each replica.
 //! - [`space_watch`]: checks the free space while the disk is nearly full.
-//! - [`stall_watch`]: notices a disk that does not answer.
+//! - [`slow_disk_watch`], [`stall_watch`]: notice a disk that is too slow, or does not answer.
 
 mod checkpointer;
 pub(super) mod cleaner;
@@ -17,6 +17,7 @@ pub(super) mod housekeeping;
 mod journal_seals;
 mod metering;
 mod producer_eviction;
+mod slow_disk_watch;
 mod space_watch;
 mod stall_watch;
 
@@ -28,7 +29,10 @@ use super::replicas::Replicas;
 
 /// Runs all loops until `shutdown`.
 pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
+    let services = &replicas.services;
     tokio::join!(
+        shutdown.run_until_cancelled(services.parked.run(&services.flow)),
+        shutdown.run_until_cancelled(slow_disk_watch::run(replicas)),
         flusher::run(replicas, shutdown),
         checkpointer::run(replicas, shutdown),
         shutdown.run_until_cancelled(producer_eviction::run(replicas)),

@@ -32,7 +32,7 @@ async fn watch(replicas: &Arc<Replicas>) {
         let (partitions, now) = (replicas.online(), Instant::now());
         // Waiting appends do not prove that the disk hangs: the disk may only be slow. A slow disk
         // still makes progress.
-        let flushed_now = replicas.services.unflushed.progress();
+        let flushed_now = replicas.services.flow.progress();
         if flushed < flushed_now {
             (flushed, flushed_at) = (flushed_now, now);
         }

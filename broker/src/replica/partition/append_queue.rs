@@ -1,7 +1,7 @@
 //! The queue of appends of one partition.
 //!
 //! **Invariant:** while the queue is not empty, exactly one *drain* (the job that empties the
-//! queue) is scheduled, running, or parked until fewer bytes are unflushed. If an append is pushed
+//! queue) is scheduled, running, or [parked](super::parked). If an append is pushed
 //! while there is no drain, the caller must schedule one. The drain runs until
 //! [`AppendQueue::is_done`] returns true.
 //!
@@ -24,7 +24,7 @@ use super::space::DiskNearlyFull;
 
 /// A group takes no more appends when it has this many record bytes. Other partitions may run after
 /// each group.
-const GROUP_BYTES_MAX: usize = 8 << 20;
+pub(super) const GROUP_BYTES_MAX: usize = 8 << 20;
 
 /// Why records were not appended, or not acknowledged.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -150,19 +150,18 @@ impl AppendQueue {
         }
     }
 
-    /// Takes the oldest appends of one leader epoch: as many as fit into one write, and at least
-    /// one if there is any.
-    pub(super) fn take_group(&self) -> Vec<PendingAppend> {
+    /// The bytes that [`take_group`](Self::take_group) would take now.
+    pub(super) fn group_bytes(&self, bytes_max: usize) -> usize {
+        let state = self.state.lock();
+        let group = state.group(bytes_max);
+        group.map(|it| it.request.records.len()).sum()
+    }
+
+    /// Takes the oldest appends of one leader epoch, until they have `bytes_max` record bytes.
+    pub(super) fn take_group(&self, bytes_max: usize) -> Vec<PendingAppend> {
         let mut state = self.state.lock();
+        let count = state.group(bytes_max).count();
         let pending = &mut state.pending;
-        let epoch = pending.first().map(|first| first.epoch);
-        let mut bytes = 0;
-        let group = pending.iter().take_while(|append| {
-            let fits = bytes < GROUP_BYTES_MAX;
-            bytes += append.request.records.len();
-            fits && Some(append.epoch) == epoch
-        });
-        let count = group.count();
         if count == pending.len() {
             return mem::take(pending);
         }
@@ -203,6 +202,16 @@ impl AppendQueue {
 }
 
 impl State {
+    fn group(&self, bytes_max: usize) -> impl Iterator<Item = &PendingAppend> {
+        let epoch = self.pending.first().map(|first| first.epoch);
+        let mut bytes = 0;
+        self.pending.iter().take_while(move |append| {
+            let fits = bytes < bytes_max;
+            bytes += append.request.records.len();
+            fits && Some(append.epoch) == epoch
+        })
+    }
+
     /// Returns whether the caller must schedule a drain.
     fn begin_drain(&mut self) -> bool {
         let begins = self.draining.is_none();
@@ -248,10 +257,10 @@ mod tests {
         let queue = AppendQueue::default();
         assert!(queue.push(append(1).0));
         assert!(!queue.push(append(1).0));
-        assert_eq!(queue.take_group().len(), 2);
+        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 2);
         assert!(!queue.push(append(1).0));
         assert!(!queue.is_done());
-        assert_eq!(queue.take_group().len(), 1);
+        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 1);
         assert!(queue.is_done());
         assert!(queue.push(append(1).0));
     }
@@ -281,7 +290,7 @@ mod tests {
             Err(AppendError::NotLeader)
         ));
         assert!(new_reply.try_recv().is_err());
-        assert_eq!(queue.take_group().len(), 1);
+        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 1);
     }
 
     #[test]
@@ -292,7 +301,7 @@ mod tests {
         }
         let sizes = || -> Vec<_> {
             queue
-                .take_group()
+                .take_group(GROUP_BYTES_MAX)
                 .iter()
                 .map(|append| append.request.records.len())
                 .collect()
@@ -317,6 +326,6 @@ mod tests {
                 Err(AppendError::Deleted)
             ));
         }
-        assert!(queue.take_group().is_empty());
+        assert!(queue.take_group(GROUP_BYTES_MAX).is_empty());
     }
 }

@@ -35,9 +35,6 @@ use super::{
     worklist::Worklist, writer::Answers,
 };
 
-/// A replica that is far behind fetches at most this often while its topic's producers wait.
-const SLOW_DISK_PAUSE: Duration = Duration::from_millis(250);
-
 /// Why a follower's log was not changed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum FollowError {
@@ -99,14 +96,13 @@ impl Partition {
         self.state(ReplicaState::lag)
     }
 
-    /// How long the throttle or a slow disk delays the next fetch, if this replica is far behind.
+    /// How long the throttle delays the next fetch, if this replica is far behind.
     pub(crate) fn pause_of_receiving(&self) -> Duration {
-        let throttle = &self.services.copy_limits.received;
-        let throttled = self.limited.lock().received;
-        let throttled = throttled.then(|| throttle.pause(Instant::now()));
-        let waits_for_disk = self.services.unflushed.holds_back(&self.topic_share);
-        let pause = throttled.max(waits_for_disk.then_some(SLOW_DISK_PAUSE));
-        pause.unwrap_or_default()
+        if self.limited.lock().received {
+            self.services.copy_limits.received.pause(Instant::now())
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Counts received bytes for the throttle.
@@ -154,7 +150,7 @@ impl Partition {
         if matches!(advanced, Ok(true)) {
             self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
-            self.services.unflushed.note_change();
+            self.services.wakeups.note_change();
         }
         appended?;
         advanced?;
@@ -202,7 +198,7 @@ impl Partition {
         }
         // Flush even if a batch has failed, because the next fetch reports every batch that is in
         // the log to the leader.
-        if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
+        if outcome.flush_required && !self.flush_before_answering(log, &outcome.dirty, now_ms) {
             return Err(LogAppendError::Offline.into());
         }
         for result in outcome.results {

@@ -22,7 +22,7 @@ use odradek_storage::{
 use parking_lot::{Condvar, Mutex};
 use tokio::{sync::watch, time::Instant};
 
-use super::{Partition, PartitionServices, unflushed::Wake, writer::Answers};
+use super::{Partition, PartitionServices, wakeups::Wake, writer::Answers};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
 
 /// A sync never waits longer for fetchers, however long the last one has lasted.
@@ -183,7 +183,7 @@ impl PartitionServices {
             .release(&syncs.journal, now - began, now);
         syncs.release(synced.is_err());
         if syncs.journal.needs_checkpoint() {
-            self.unflushed.wake(Wake::FlushNow);
+            self.wakeups.wake(Wake::FlushNow);
         }
         syncs.state.lock().busy_since = None;
         self.sync_journal();

@@ -19,7 +19,7 @@ use odradek_storage::{
 use tokio::time::Instant;
 
 use super::{Partition, following::FollowError, guarded_log::GuardedLog};
-use crate::diagnostics::error_chain::ErrorChain;
+use crate::{diagnostics::error_chain::ErrorChain, replica::flow::WriterKind};
 
 /// A leader that runs further ahead would push its followers out of the in-sync set.
 const UNCOMMITTED_BYTES_MAX: u64 = 16 << 20;
@@ -63,10 +63,12 @@ impl Partition {
             .is_some_and(|it| it.is_beyond_source(offset, at.end, Instant::now()))
     }
 
-    /// Whether the next fetch from the source should wait for the followers, or for a flush.
+    /// Whether the next fetch from the source should wait for the followers, or for the disk.
     pub(crate) fn is_congested(&self) -> bool {
         let uncommitted = self.view.estimate_bytes(self.high_watermark(), i64::MAX);
-        UNCOMMITTED_BYTES_MAX < uncommitted || self.services.unflushed.holds_back(&self.topic_share)
+        let flow = &self.services.flow;
+        let next_turn = || flow.reserve(self.writer(WriterKind::Mirror), 0);
+        UNCOMMITTED_BYTES_MAX < uncommitted || flow.is_pacing() && flow.pause(next_turn()).is_some()
     }
 
     /// Applies the source's response to a fetch from `at`. Returns the log end. Blocks.
@@ -99,7 +101,7 @@ impl Partition {
         {
             self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
-            self.services.unflushed.note_change();
+            self.services.wakeups.note_change();
             self.watchers.notify();
         }
         appended?;
@@ -142,6 +144,9 @@ impl Partition {
         if !plan.appends.is_empty() && !log.prepare_copy(source)? {
             return Err(FollowError::MissedPurge);
         }
+        let bytes = plan.appends.iter().map(|it| it.len() as u64).sum();
+        let writer = self.writer(WriterKind::Mirror);
+        self.services.flow.charge(writer, bytes);
         let mut appends = plan.appends.into_iter();
         appends.try_for_each(|records| self.append_from_leader(epoch, log, records))
     }

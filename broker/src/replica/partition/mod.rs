@@ -16,8 +16,8 @@
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
 //! - [`tiering`]: the records in the bucket; [`meter`]: the recent traffic of clients.
 //! - [`watcher`]: notifies fetches when the partition changes.
-//! - [`unflushed`], [`space`]: the unflushed bytes of all partitions, and the free disk space.
-//! - [`writeback`]: sends appended bytes to the disk early; [`journal_syncs`]: the shared syncs.
+//! - [`parked`]: appends that wait for a slow disk; [`space`]: the free disk space.
+//! - [`wakeups`], [`flush_deadlines`]: tell the flusher of work; [`journal_syncs`]: shared syncs.
 //! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
 //! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
@@ -38,6 +38,7 @@ pub(super) mod cleaning;
 pub(super) mod copy_limit;
 mod effects;
 pub(super) mod examination;
+pub(super) mod flush_deadlines;
 pub(super) mod following;
 mod guarded_log;
 pub(super) mod journal_syncs;
@@ -46,6 +47,7 @@ pub(super) mod losses;
 mod meter;
 pub(super) mod mirroring;
 pub(super) mod outbox;
+pub(super) mod parked;
 mod purge_hold;
 mod read_only;
 mod recent;
@@ -56,18 +58,17 @@ mod shared_state;
 pub(super) mod space;
 pub(super) mod stored;
 pub(super) mod tiering;
-pub(super) mod unflushed;
 mod upkeep;
+pub(super) mod wakeups;
 pub(super) mod watcher;
 pub(super) mod worklist;
-pub(super) mod writeback;
 pub(super) mod writer;
 
 use std::{
     ops::Range,
     sync::{
         Arc, Weak,
-        atomic::{AtomicBool, AtomicI64, AtomicU64},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize},
     },
 };
 
@@ -93,7 +94,10 @@ use uuid::Uuid;
 use crate::{
     disk::{DiskPool, Work},
     machine::clock::Clock,
-    replica::cold_cache::ColdCache,
+    replica::{
+        cold_cache::ColdCache,
+        flow::{Flow, writeback::Writeback},
+    },
     telemetry::{log_limiter::LogLimiter, metrics::Metrics, traffic::Traffic},
 };
 use append_queue::{AppendError, AppendQueue, AppendReply, InLog, PendingAppend};
@@ -107,7 +111,6 @@ use rereads::Rereads;
 use shared_state::SharedState;
 use space::{AppendFor, DiskSpace};
 use stored::StoredOffsets;
-use unflushed::{TopicShare, Unflushed};
 use watcher::{Watcher, WatcherKey, Watchers};
 use worklist::Worklist;
 use writer::{Class, Drains};
@@ -136,10 +139,16 @@ pub(crate) struct PartitionServices {
     pub(crate) clock: Clock,
     /// The broker's metrics, for example the duration of flushes.
     pub(crate) metrics: Arc<Metrics>,
-    /// Counts unflushed bytes, and wakes the background flusher.
-    pub(crate) unflushed: Arc<Unflushed<Partition>>,
+    /// Shares the disk among its writers.
+    pub(crate) flow: Arc<Flow>,
     /// The appended bytes that the disk has not got yet.
-    pub(crate) writeback: Arc<writeback::Writeback>,
+    pub(crate) writeback: Arc<Writeback>,
+    /// The appends that wait for the disk.
+    pub(crate) parked: Arc<parked::ParkedDrains>,
+    /// Wakes the flusher and the checkpointer.
+    pub(crate) wakeups: Arc<wakeups::Wakeups>,
+    /// The flushes that `flush.ms` demands.
+    pub(crate) flush_deadlines: Arc<flush_deadlines::FlushDeadlines<Partition>>,
     /// The partitions that wait for a sync of the journal.
     pub(crate) journal: Arc<journal_syncs::JournalSyncs>,
     /// Refuses appends when the disk is nearly full.
@@ -192,10 +201,10 @@ pub(crate) struct Partition {
     view: LogView,
     flusher: LogFlusher,
     cleaning: PartitionCleaning,
-    /// Bytes that were added to [`Unflushed`], and that no flush has begun to write.
+    /// Bytes that [`Flow`] counts as unflushed, and that no flush has begun to write.
     unflushed_bytes: AtomicU64,
-    /// The unflushed bytes of the whole topic.
-    topic_share: TopicShare,
+    /// The bytes for which the parked drain has a turn; 0 if it is not parked.
+    reserved_bytes: AtomicUsize,
     /// The time of the last append, in milliseconds since 1970.
     appended_ms: AtomicI64,
     /// Whether the background flusher knows the deadline that `flush.ms` sets.
@@ -240,7 +249,6 @@ impl Partition {
         let topic = (Arc::clone(&identity.topic), identity.topic_id);
         let partition = Arc::new_cyclic(|this| Self {
             traffic: services.metrics.topics.counters(topic),
-            topic_share: services.unflushed.share_of(identity.topic_id),
             meter: Meter::new(state.leading().is_some(), now),
             identity,
             append_for,
@@ -251,6 +259,7 @@ impl Partition {
             flusher: log.flusher(),
             cleaning: PartitionCleaning::new(log.cleaner(), config, stored.cleaned_to, end),
             unflushed_bytes: AtomicU64::new(0),
+            reserved_bytes: AtomicUsize::new(0),
             appended_ms: AtomicI64::new(i64::MIN),
             flush_is_due: AtomicBool::new(false),
             watchers: Watchers::default(),

@@ -21,10 +21,11 @@ use odradek_storage::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{
-    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, unflushed::Wake, writer::Class,
+use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, wakeups::Wake};
+use crate::{
+    diagnostics::error_chain::ErrorChain,
+    replica::flow::{Writer, WriterKind},
 };
-use crate::diagnostics::error_chain::ErrorChain;
 
 impl Partition {
     /// Whether [`flush_in_background`](Self::flush_in_background) has any work. Does not block.
@@ -52,15 +53,24 @@ impl Partition {
 
     /// Whether an append may have to wait for a flush, or for other work on the log. Only a hint.
     pub(crate) fn append_may_wait(&self) -> bool {
+        self.may_sync_own_file() || self.log.is_locked()
+    }
+
+    /// Whether the log end that was just read may include records whose sync is still running.
+    pub(crate) fn may_be_syncing(&self) -> bool {
+        self.log.is_locked() && self.may_sync_own_file()
+    }
+
+    fn may_sync_own_file(&self) -> bool {
         let config = self.cleaning.config();
         let may_flush = config.flush_messages < i64::MAX || config.flush_ms < i64::MAX;
-        may_flush && !self.view.uses_journal() || self.log.is_locked()
+        may_flush && !self.view.uses_journal()
     }
 
     /// Counts the unflushed bytes, hands them to the writeback, and notes if the disk was full.
     pub(super) fn note_appended(&self, requests: &[AppendRequest], outcome: &mut AppendOutcome) {
         if !outcome.dirty.is_empty() && !outcome.flush_required {
-            self.services.write_back(mem::take(&mut outcome.dirty));
+            self.services.writeback.add(mem::take(&mut outcome.dirty));
         }
         let (results, mut bytes) = (&outcome.results, 0);
         for (request, result) in requests.iter().zip(results) {
@@ -93,10 +103,11 @@ impl Partition {
             self.services.outbox.appended(bytes, Instant::now());
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.
-        self.services.unflushed.add(bytes, &self.topic_share);
+        let needs_flush = self.services.flow.appended(bytes);
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
-        if self.view.is_short_of_files() {
-            self.services.unflushed.wake(Wake::FlushNow);
+        self.services.wakeups.note_change();
+        if needs_flush || self.view.is_short_of_files() {
+            self.services.wakeups.wake(Wake::FlushNow);
         }
     }
 
@@ -107,19 +118,26 @@ impl Partition {
         let flushed = flush();
         self.services.metrics.log_flushed(began.elapsed());
         // The bytes are subtracted even after a failure, because then nothing is appended any more.
-        self.are_flushed(bytes);
+        self.services.flow.flushed(bytes);
         flushed
     }
 
     /// Subtracts all unflushed bytes of this partition.
     fn forget_unflushed(&self) {
-        self.are_flushed(self.unflushed_bytes.swap(0, Ordering::AcqRel));
+        let bytes = self.unflushed_bytes.swap(0, Ordering::AcqRel);
+        self.services.flow.flushed(bytes);
     }
 
-    fn are_flushed(&self, bytes: u64) {
-        for waiting in self.services.unflushed.subtract(bytes, &self.topic_share) {
-            waiting.schedule_drain(Class::Client);
-        }
+    /// The writer of this kind for this partition's topic.
+    pub(in crate::replica) const fn writer(&self, kind: WriterKind) -> Writer {
+        let topic_id = self.identity.topic_id;
+        Writer { topic_id, kind }
+    }
+
+    /// Resolves when the disk has time for `bytes` of this kind.
+    pub(crate) async fn until_turn(&self, kind: WriterKind, bytes: usize) {
+        let flow = &self.services.flow;
+        flow.until_turn(self.writer(kind), bytes as u64).await;
     }
 
     /// Gives back preallocated disk space that is not used yet.
@@ -184,7 +202,7 @@ impl Partition {
         };
         if start < self.local_start() {
             // The new log start must be written to a checkpoint file.
-            self.services.unflushed.note_change();
+            self.services.wakeups.note_change();
             self.watchers.notify();
         }
         expired.map_or(Ok(None), ExpiredSegments::delete)

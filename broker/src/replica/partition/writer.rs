@@ -22,6 +22,7 @@ use odradek_storage::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
     log::Log,
+    writeback::DirtyRange,
 };
 use smallvec::{SmallVec, smallvec};
 use tokio::{sync::oneshot, time::Instant};
@@ -29,7 +30,8 @@ use tokio::{sync::oneshot, time::Instant};
 use super::{
     Partition,
     append_queue::{
-        AppendError, AppendQueue, AppendResult, Group, InLog, PendingAppend, refuse_all,
+        AppendError, AppendQueue, AppendResult, GROUP_BYTES_MAX, Group, InLog, PendingAppend,
+        refuse_all,
     },
     guarded_log::GuardedLog,
 };
@@ -48,7 +50,7 @@ pub(crate) struct Drains {
 /// A partition has a queue and a drain for each class. The log's lock lets one write at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Class {
-    /// Records of clients. They wait while too many bytes are unflushed.
+    /// Records of clients. They wait for their turn if the disk is slow.
     Client,
     /// Role changes, markers, and all records of internal topics. A batch that a marker overtakes
     /// is checked like one that the network has delayed.
@@ -166,24 +168,18 @@ impl Partition {
     }
 
     /// Notes a new leader epoch in the log if there is one, and appends one group. `None` if the
-    /// drain must not go on: too many bytes are unflushed, or the partition has failed.
+    /// drain must not go on: it is parked, or the partition has failed.
     fn drain_once(self: &Arc<Self>, class: Class) -> Option<Answers> {
         let queue = self.queue_of(class);
         let step = || {
             if queue.take_call() {
                 self.begin_epoch();
             }
-            let (unflushed, topic) = (&self.services.unflushed, &self.topic_share);
-            if class == Class::Client && unflushed.park(self, topic) {
-                return None;
-            }
-            let group = queue.take_group();
-            if class == Class::Client {
-                unflushed.spend(topic, || {
-                    group.iter().map(|it| it.request.records.len()).sum()
-                });
-            }
-            Some(self.append(group))
+            let bytes_max = match class {
+                Class::Client => self.take_turn()?,
+                Class::Priority => GROUP_BYTES_MAX,
+            };
+            Some(self.append(queue.take_group(bytes_max)))
         };
         catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|_| {
             // This is a bug. The log may be half changed, so nothing more is appended or committed.
@@ -299,7 +295,7 @@ impl Partition {
         let mut outcome = log.append_group(requests, context);
         self.note_appended(requests, &mut outcome);
         self.note_unsynced();
-        if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
+        if outcome.flush_required && !self.flush_before_answering(log, &outcome.dirty, now_ms) {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
         let log_end = self.view.log_end_offset();
@@ -316,10 +312,17 @@ impl Partition {
 
     /// Flushes the new records. After a failure the content of the disk is unknown: the directory
     /// goes offline, and nothing more is committed.
-    pub(super) fn flush_before_answering(&self, log: &mut GuardedLog, now_ms: i64) -> bool {
+    pub(super) fn flush_before_answering(
+        &self,
+        log: &mut GuardedLog,
+        dirty: &[DirtyRange],
+        now_ms: i64,
+    ) -> bool {
         // The journal may lack only the room for these records.
         self.services.sync_journal();
-        let Err(error) = self.counted_flush(|| log.flush(now_ms)) else {
+        let bytes = dirty.iter().map(DirtyRange::bytes).sum();
+        let flush = || self.counted_flush(|| log.flush(now_ms));
+        let Err(error) = self.services.flow.sync(bytes, flush) else {
             return true;
         };
         let (partition, error) = (&self.identity, ErrorChain(&error));
@@ -335,7 +338,7 @@ impl Partition {
             && self.view.has_unflushed()
             && !self.flush_is_due.swap(true, Ordering::AcqRel)
         {
-            self.services.unflushed.flush_after(self, flush_ms);
+            self.services.flush_deadlines.add(self, flush_ms);
         }
     }
 }

@@ -3,9 +3,10 @@
 //!
 //! The fetcher's own thread makes the short appends. Long ones run in parallel on the disk pool,
 //! and so does the rest of a long response, in parts of the size that the disk has managed in time.
+//! A partition whose append lasts leaves its fetcher, and returns when the append has ended.
 //! The recovery points are written once, before all truncations of a response.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use odradek_protocol::{
     LeaderEpoch,
@@ -16,7 +17,10 @@ use odradek_replication::state::{
     permits::TruncationPermit,
 };
 use odradek_storage::{error::LogError, history::HistoryState};
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout_at},
+};
 
 use super::session::{FetchSession, Followed, Key};
 use crate::{
@@ -32,6 +36,9 @@ use crate::{
     },
 };
 
+/// The commits of other partitions wait at most this long for an append that syncs its file.
+const LONG_APPEND_WAIT: Duration = Duration::from_millis(50);
+
 /// The result for one partition of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Copied {
@@ -39,6 +46,8 @@ pub(super) enum Copied {
     Done { has_changed: bool },
     /// The partition has another leader or epoch now, or is closed.
     Outdated,
+    /// The append still runs. The partition asks for a fetcher when it has ended.
+    Unfinished,
     /// An error. The partition is tried again later.
     Failed,
 }
@@ -108,17 +117,38 @@ pub(super) async fn take_over(
         }
     }
     let parts = submit_in_parts(replicas, short, in_time.max(1));
-    long.extend(cut_all(replicas, cuts, &mut copied).await);
+    let cutting = cut_all(replicas, cuts, &mut copied).await;
     for (partitions, done) in parts {
         let mut results = done.await.unwrap_or_default().into_iter();
         for (key, followed) in partitions {
             copied.push((key, outcome(followed, results.next().and_then(Result::ok))));
         }
     }
-    for (key, followed, done) in long {
+    for (key, followed, done) in cutting {
         copied.push((key, outcome(followed, done.await.ok())));
     }
+    let deadline = began + LONG_APPEND_WAIT;
+    for (key, followed, done) in long {
+        copied.push((key, await_long(followed, done, deadline).await));
+    }
     copied
+}
+
+/// No commit waits for a replica that is behind, so its fetcher has time.
+async fn await_long(followed: &Followed, mut done: Doing, deadline: Instant) -> Copied {
+    if 0 < followed.partition.replica_lag() {
+        return outcome(followed, done.await.ok());
+    }
+    if let Ok(done) = timeout_at(deadline, &mut done).await {
+        return outcome(followed, done.ok());
+    }
+    let partition = Arc::clone(&followed.partition);
+    tokio::spawn(async move {
+        // After a failure, the next attempt fails too, and reports it.
+        let _ = done.await;
+        partition.follow();
+    });
+    Copied::Unfinished
 }
 
 /// Runs labelled jobs on the disk pool, `size` of them in a row on one thread.

@@ -5,13 +5,17 @@
 //! meanwhile, that partition must not wait: a commit may need this replica. So the task sends an
 //! empty fetch on the other connection, and the leader answers the waiting fetch at once (see
 //! `fetch/session.rs`).
+//!
+//! A topic that is ahead of its [share of the disk](crate::replica::flow) stays out of the fetches
+//! until its turn. The leader's commits wait meanwhile, and so do the producers with `acks=all`.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use odradek_config::Replication;
+use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{
     ErrorCode,
-    messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
+    messages::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, ReplicaState},
 };
 use odradek_replication::state::follow::Following;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -24,6 +28,7 @@ use super::{
 use crate::{
     disk::FetcherThread,
     replica::{
+        flow::{Writer, WriterKind},
         partition::{Partition, worklist::Worklist},
         replicas::Replicas,
     },
@@ -78,7 +83,10 @@ pub(super) async fn run(
         if task.session.is_empty() {
             return;
         }
-        if let Some(until) = task.session.pauses_until(Instant::now()) {
+        let now = Instant::now();
+        let flow = &replicas.services.flow;
+        task.session.release_due(now, |turn| flow.pause(turn));
+        if let Some(until) = task.session.pauses_until(now) {
             task.rest(until).await;
             continue;
         }
@@ -133,38 +141,43 @@ impl ReplicaFetcher<'_> {
     fn request(&mut self) -> FetchRequest {
         let now = Instant::now();
         let config = &self.replicas.config.replication;
-        let wait_max = match self.route.kind {
-            // A replica that is far behind always has records to fetch.
-            FetcherKind::CatchUp | FetcherKind::Scrub => 0,
-            _ if !self.idle.is_empty() => 0,
-            FetcherKind::Steady | FetcherKind::Relay => {
-                let until = |at: Instant| at.saturating_duration_since(now);
-                let until_retry = self.session.next_retry().map(until);
-                let wait = until_retry.map_or(config.fetch_wait_max, |wait| {
-                    wait.min(config.fetch_wait_max)
-                });
-                wait.as_millis() as i32
-            }
-        };
-        let (wait_max, partition_bytes_max, bytes_max) = if self.route.kind == FetcherKind::Relay {
-            // The leader notices a late upload with the next fetch. Only memory limits the bytes,
-            // so that one response can make up for a failed download.
-            let wait = (self.replicas.config.relay.wait / 2).as_millis().max(1) as i32;
-            (wait_max.min(wait), i32::MAX, i32::MAX)
+        let (partition_bytes_max, bytes_max) = if self.route.kind == FetcherKind::Relay {
+            // Only memory limits the bytes, so that one response can make up for a failed download.
+            (i32::MAX, i32::MAX)
         } else {
+            let for_disk = self.replicas.services.flow.write_bytes_max();
+            let for_disk = for_disk.and_then(|it| i32::try_from(it).ok());
+            let bytes_max = config.fetch_response_bytes_max;
             (
-                wait_max,
                 config.fetch_partition_bytes_max,
-                config.fetch_response_bytes_max,
+                bytes_max.min(for_disk.unwrap_or(bytes_max)),
             )
         };
         let news = self.session.request(now, partition_bytes_max);
         FetchRequest {
-            max_wait_ms: wait_max,
+            max_wait_ms: self.wait_max(now).as_millis() as i32,
             min_bytes: config.fetch_bytes_min,
             max_bytes: bytes_max,
             ..self.signed(news)
         }
+    }
+
+    /// How long the next request may wait at the leader.
+    fn wait_max(&self, now: Instant) -> Duration {
+        let usual = self.config().fetch_wait_max;
+        let wait = match self.route.kind {
+            // A replica that is far behind always has records to fetch.
+            FetcherKind::CatchUp | FetcherKind::Scrub => Duration::ZERO,
+            _ if !self.idle.is_empty() => Duration::ZERO,
+            FetcherKind::Steady => usual,
+            // The leader notices a late upload with the next fetch.
+            FetcherKind::Relay => {
+                let for_uploads = self.replicas.config.relay.wait / 2;
+                usual.min(for_uploads.max(Duration::from_millis(1)))
+            }
+        };
+        let retry_at = self.session.next_retry();
+        retry_at.map_or(wait, |at| wait.min(at.saturating_duration_since(now)))
     }
 
     /// Adds the identity of this broker.
@@ -218,8 +231,10 @@ impl ReplicaFetcher<'_> {
         self.session.answered(response.session_id);
         let held_back =
             Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
+        let writes = self.writes_of(&response);
         let copied = copying::take_over(self.replicas, &self.session, response, self.thread).await;
         let now = Instant::now();
+        self.keep_to_share(writes, now);
         let fetchers = self.replicas.fetchers();
         for (key, copied) in copied {
             match copied {
@@ -230,7 +245,7 @@ impl ReplicaFetcher<'_> {
                         self.check_route(key, fetchers);
                     }
                 }
-                Copied::Outdated => self.session.give_up(key),
+                Copied::Outdated | Copied::Unfinished => self.session.give_up(key),
                 Copied::Failed => {
                     let pause_max = self.config().fetch_pause_max;
                     self.session.failed(key, now, pause_max);
@@ -238,6 +253,38 @@ impl ReplicaFetcher<'_> {
                         self.check_route(key, fetchers);
                     }
                 }
+            }
+        }
+    }
+
+    /// The bytes of each topic in a response that count toward a share of the disk. Offset commits
+    /// and transactions wait for the followers of internal topics, so those need no turn.
+    fn writes_of(&self, response: &FetchResponse) -> Vec<(Writer, u64)> {
+        let kind = match self.route.kind {
+            FetcherKind::Steady | FetcherKind::Relay => WriterKind::Followers,
+            FetcherKind::CatchUp | FetcherKind::Scrub => WriterKind::CatchUp,
+        };
+        let write_of = |topic: &FetchableTopicResponse| {
+            let first = topic.partitions.iter().find(|it| !it.records.is_empty())?;
+            let followed = self.session.get((topic.topic_id, first.partition_index))?;
+            let partition = &followed.partition;
+            let is_exempt = kind == WriterKind::Followers && is_internal(partition.topic());
+            let bytes = topic.partitions.iter().map(|it| it.records.len() as u64);
+            (!is_exempt).then(|| (partition.writer(kind), bytes.sum()))
+        };
+        if !self.replicas.services.flow.is_pacing() {
+            return Vec::new();
+        }
+        response.responses.iter().filter_map(write_of).collect()
+    }
+
+    /// Holds back the topics that these writes have taken ahead of their share of the disk.
+    fn keep_to_share(&mut self, writes: Vec<(Writer, u64)>, now: Instant) {
+        let flow = &self.replicas.services.flow;
+        for (writer, bytes) in writes {
+            let turn = flow.charge(writer, bytes);
+            if let Some(pause) = flow.pause(turn) {
+                self.session.hold(writer.topic_id, turn, now + pause);
             }
         }
     }

@@ -5,7 +5,7 @@
 //! The tasks of one fetcher always run on the same thread, because they share their connections.
 //!
 //! **Invariant:** each followed partition is with a task, in the inbox of a task, or in the list of
-//! this module.
+//! this module, unless it waits for the end of a long append.
 
 use std::{collections::BTreeMap, sync::Arc};
 

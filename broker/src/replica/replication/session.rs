@@ -7,11 +7,13 @@
 //! **Invariants:**
 //! - A partition with an error leaves the session until its next attempt. Otherwise the leader
 //!   would answer every request at once with the same error.
+//! - A topic that waits for the disk leaves the session, so that the other topics go on.
 //! - The cost of a request depends on the number of changed partitions, not on the size of the
 //!   session.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    ops::Bound::{Excluded, Unbounded},
     sync::Arc,
     time::Duration,
 };
@@ -25,7 +27,7 @@ use odradek_storage::journal::Ticket;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::replica::partition::Partition;
+use crate::replica::{flow::Turn, partition::Partition};
 
 /// The first pause after an error. It is short, because leaders and followers learn of an election
 /// at different times, and this causes errors.
@@ -49,6 +51,8 @@ pub(super) struct Followed {
     pub(super) told_epoch: bool,
     /// Errors since the last success.
     failures: u32,
+    /// The value of [`FetchSession::changes`] when this log last changed.
+    changed_at: u64,
 }
 
 /// See the module's documentation.
@@ -65,6 +69,12 @@ pub(super) struct FetchSession {
     forgotten: BTreeSet<Key>,
     /// The time of the next fetch for partitions that had errors or are throttled.
     paused: BTreeMap<Key, Instant>,
+    /// The topics that wait for their turn at the disk, each with the time to ask again.
+    held: BTreeMap<Uuid, (Turn, Instant)>,
+    /// The topics whose turn has come since the last request.
+    released: BTreeSet<Uuid>,
+    /// How often a response has changed a log.
+    changes: u64,
     /// See [`Self::awaited_ticket`].
     awaited: Option<Ticket>,
 }
@@ -106,6 +116,7 @@ impl FetchSession {
             told: (0, 0),
             told_epoch: false,
             failures: 0,
+            changed_at: 0,
         };
         self.followed.insert(key, followed);
     }
@@ -120,16 +131,52 @@ impl FetchSession {
         self.followed.is_empty()
     }
 
-    /// The time when the first pause ends. Partitions pause after errors and for throttles.
+    /// The time when the first pause ends. Partitions pause after errors and for throttles, and
+    /// topics for the disk.
     pub(super) fn next_retry(&self) -> Option<Instant> {
-        self.paused.values().min().copied()
+        let of_topics = self.held.values().map(|(_, at)| at);
+        self.paused.values().chain(of_topics).min().copied()
     }
 
     /// If every partition pauses, the time when the first pause ends.
     pub(super) fn pauses_until(&self, now: Instant) -> Option<Instant> {
-        let is_paused = self.paused.len() == self.followed.len();
-        self.next_retry()
-            .filter(|retry_at| is_paused && now < *retry_at)
+        let retry_at = self.next_retry().filter(|it| now < *it)?;
+        let mut after = Unbounded;
+        while let Some((&key, _)) = self.followed.range((after, Unbounded)).next() {
+            after = if self.held.contains_key(&key.0) {
+                Excluded((key.0, i32::MAX))
+            } else if self.paused.contains_key(&key) {
+                Excluded(key)
+            } else {
+                return None;
+            };
+        }
+        Some(retry_at)
+    }
+
+    /// Leaves all partitions of a topic out, until [`release_due`](Self::release_due) finds that
+    /// their turn has come.
+    pub(super) fn hold(&mut self, topic_id: Uuid, turn: Turn, ask_at: Instant) {
+        self.held.insert(topic_id, (turn, ask_at));
+        self.forgotten.extend(keys_of(&self.followed, topic_id));
+    }
+
+    /// Fetches the topics again whose turn has no more `pause`.
+    pub(super) fn release_due(&mut self, now: Instant, pause: impl Fn(Turn) -> Option<Duration>) {
+        self.held.retain(|topic_id, (turn, ask_at)| {
+            if now < *ask_at {
+                return true;
+            }
+            if let Some(pause) = pause(*turn) {
+                *ask_at = now + pause;
+                return true;
+            }
+            let keys = keys_of(&self.followed, *topic_id);
+            self.changed
+                .extend(keys.filter(|key| !self.paused.contains_key(key)));
+            self.released.insert(*topic_id);
+            false
+        });
     }
 
     /// Notes that the response was applied. `has_changed` is true if the log's start or end has
@@ -138,6 +185,8 @@ impl FetchSession {
         if let Some(followed) = self.followed.get_mut(&key) {
             followed.failures = 0;
             if has_changed {
+                self.changes += 1;
+                followed.changed_at = self.changes;
                 self.changed.insert(key);
             }
         }
@@ -220,12 +269,20 @@ impl FetchSession {
         let mut topics: Vec<FetchTopic> = Vec::new();
         self.awaited = None;
         for key in std::mem::take(&mut self.changed) {
+            if self.held.contains_key(&key.0) {
+                continue;
+            }
             // The request names the partition, so it need not be forgotten.
             self.forgotten.remove(&key);
             let Some(followed) = self.followed.get_mut(&key) else {
                 continue;
             };
             let asked = ask(followed, partition_bytes_max);
+            if followed.partition.may_be_syncing() {
+                // The leader would take the offset as an acknowledgement.
+                self.rest(key, now + PAUSE_MIN);
+                continue;
+            }
             self.awaited = self.awaited.max(followed.partition.view().awaited_ticket());
             followed.told = (asked.log_start_offset, asked.fetch_offset);
             followed.told_epoch = 0 <= asked.last_fetched_epoch;
@@ -238,6 +295,7 @@ impl FetchSession {
                 }),
             }
         }
+        self.order_released(&mut topics);
         FetchRequest {
             session_id: self.id,
             session_epoch: self.epoch,
@@ -245,6 +303,21 @@ impl FetchSession {
             forgotten_topics_data: self.forget(),
             ..Default::default()
         }
+    }
+
+    /// The leader fills its response in the order of the request, and a topic that had to wait gets
+    /// one response a turn. So the partitions that have waited longest come first.
+    fn order_released(&mut self, topics: &mut [FetchTopic]) {
+        for topic in topics
+            .iter_mut()
+            .filter(|it| self.released.contains(&it.topic_id))
+        {
+            let followed = |index| self.followed.get(&(topic.topic_id, index));
+            topic
+                .partitions
+                .sort_by_cached_key(|asked| followed(asked.partition).map(|it| it.changed_at));
+        }
+        self.released.clear();
     }
 
     fn forget(&mut self) -> Vec<ForgottenTopic> {
@@ -268,6 +341,11 @@ impl FetchSession {
     }
 }
 
+fn keys_of(followed: &BTreeMap<Key, Followed>, topic_id: Uuid) -> impl Iterator<Item = Key> {
+    let of_topic = followed.range((topic_id, i32::MIN)..=(topic_id, i32::MAX));
+    of_topic.map(|(key, _)| *key)
+}
+
 fn ask(followed: &Followed, partition_bytes_max: i32) -> FetchPartition {
     let partition = &followed.partition;
     let (view, end) = (partition.view(), partition.sound_end());
@@ -286,7 +364,10 @@ fn ask(followed: &Followed, partition_bytes_max: i32) -> FetchPartition {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::replica::test_support::TestBroker;
+    use crate::replica::{
+        flow::{Flow, WriterKind},
+        test_support::TestBroker,
+    };
 
     const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -341,6 +422,36 @@ mod tests {
         broker.elect("t", 1, 1, &[1]);
         session.give_up_outdated();
         assert!(session.get(key(1)).is_none() && session.get(key(0)).is_some());
+    }
+
+    #[tokio::test]
+    async fn a_held_topic_is_left_out_and_returns_with_its_neglected_partitions_first() {
+        let mut broker = TestBroker::new().await;
+        broker.create("heavy", 3, &[]).await;
+        broker.create("light", 1, &[]).await;
+        let mut session = FetchSession::default();
+        let now = Instant::now();
+        let mut follow = |session: &mut FetchSession, topic, index| {
+            let partition = broker.partition(topic, index);
+            broker.elect(topic, index, 2, &[2]);
+            session.follow(Arc::clone(&partition), partition.following().unwrap());
+            partition.writer(WriterKind::Followers)
+        };
+        let [heavy, ..] = [0, 1, 2].map(|index| follow(&mut session, "heavy", index));
+        assert_eq!(said(&mut session, now).2, [0, 1, 2]);
+        session.succeeded((heavy.topic_id, 1), true);
+        session.succeeded((heavy.topic_id, 0), true);
+        let later = now + PAUSE_MAX;
+        session.hold(heavy.topic_id, Flow::new(1).reserve(heavy, 0), later);
+        assert_eq!(session.pauses_until(now), Some(later));
+
+        follow(&mut session, "light", 0);
+        assert_eq!(session.pauses_until(now), None);
+        assert_eq!(said(&mut session, now), (0, 0, vec![0], vec![0, 1, 2]));
+        session.release_due(later, |_| Some(PAUSE_MAX));
+        assert_eq!(said(&mut session, later), (0, 0, vec![], vec![]));
+        session.release_due(later + PAUSE_MAX, |_| None);
+        assert_eq!(said(&mut session, later), (0, 0, vec![2, 1, 0], vec![]));
     }
 
     #[test]

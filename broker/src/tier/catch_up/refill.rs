@@ -26,7 +26,7 @@ use odradek_tier::plan::Uploads;
 
 use crate::{
     replica::{
-        FollowError, LeaderOffsets, Source,
+        FollowError, LeaderOffsets, Source, WriterKind,
         cuts::{end_after_truncation, prepare_cuts},
         has_backup,
     },
@@ -228,6 +228,9 @@ impl Refill {
     /// Appends the batches that the log lacks.
     async fn append(&self, tier: &Tier, batches: Bytes) -> Result<(), TierError> {
         let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        partition
+            .until_turn(WriterKind::Restore, batches.len())
+            .await;
         let (purge_point, pointer) = (self.purge_point, &self.led.pointer);
         let told = LeaderOffsets {
             high_watermark: pointer.backup_end(),

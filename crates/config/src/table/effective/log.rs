@@ -303,8 +303,8 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Long(1, i64::MAX),
         Some("1073741824"),
         "Odradek only: the background flush starts early when all partitions together have this \
-         many unflushed bytes. Toward twice this number, producers slow down to the speed of the \
-         disk, those of the busiest topics first.",
+         many unflushed bytes, or fewer if flushes are slow. Toward twice this number, producers \
+         and followers slow down to the speed of the disk, those of the busiest topics first.",
     ),
     key(
         "log.journal.bytes",

@@ -1,0 +1,33 @@
+//! Logs when producers keep waiting for the disk, and when that is over.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::replica::replicas::Replicas;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until it is dropped. It has no timer while the disk keeps up.
+pub(super) async fn run(replicas: &Replicas) {
+    let mut was_slow = false;
+    loop {
+        if !was_slow {
+            replicas.services.flow.until_pacing().await;
+        }
+        sleep(INTERVAL).await;
+        let speed = replicas.disk_speed();
+        let is_slow = speed.slow_for_ms.is_some();
+        if is_slow && !was_slow {
+            tracing::warn!(
+                broker = %replicas.config.node_id,
+                bytes_per_second = speed.bytes_per_second,
+                "the disk is too slow: producers of the busiest topics wait for it, also on other \
+                 brokers"
+            );
+        } else if was_slow && !is_slow {
+            tracing::info!("the disk keeps up again");
+        }
+        was_slow = is_slow;
+    }
+}
