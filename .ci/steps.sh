@@ -125,6 +125,7 @@ step_sim() {
   simulate $((seeds / 2)) 60 --brokers 3 --blackouts --allow-missing-events
   simulate $((seeds / 20)) 30 --brokers 3 --relay --allow-missing-events
   simulate 1 60 --brokers 3 --slow-store
+  simulate 4 60 --brokers 3 --slow-disk
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }

@@ -31,7 +31,10 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use crate::budgets::Budgets;
+use crate::{
+    bandwidth::{Device, DiskOnDevice},
+    budgets::Budgets,
+};
 
 /// The time of day when a run begins, in ms since 1970.
 pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
@@ -67,6 +70,8 @@ pub(crate) struct Host {
     network: Network,
     store: Option<Arc<dyn Store>>,
     disk: MemoryDisk,
+    /// A new one counts from the next start on.
+    pub(crate) device: Arc<Device>,
     /// Whether the disk is full. It stays full when the process restarts.
     is_full: bool,
     hang: Arc<Hang>,
@@ -163,6 +168,7 @@ impl Host {
     /// A machine with an empty disk. `settings` are lines for its configuration.
     pub(crate) fn new(random: fastrand::Rng, settings: &[String], network: Network) -> Self {
         Self {
+            device: Device::draw(&mut random.clone()),
             random,
             config: config(settings),
             cluster_id: "",
@@ -304,6 +310,7 @@ impl Host {
     pub(crate) fn tick(&mut self, now_ms: u64) -> News {
         self.has_worked = false;
         self.hang.now_ms.store(now_ms, Ordering::Relaxed);
+        self.device.set_time(now_ms);
         self.disk.set_time(EPOCH_MS + now_ms as i64);
         self.had_failing_disk |= self.disk.fault_pending();
         self.had_bad_disk |= self.is_full || !self.hang.for_now().is_zero();
@@ -389,9 +396,19 @@ impl Host {
         let [logs, metadata] = [(); 2].map(|()| Mutex::new(self.random.fork()));
         let hang = Arc::clone(&self.hang);
         let hangs = move || hang.for_now() + work_time(&mut logs.lock());
+        let hangs = Arc::new(hangs);
+        let flushes = {
+            let hangs = Arc::clone(&hangs);
+            let device = Arc::clone(&self.device);
+            move || hangs().max(device.busy_for())
+        };
         SimulatedMachine {
-            disk: Arc::new(self.disk.clone()),
-            log_delays: Delays::new(hangs),
+            disk: Arc::new(DiskOnDevice {
+                disk: self.disk.clone(),
+                device: Arc::clone(&self.device),
+            }),
+            log_delays: Delays::new(move || hangs()),
+            flush_delays: Delays::new(flushes),
             metadata_delays: Delays::new(move || work_time(&mut metadata.lock())),
             seed,
             now_ms: EPOCH_MS + now_ms as i64,

@@ -11,6 +11,7 @@
 //! - [`cluster::blackouts`]: power losses that take committed records, with `--blackouts`.
 //! - [`cluster::relay`]: replication through the bucket, in a third of the seeds.
 //! - [`cluster::slow_store`]: the same under a long and steady load, with `--slow-store`.
+//! - [`cluster::slow_disk`]: a flood on disks of unequal [`bandwidth`], with `--slow-disk`.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`workloads`]: the clients that only some seeds have.
 //! - [`link`]: a client's connection, with delays.
@@ -25,6 +26,7 @@
 //! - [`trace`]: all events, to compare two runs of one seed.
 //! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
 
+mod bandwidth;
 mod budgets;
 mod clients;
 mod clock;
@@ -61,7 +63,7 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use cluster::{Cluster, blackouts, mirror, relay, slow_store};
+use cluster::{Cluster, blackouts, mirror, relay, slow_disk, slow_store};
 use faults::{AccidentKind, Event, RelayEvent};
 use outcome::Outcome;
 use simulation::Simulation;
@@ -109,6 +111,12 @@ struct Arguments {
         "accidents", "workloads", "bucket", "controllers", "mirror", "blackouts", "no_relay",
     ])]
     slow_store: bool,
+    /// Producers flood one topic beside a light one. One disk is much slower than the others.
+    #[arg(long, conflicts_with_all = [
+        "accidents", "workloads", "bucket", "controllers", "mirror", "blackouts", "relay",
+        "slow_store",
+    ])]
+    slow_disk: bool,
     /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
@@ -143,6 +151,10 @@ impl Arguments {
         }
         let fits_mirror = |it: &AccidentKind| mirror::ACCIDENTS.contains(it);
         ensure!(
+            !self.slow_disk || self.brokers == 3,
+            "--slow-disk needs --brokers 3"
+        );
+        ensure!(
             !self.mirror || self.accidents().iter().all(fits_mirror),
             "--mirror has only the accidents {:?}",
             mirror::ACCIDENTS
@@ -160,13 +172,19 @@ impl Arguments {
             (self.relay, "--relay"),
             (self.no_relay, "--no-relay"),
             (self.slow_store, "--slow-store"),
+            (self.slow_disk, "--slow-disk"),
         ];
         flags.into_iter().filter(|it| it.0).map(|it| it.1)
     }
 
+    /// Whether each seed is a long and steady load, without the usual faults.
+    const fn is_load(&self) -> bool {
+        self.slow_store || self.slow_disk
+    }
+
     /// Whether seeds may add the relay to their other faults.
     const fn may_relay(&self) -> bool {
-        1 < self.brokers && !self.no_relay && !self.slow_store
+        1 < self.brokers && !self.no_relay && !self.is_load()
     }
 
     /// The random numbers for the relay, if this seed has one.
@@ -178,7 +196,7 @@ impl Arguments {
     /// The kinds of accidents that may happen.
     fn accidents(&self) -> &[AccidentKind] {
         match &self.accidents {
-            _ if self.brokers == 1 || self.blackouts || self.slow_store => &[],
+            _ if self.brokers == 1 || self.blackouts || self.is_load() => &[],
             Some(kinds) => kinds,
             None if self.mirror => mirror::ACCIDENTS,
             None => AccidentKind::value_variants(),
@@ -188,7 +206,7 @@ impl Arguments {
     /// The workloads that may run.
     fn workloads(&self) -> &[Workload] {
         match &self.workloads {
-            _ if self.brokers == 1 || self.mirror || self.blackouts || self.slow_store => &[],
+            _ if self.brokers == 1 || self.mirror || self.blackouts || self.is_load() => &[],
             Some(kinds) => kinds,
             None => Workload::value_variants(),
         }
@@ -213,7 +231,7 @@ fn main() -> anyhow::Result<()> {
     logged::begin(arguments.log.as_deref());
     panics::note();
     // Two traces of such a long run would triple its time. `--relay` repeats the same code.
-    if !arguments.slow_store {
+    if !arguments.is_load() {
         check_repetition(&arguments)?;
     }
     let begun = Instant::now();
@@ -270,6 +288,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
         1 => Event::OF_ONE,
         _ if arguments.blackouts => blackouts::EVENTS,
         _ if arguments.slow_store => slow_store::EVENTS,
+        _ if arguments.slow_disk => &[],
         _ if arguments.mirror => Event::OF_MIRROR,
         _ => Event::OF_SEVERAL,
     };
@@ -336,6 +355,8 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
             }
             if arguments.slow_store {
                 slow_store::run(cluster)
+            } else if arguments.slow_disk {
+                slow_disk::run(cluster)
             } else if arguments.blackouts {
                 blackouts::run(cluster)
             } else {

@@ -16,6 +16,7 @@ mod peers;
 pub(crate) mod relay;
 mod restore;
 mod settings;
+pub(crate) mod slow_disk;
 pub(crate) mod slow_store;
 mod stepping;
 mod trouble;
@@ -202,6 +203,15 @@ impl Cluster {
             checks: Checks::default(),
             trace: Trace::default(),
             stage: Stage::Trouble,
+        }
+    }
+
+    /// Gives each host the lines of the present settings, from its next start on.
+    fn configure_hosts(&mut self) {
+        let names = &self.world.host_names;
+        let voters = &names[self.world.first_voter..];
+        for (at, host) in self.hosts.iter_mut().enumerate() {
+            host.configure(&self.settings.lines(at, &names[at], voters));
         }
     }
 

@@ -43,10 +43,8 @@ impl Cluster {
 
     pub(super) fn connect_relay(&mut self, settings: RelaySettings, store: RelayStore) {
         self.settings.relay = Some(settings);
-        let names = &self.world.host_names;
-        let voters = &names[self.world.first_voter..];
+        self.configure_hosts();
         for (at, host) in self.hosts.iter_mut().enumerate() {
-            host.configure(&self.settings.lines(at, &names[at], voters));
             let tier = self.bucket.as_ref().map(|it| it.cloud.access(at));
             host.connect_store(store.access(at, tier));
         }

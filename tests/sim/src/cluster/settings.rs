@@ -60,6 +60,8 @@ pub(super) struct Settings {
     has_bucket: bool,
     pub(super) budgets: Budgets,
     fetchers: u32,
+    /// `replica.lag.time.max.ms`, without a relay.
+    lag_ms_max: u64,
     /// Without a scrub, readers find the damage.
     scrub_interval_ms: Option<u32>,
     /// Unless this is 0, earlier hosts are only brokers, and the others only controllers.
@@ -121,6 +123,7 @@ impl Settings {
             has_bucket,
             budgets: Budgets::draw(random),
             fetchers: if random.u32(..4) == 0 { 2 } else { 1 },
+            lag_ms_max: LAG_MS_MAX,
             scrub_interval_ms: (random.u32(..3) == 0).then_some(3000),
             first_voter,
             can_probe: 0 < first_voter && random.bool(),
@@ -138,12 +141,21 @@ impl Settings {
         }
     }
 
+    /// The same, with appends that end in the page cache and the lag time of a real cluster.
+    pub(super) fn for_slow_disk(self) -> Self {
+        Self {
+            is_synced: false,
+            lag_ms_max: 30_000,
+            ..self.for_long_run()
+        }
+    }
+
     /// The lines for the broker of `host`, on a machine called `name`. `controllers` are the names
     /// of the machines with voters.
     pub(super) fn lines(self, host: usize, name: &str, controllers: &[String]) -> Vec<String> {
         let controllers: Vec<_> = controllers.iter().map(|name| controller(name)).collect();
         let controllers = controllers.join(",");
-        let lag_ms_max = self.relay.map_or(LAG_MS_MAX, |it| it.lag_ms_max);
+        let lag_ms_max = self.relay.map_or(self.lag_ms_max, |it| it.lag_ms_max);
         let mut lines = vec![
             format!("node.id={}", host + 1),
             format!("controller.quorum.bootstrap.servers={controllers}"),

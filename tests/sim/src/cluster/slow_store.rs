@@ -13,7 +13,7 @@ use crate::{
         producer::{FILLER, Producer},
     },
     faults::{Event, RelayEvent},
-    history::Standing,
+    history::{Place, Standing},
     invariants::acknowledged_records,
     outcome::Outcome,
     panics,
@@ -91,8 +91,8 @@ fn go_through(cluster: &mut Cluster, store: &RelayStore) -> Result<(), String> {
     cluster.check_relay_cleanup()
 }
 
-/// Creates the topics once all brokers serve, and gives each partition a producer.
-fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
+/// Creates the topics once all brokers serve.
+pub(super) fn create_topics(cluster: &mut Cluster) -> Result<(), String> {
     until(cluster, HEALING_MS_MAX, check_whole)?;
     cluster.peers = vec![Peer::of_any("administrator", Administrator::default())];
     until(cluster, HEALING_MS_MAX, |it| {
@@ -103,11 +103,21 @@ fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
         }
     })?;
     cluster.peers.clear();
-    watch(cluster, WARM_UP_MS)?;
+    watch(cluster, WARM_UP_MS)
+}
+
+pub(super) fn leader_of(cluster: &Cluster, place: Place) -> Result<usize, String> {
+    let topic = cluster.world.history.name(place);
+    let leader = cluster.world.leader_of(topic, place.partition);
+    leader.ok_or_else(|| format!("{topic}-{} has no leader", place.partition))
+}
+
+/// Gives each partition a producer.
+fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
+    create_topics(cluster)?;
     for place in cluster.world.history.places() {
         let (topic, index) = (cluster.world.history.name(place), place.partition);
-        let leader = cluster.world.leader_of(topic, index);
-        let leader = leader.ok_or_else(|| format!("{topic}-{index} has no leader"))?;
+        let leader = leader_of(cluster, place)?;
         let name = format!("producer of {topic}-{index}");
         cluster
             .peers
@@ -116,7 +126,7 @@ fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
     Ok(())
 }
 
-fn check_whole(cluster: &Cluster) -> Result<(), String> {
+pub(super) fn check_whole(cluster: &Cluster) -> Result<(), String> {
     cluster.checks.missing(&cluster.hosts).map_or(Ok(()), Err)
 }
 
@@ -134,10 +144,20 @@ fn watch(cluster: &mut Cluster, for_ms: u64) -> Result<(), String> {
             let missing = cluster.checks.missing(&cluster.hosts).unwrap_or_default();
             return Err(format!("an ISR has changed: {missing}"));
         }
-        if let Some((place, code)) = cluster.world.failed_produce {
-            let (topic, index) = (cluster.world.history.name(place), place.partition);
-            return Err(format!("a produce to {topic}-{index} has failed: {code}"));
-        }
+        check_produces(cluster)?;
     }
     Ok(())
+}
+
+pub(super) fn check_produces(cluster: &Cluster) -> Result<(), String> {
+    cluster
+        .world
+        .failed_produce
+        .map_or(Ok(()), |(place, code)| {
+            let topic = cluster.world.history.name(place);
+            Err(format!(
+                "a produce to {topic}-{} has failed: {code}",
+                place.partition
+            ))
+        })
 }
