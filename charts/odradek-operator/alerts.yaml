@@ -38,6 +38,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} has corrupt records that no replica has repaired."
+      - alert: OdradekDiskTooSlow
+        expr: max by (namespace, pod) (odradek_storage_disk_slow{container="broker"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Producers wait for the disk of {{ $labels.namespace }}/{{ $labels.pod }}. Use a faster volume, or add brokers."
       - alert: OdradekClockInDoubt
         expr: max by (namespace, pod) (odradek_deletion_by_age_suspended{container="broker"}) > 0
         for: 10m

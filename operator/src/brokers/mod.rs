@@ -20,7 +20,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_admin_api::broker::Stall;
+use odradek_admin_api::broker::{DiskSpeed, Stall};
 use odradek_admin_api::bucket::TierStatus;
 use odradek_admin_api::cluster::PartitionCounts;
 use odradek_admin_api::cluster::PendingElection;
@@ -116,6 +116,15 @@ pub struct Voter {
     pub directory_id: Uuid,
 }
 
+/// The reasons why the requests of a broker wait. A broker of an earlier version lacks a field.
+#[derive(Debug, Clone, Default)]
+pub struct Holdups {
+    /// The most likely cause first.
+    pub stalls: Option<Vec<Stall>>,
+    /// Whether its disk keeps up.
+    pub disk: Option<DiskSpeed>,
+}
+
 /// The requests that restore single topics.
 pub trait Backups {
     /// The topics that come from the backup. The brokers need no bucket for the answer.
@@ -200,12 +209,8 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         address: &str,
     ) -> impl Future<Output = Result<LostRecords, kube::Error>> + Send;
 
-    /// The stalls of the broker with this admin port, the most likely cause first. `None` if the
-    /// broker is of an earlier version.
-    fn stalls(
-        &self,
-        address: &str,
-    ) -> impl Future<Output = Result<Option<Vec<Stall>>, kube::Error>> + Send;
+    /// The stalls and the disk speed of the broker with this admin port.
+    fn holdups(&self, address: &str) -> impl Future<Output = Result<Holdups, kube::Error>> + Send;
 
     /// The [`RecordDeletions`] of the broker with this admin port. An earlier version has none.
     fn record_deletions(

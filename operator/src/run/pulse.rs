@@ -119,10 +119,11 @@ impl BucketHealth {
 struct BrokerHealth {
     /// The reasons.
     stalls: Option<Vec<String>>,
+    is_disk_slow: Option<bool>,
     bucket: Option<BucketHealth>,
 }
 
-/// Yields an item whenever a broker reports another state of its requests, bucket or backup.
+/// Yields an item whenever a broker reports another state of its requests, disk, bucket or backup.
 fn of_brokers<B: Brokers>(
     context: Arc<Context<B>>,
     clusters: Store<KafkaCluster>,
@@ -155,14 +156,24 @@ async fn ask_all<B: Brokers>(
 ) -> Vec<(String, BrokerHealth)> {
     let brokers = &context.brokers.with_access(context.keyring.get(cluster));
     let answers = addresses(cluster).into_iter().map(|address| async move {
-        let stalls = brokers.stalls(&address).await.ok().flatten();
-        let stalls = stalls.map(|all| all.into_iter().map(|it| it.reason).collect());
+        let holdups = brokers.holdups(&address).await.unwrap_or_default();
+        let is_disk_slow = holdups.disk.map(|it| it.slow_for_ms.is_some());
+        let stalls = holdups
+            .stalls
+            .map(|all| all.into_iter().map(|it| it.reason).collect());
         let tier = match cluster.spec.bucket {
             Some(_) => brokers.tier(&address).await.ok().flatten(),
             None => None,
         };
         let bucket = tier.map(BucketHealth::of);
-        (address, BrokerHealth { stalls, bucket })
+        (
+            address,
+            BrokerHealth {
+                stalls,
+                is_disk_slow,
+                bucket,
+            },
+        )
     });
     join_all(answers).await
 }

@@ -8,7 +8,6 @@ use std::{
     time::Duration,
 };
 
-use odradek_admin_api::broker::Stall;
 use odradek_admin_api::bucket::TierStatus;
 use odradek_admin_api::cluster::BrokerState;
 use odradek_admin_api::cluster::PartitionCounts;
@@ -23,7 +22,7 @@ use odradek_client::{
 };
 use odradek_operator::{
     brokers::{
-        Brokers, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
+        Brokers, Holdups, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
         accounts::{Account, Change},
         topics::{Existing, Step},
     },
@@ -113,6 +112,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) elections: Arc<Mutex<Vec<usize>>>,
     /// The field `stalls` of a broker's document, if it is not an empty list.
     pub(crate) stalls: Arc<Mutex<BTreeMap<usize, Value>>>,
+    /// The field `storage.speed` of a broker's document, if it is not an empty object.
+    pub(crate) disks: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The field `tier` of each broker's document, by its id, in a cluster without zones.
     pub(crate) tiers: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// By the address of the admin port.
@@ -145,7 +146,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors lack_relay
+            nodes mirrors lack_relay disks
         }
     }
 
@@ -285,14 +286,21 @@ impl Brokers for MemoryBrokers {
         Ok(self.lost_records.lock().clone())
     }
 
-    async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {
+    async fn holdups(&self, address: &str) -> Result<Holdups, kube::Error> {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
-        match self.stalls.lock().iter().find(|it| is_at(*it.0, address)) {
-            Some((_, it)) => serde_json::from_value(it.clone()).map_err(kube::Error::SerdeError),
-            None => Ok(Some(Vec::new())),
-        }
+        let field = |values: &Mutex<BTreeMap<usize, Value>>, usual: Value| {
+            let values = values.lock();
+            let found = values.iter().find(|it| is_at(*it.0, address));
+            found.map_or(usual, |it| it.1.clone())
+        };
+        let stalls = field(&self.stalls, serde_json::json!([]));
+        let disk = field(&self.disks, serde_json::json!({}));
+        Ok(Holdups {
+            stalls: serde_json::from_value(stalls).map_err(kube::Error::SerdeError)?,
+            disk: serde_json::from_value(disk).map_err(kube::Error::SerdeError)?,
+        })
     }
 
     async fn record_deletions(&self, address: &str) -> Result<RecordDeletions, kube::Error> {

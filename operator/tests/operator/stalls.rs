@@ -1,9 +1,9 @@
-//! Brokers whose requests make no progress.
+//! Brokers whose requests make no progress, or wait for a slow disk.
 
 use std::{sync::Arc, time::Duration};
 
 use odradek_operator::{
-    cluster::status::stalls::REQUESTS_PROGRESSING,
+    cluster::status::stalls::{DISKS_KEEPING_UP, REQUESTS_PROGRESSING},
     run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::{Value, json};
@@ -33,8 +33,22 @@ async fn stalled_brokers_are_named_and_not_restarted() {
     world.assert_shown(REQUESTS_PROGRESSING, "Unknown WaitingForBrokers");
 }
 
+#[tokio::test]
+async fn a_slow_disk_is_named_with_its_rate_and_its_broker_is_not_restarted() {
+    let world = World::new(json!({})).await;
+    let slow = json!({ "bytes_per_second": 19_400_000, "slow_for_ms": 12_000 });
+    world.brokers.disks.lock().insert(2, slow);
+    assert_eq!(world.settle().await, [""; 0]);
+    assert_eq!(
+        world.shown(DISKS_KEEPING_UP),
+        "False DiskTooSlow producers of the busiest topics wait for the disk of demo-broker-2 \
+         (about 20 MB/s). Use a faster volume, or add brokers"
+    );
+    world.assert_shown(REQUESTS_PROGRESSING, "True NoStalls");
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_running_operator_notices_the_begin_and_the_end_of_a_stall() {
+async fn a_running_operator_notices_the_begin_and_the_end_of_a_stall_or_a_slow_disk() {
     let world = World::new(json!({})).await;
     let story = async {
         sleep(Duration::from_mins(1)).await;
@@ -47,6 +61,15 @@ async fn a_running_operator_notices_the_begin_and_the_end_of_a_stall() {
             world.brokers.stalls.lock().insert(2, report);
             sleep(Duration::from_secs(11)).await;
             world.assert_shown(REQUESTS_PROGRESSING, expected);
+        }
+        for (report, expected) in [
+            (json!({ "slow_for_ms": 12_000 }), "False DiskTooSlow"),
+            (json!({ "bytes_per_second": 1000 }), "True NoSlowDisks"),
+            (Value::Null, "Unknown ImageTooOld"),
+        ] {
+            world.brokers.disks.lock().insert(2, report);
+            sleep(Duration::from_secs(11)).await;
+            world.assert_shown(DISKS_KEEPING_UP, expected);
         }
     };
     let context = Arc::new(operator(&world.server, &world.brokers));

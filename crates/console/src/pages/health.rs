@@ -204,6 +204,17 @@ pub(super) fn of_broker(id: i32, status: &BrokerStatus, sees: Sees<'_>) -> Vec<F
     } else if storage.free_bytes < storage.reserve_bytes.saturating_mul(2) {
         findings.push(finding(Tone::Warning, "has little free space").detail(space));
     }
+    let speed = storage.speed.unwrap_or_default();
+    if let Some(slow_for_ms) = speed.slow_for_ms {
+        let waited = format!(
+            "Producers of the busiest topics have waited for it for {}, also on other brokers.",
+            duration(slow_for_ms as f64)
+        );
+        let rate = speed.bytes_per_second.map(|it| bytes(it as f64));
+        let slow = finding(Tone::Warning, "has a slow disk").detail(waited);
+        let slow = slow.details(rate.map(|it| format!("It writes {it} a second.")));
+        findings.push(slow.detail("Use a faster disk, or move partitions to other brokers."));
+    }
     if let Some(reason) = &status.deletion_by_age_suspended {
         findings.push(finding(Tone::Warning, "deletes nothing by age").detail(sentence(reason)));
     }
@@ -267,5 +278,22 @@ mod tests {
         assert_eq!(findings[0].title, "1 partition is offline");
         assert_eq!(findings[1].details[1], "open-0: not in sync on broker 2");
         assert!(!format!("{findings:?}").contains("secret"));
+    }
+
+    #[test]
+    fn a_broker_is_named_only_while_producers_wait_for_its_disk() {
+        let findings = |slow_for_ms| {
+            let mut status = BrokerStatus::default();
+            status.storage.speed = Some(odradek_admin_api::broker::DiskSpeed {
+                bytes_per_second: Some(20_000_000),
+                slow_for_ms,
+            });
+            of_broker(3, &status, &|_| true)
+        };
+        assert!(findings(None).is_empty());
+        let slow = findings(Some(12_000));
+        assert_eq!(slow[0].title, "Broker 3 has a slow disk");
+        let rate = format!("It writes {} a second.", bytes(20e6));
+        assert!(slow[0].details.contains(&rate));
     }
 }

@@ -21,7 +21,6 @@ use std::{
 
 use http::Request;
 use odradek_admin_api::broker::BrokerStatus;
-use odradek_admin_api::broker::Stall;
 use odradek_admin_api::bucket::TierStatus;
 use odradek_admin_api::cluster::ClusterStatus;
 use odradek_admin_api::cluster::PartitionCounts;
@@ -45,7 +44,7 @@ use tokio::{io::AsyncWriteExt, process::Command};
 
 use self::admin_port::send;
 use super::{
-    Backups, Brokers, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
+    Backups, Brokers, Holdups, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
     dynamic_configs,
     topics::{Existing, Step},
 };
@@ -220,9 +219,12 @@ impl Brokers for KafkaBrokers {
         Ok(cluster.lost_records)
     }
 
-    async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {
+    async fn holdups(&self, address: &str) -> Result<Holdups, kube::Error> {
         let broker: BrokerStatus = self.ask(address, "/v1/broker").await?;
-        Ok(broker.stalls)
+        Ok(Holdups {
+            stalls: broker.stalls,
+            disk: broker.storage.speed,
+        })
     }
 
     async fn record_deletions(&self, address: &str) -> Result<RecordDeletions, kube::Error> {

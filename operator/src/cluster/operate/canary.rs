@@ -58,8 +58,8 @@ pub(super) async fn soak<B: Brokers>(
 ) -> Result<String, WriteError> {
     let (name, seconds) = (&canary.name, input.resource.spec.rollout.canary_seconds);
     let address = canary.pod.and_then(admin_address).unwrap_or_default();
-    let stalls = input.context.brokers.stalls(&address).await;
-    let awaited = match stalls.ok().flatten().unwrap_or_default().first() {
+    let holdups = input.context.brokers.holdups(&address).await;
+    let awaited = match holdups.unwrap_or_default().stalls.iter().flatten().next() {
         Some(stall) => Some(format!("the canary {name} stalls: {}", stall.message)),
         None => restart.awaited_by(canary).await,
     };

@@ -102,16 +102,16 @@ pub fn warnings(
 }
 
 /// The status of a paused cluster.
-pub fn paused(input: &StatusInput<'_>, stalls: Finding) -> KafkaClusterStatus {
+pub fn paused(input: &StatusInput<'_>, holdups: [Finding; 2]) -> KafkaClusterStatus {
     let serving = all_serve(&input.observed.pods, input.observed.replicas());
     let message = "spec.paused is true: the operator does not reconcile this cluster";
     let finding = |type_, holds| Finding::new(type_, holds, "Paused", message);
-    let findings = vec![
+    let mut findings = vec![
         finding(READY, serving),
         finding(RECONCILING, false),
         finding(STALLED, false),
-        stalls,
     ];
+    findings.extend(holdups);
     KafkaClusterStatus {
         waits: Vec::new(),
         ..with_findings(input, findings)

@@ -4,7 +4,7 @@
 //! - [`unready`]: why brokers do not serve
 //! - [`elections`]: why partitions have no leader
 //! - [`losses`]: the records that the brokers report as lost
-//! - [`stalls`]: why requests make no progress
+//! - [`stalls`]: why requests make no progress, or wait for a slow disk
 //! - `tiering`, with [`bucket`] and [`restore`]: the bucket, the age of the backup, and a restore
 //! - `failures`: the obstacle for each error
 //! - [`patience`]: when a wait has lasted too long

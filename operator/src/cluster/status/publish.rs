@@ -78,7 +78,7 @@ pub(crate) async fn outcome<B: Brokers>(
     let partitions = leaderless.as_deref().unwrap_or_default();
     outcome.obstacles.extend(elections::obstacle(partitions));
     let leaders = leaderless.as_deref().map(elections::finding);
-    let reported = leaders.into_iter().chain([stalls]).chain(lost);
+    let reported = leaders.into_iter().chain(stalls).chain(lost);
     let waiting = outcome.quorum.waiting.as_ref();
     let tiering = Tiering::enquire(context, input, &outcome).await;
     let mut reasons = Vec::from_iter(tiering.obstacle());

@@ -87,6 +87,18 @@ tests:
               summary: The disk of kafka/demo-broker-0 is full. Raise spec.storage.size.
   - interval: 1m
     input_series:
+      - series: odradek_storage_disk_slow{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekDiskTooSlow, eval_time: 94m, exp_alerts: []}
+      - alertname: OdradekDiskTooSlow
+        eval_time: 95m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: Producers wait for the disk of kafka/demo-broker-0. Use a faster volume, or add brokers.
+  - interval: 1m
+    input_series:
       - series: odradek_deletion_by_age_suspended{namespace="kafka",pod="demo-broker-0",container="broker"}
         values: 0+0x89 1+0x90
     alert_rule_test:
