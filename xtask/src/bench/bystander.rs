@@ -12,6 +12,7 @@ use super::{
     sustained::TAIL,
     testbed::{Setup, Testbed},
 };
+use crate::dialogue::Dialogue;
 
 pub(super) const TITLE: &str = "beside a heavy producer";
 pub(super) const WIDE_TITLE: &str = "beside a heavy producer with 600 partitions";
@@ -42,6 +43,12 @@ pub(super) fn pace(folder: &Path) -> anyhow::Result<f64> {
     Ok((SHARE * BYTES as f64 / begin.elapsed().as_secs_f64()).min(BYTES_PER_SECOND_MAX))
 }
 
+/// Connects the producer of the single records.
+pub(super) fn begin_light(testbed: &Testbed, seconds: f64) -> anyhow::Result<Dialogue> {
+    let mut light = testbed.command("steady", Row::SingleRecords, seconds);
+    Ok(testbed.begin(light.arg("-rate=200"))?.0)
+}
+
 pub(super) fn run(
     testbed: &mut Testbed,
     (row, title): (Row, &'static str),
@@ -54,8 +61,7 @@ pub(super) fn run(
     heavy.arg(format!("-pace={:.0}", pace / 3.0));
     heavy.arg(format!("-bytes={:.0}", pace / 3.0 * seconds));
     let (mut heavy, _) = testbed.begin(&mut heavy)?;
-    let mut light = testbed.command("steady", Row::SingleRecords, seconds);
-    let (mut light, _) = testbed.begin(light.arg("-rate=200"))?;
+    let mut light = begin_light(testbed, seconds)?;
     let (written, step) = thread::scope(|scope| {
         let heavy = scope.spawn(|| heavy.ask::<Value>());
         let step = testbed.step(&mut light);

@@ -4,8 +4,8 @@
 //! - [`rows`]: the list of measurements.
 //! - [`round`], [`loads`]: the order of the rounds, and their rows.
 //! - [`testbed`]: three brokers and their client.
-//! - [`sustained`], [`bystander`], [`synced`], [`cold_reader`]: the rows that reach the disk;
-//!   [`slow_disk`]: a disk of limited bandwidth.
+//! - [`sustained`], [`bystander`], [`one_slow_disk`], [`synced`], [`cold_reader`]: the rows that
+//!   reach the disk; [`slow_disk`]: a disk of limited bandwidth.
 //! - [`usage`], [`limit`], [`machine`]: the processor time of brokers, of a minimal program, and of
 //!   all processes.
 //! - [`balance`]: the planner that balances by load.
@@ -43,6 +43,7 @@ mod limit;
 mod loads;
 mod machine;
 mod mirror;
+mod one_slow_disk;
 mod relay;
 mod report;
 mod results;

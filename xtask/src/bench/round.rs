@@ -19,6 +19,7 @@ use super::{
     Bench, bystander, cold_reader,
     limit::{self, LIMIT, TLS_LIMIT},
     loads::{self, CPU_PER_GB, MEGABYTES_PER_SECOND, Measured, under},
+    one_slow_disk,
     report::{BASELINE, MACHINE, OTHER_COMMIT, Table},
     results::Results,
     rows::{Row, warm_bytes},
@@ -60,6 +61,7 @@ const BYSTANDERS: [(Row, &str); 2] = [
 ];
 const BASELINE_ROWS: &[Row] = &[
     Row::LargeBatches,
+    Row::SmallBatches,
     Row::SingleRecords,
     Row::Sustained,
     Row::Throttled,
@@ -116,6 +118,7 @@ impl Rounds<'_> {
         }
         self.run_sustained();
         self.run_bystanders();
+        self.run_one_slow_disk();
         for round in 1..=self.count {
             for (row, title) in FAILOVERS {
                 self.run_failover(row, title);
@@ -228,7 +231,9 @@ impl Rounds<'_> {
             self.sustain(Row::Sustained, sustained::TITLE, megabytes, None);
         }
         if has_throttled {
-            match SlowDisk::create(&bench.folder.join("slow-disk"), megabytes + 2000) {
+            let folder = bench.folder.join("slow-disk");
+            let rate = sustained::THROTTLED_BYTES_PER_SECOND;
+            match SlowDisk::create(&folder, megabytes + 2000, rate) {
                 Ok(disk) => {
                     let folder = Some(&*disk.folder);
                     self.sustain(Row::Throttled, sustained::THROTTLED, megabytes / 2, folder);
@@ -276,6 +281,36 @@ impl Rounds<'_> {
                     testbed.run(|it| bystander::run(it, (row, title), pace, seconds))
                 });
             }
+        }
+    }
+
+    /// One round, on a new disk for each subject.
+    fn run_one_slow_disk(&mut self) {
+        let bench = self.bench;
+        let client = self.client;
+        let seconds = 25.0 * f64::from(self.results.seconds);
+        let rate = one_slow_disk::BYTES_PER_SECOND;
+        let megabytes = rate / 1_000_000 * seconds as u64 + 2000;
+        for (subject, program) in self.subjects_of(Row::OneSlowDisk) {
+            let prepare = || {
+                let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
+                let disk = SlowDisk::create(&bench.folder.join("slow-disk"), megabytes, rate)?;
+                anyhow::Ok((limit, disk))
+            };
+            let (limit, disk) = match prepare() {
+                Ok(prepared) => prepared,
+                Err(error) => return println!("without one slow disk: {error:#}"),
+            };
+            self.record(subject, one_slow_disk::TITLE, || {
+                let setup = Setup {
+                    limit: Some(&limit),
+                    last_disk: Some(&disk.folder),
+                    ..bystander::setup()
+                };
+                let measured = Testbed::start(bench, client, subject, &program, 0, &setup)
+                    .and_then(|mut it| it.run(|it| one_slow_disk::run(it, seconds)));
+                limit.check_oom_kills().and(measured)
+            });
         }
     }
 

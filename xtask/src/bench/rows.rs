@@ -49,6 +49,8 @@ pub(super) enum Row {
     Bystander,
     /// The same, and that producer has 600 partitions.
     WideBystander,
+    /// 200 single records a second, beside a producer at full speed. One disk has 20 MB/s.
+    OneSlowDisk,
     /// 3 000 records a second for 600 partitions with `flush.messages=1`, and syncs of 5 ms.
     Synced,
 }

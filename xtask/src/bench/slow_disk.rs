@@ -14,8 +14,6 @@ use anyhow::{Context, ensure};
 
 use crate::workspace;
 
-pub(super) const MEGABYTES_PER_SECOND: u64 = 125;
-
 const LIMITS: &str = "/sys/fs/cgroup/blkio/blkio.throttle.write_bps_device";
 
 /// Dropping it removes the disk.
@@ -26,7 +24,11 @@ pub(super) struct SlowDisk {
 
 impl SlowDisk {
     /// Mounts an empty disk at `folder`. Needs root.
-    pub(super) fn create(folder: &Path, megabytes: u64) -> anyhow::Result<Self> {
+    pub(super) fn create(
+        folder: &Path,
+        megabytes: u64,
+        bytes_per_second: u64,
+    ) -> anyhow::Result<Self> {
         let is_in_root = fs::read_to_string("/proc/self/cgroup")?.contains(":blkio:/\n");
         ensure!(is_in_root, "this is not the root cgroup of blkio (v1)");
         fs::create_dir_all(folder)?;
@@ -45,7 +47,7 @@ impl SlowDisk {
         let mut format = Command::new("mkfs.ext4");
         workspace::output(format.args(["-q", "-E", "lazy_itable_init=0", &disk.device]))?;
         workspace::output(Command::new("mount").arg(&disk.device).arg(folder))?;
-        disk.limit(MEGABYTES_PER_SECOND * 1_000_000)?;
+        disk.limit(bytes_per_second)?;
         Ok(disk)
     }
 

@@ -21,6 +21,7 @@ use crate::memory_limit::{BROKERS, MemoryLimit};
 
 pub(super) const TITLE: &str = "sustained";
 pub(super) const THROTTLED: &str = "sustained, on a disk of 125 MB/s";
+pub(super) const THROTTLED_BYTES_PER_SECOND: u64 = 125_000_000;
 pub(super) const DD: &str = "dd";
 pub(super) const RATE: &str = "all replicas, MB/s";
 pub(super) const TAIL: &str = "acknowledgement p99.9, ms";

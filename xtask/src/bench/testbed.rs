@@ -41,6 +41,8 @@ pub(super) struct Setup<'a> {
     pub(super) wrapper: Vec<String>,
     /// The folder for the cluster's own folder, if it must be on another disk.
     pub(super) disk: Option<&'a Path>,
+    /// The same for the last broker alone.
+    pub(super) last_disk: Option<&'a Path>,
     pub(super) settings: Vec<String>,
 }
 
@@ -68,11 +70,14 @@ impl Testbed {
             let of_limit = setup.limit.map(|it| it.wrapper(id)).unwrap_or_default();
             (id, [of_limit, setup.wrapper.clone()].concat())
         });
+        let last_broker = BROKERS.into_iter().last();
+        let last_folder = last_broker.zip(setup.last_disk.map(|it| it.join(subject)));
         let launch = Launch {
             has_tls: setup.credentials.is_some(),
             has_racks: false,
             host: None,
             wrappers: wrappers.into_iter().filter(|it| !it.1.is_empty()).collect(),
+            folders: last_folder.into_iter().collect(),
         };
         let tls = setup.credentials.map(|it| it.settings("broker"));
         let settings = tls.iter().flatten().chain(&setup.settings);

@@ -114,6 +114,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         has_racks: false,
         host: Some("localhost"),
         wrappers: wrappers.into(),
+        ..Launch::default()
     };
     let settings = credentials.settings("broker");
     let mut settings: Vec<_> = settings.iter().map(String::as_str).collect();

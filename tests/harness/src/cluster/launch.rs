@@ -1,6 +1,6 @@
 //! How the nodes of a cluster listen and start. By default: plaintext, by IP address, directly.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
@@ -13,6 +13,8 @@ pub struct Launch {
     pub host: Option<&'static str>,
     /// By node id: a command such as `env A=1`, which replaces itself with the broker.
     pub wrappers: BTreeMap<i32, Vec<String>>,
+    /// By node id: the folder that takes the place of the cluster's, for a node on another disk.
+    pub folders: BTreeMap<i32, PathBuf>,
 }
 
 impl Launch {

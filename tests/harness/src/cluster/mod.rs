@@ -94,6 +94,7 @@ impl Cluster {
             let id = i32::from(number) + 1;
             let votes = number < u16::from(VOTERS_MAX);
             let port = port + number * PORTS_PER_NODE;
+            let folder = launch.folders.get(&id).map_or(folder, PathBuf::as_path);
             nodes.push(Node::new(id, votes, port, folder)?);
         }
         let voters = nodes.iter().filter(|node| node.votes);
