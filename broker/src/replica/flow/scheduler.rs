@@ -23,7 +23,7 @@ const BURST: Duration = Duration::from_secs(4);
 
 /// The backlog of an overloaded disk. A flush hands it to the disk at once, and other syncs then
 /// wait for it.
-const BACKLOG: Duration = Duration::from_millis(250);
+const BACKLOG: Duration = Duration::from_millis(300);
 
 /// A flush begins early enough to take about this long.
 const FLUSH: Duration = Duration::from_secs(10);
@@ -208,7 +208,9 @@ impl Scheduler {
         if let Some(rate) = self.writeback_rate.get()
             && self.overloaded_at.is_some()
         {
-            pace = pace.min(steer(rate, self.backlog, self.backlog_target(rate)));
+            // The bytes in the disk's own queue count twice, because they delay every sync.
+            let waiting = self.backlog + self.busy.as_ref().map_or(0, |it| it.bytes);
+            pace = pace.min(steer(rate, waiting, self.backlog_target(rate)));
         }
         if let Some(rate) = self.flush_rate
             && 1.0 <= self.flush_pressure()
