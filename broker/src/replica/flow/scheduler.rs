@@ -124,6 +124,10 @@ fn bytes_in(time: Duration, rate: f64) -> u64 {
     (rate * time.as_secs_f64()) as u64
 }
 
+fn backlog_target(rate: f64) -> u64 {
+    bytes_in(BACKLOG, rate).max(4 * STEP_BYTES_MIN)
+}
+
 /// The questions of writers.
 impl Scheduler {
     pub(super) fn new(flush_bytes_max: u64, now: Instant) -> Self {
@@ -199,7 +203,7 @@ impl Scheduler {
             return false;
         };
         let left = BURST.saturating_sub(now.saturating_duration_since(busy.since));
-        bytes_in(left, rate).max(self.backlog_target(rate)) < self.backlog
+        bytes_in(left, rate).max(backlog_target(rate)) < self.backlog
     }
 
     /// The bytes a second for all writers together.
@@ -210,7 +214,7 @@ impl Scheduler {
         {
             // The bytes in the disk's own queue count twice, because they delay every sync.
             let waiting = self.backlog + self.busy.as_ref().map_or(0, |it| it.bytes);
-            pace = pace.min(steer(rate, waiting, self.backlog_target(rate)));
+            pace = pace.min(steer(rate, waiting, backlog_target(rate)));
         }
         if let Some(rate) = self.flush_rate
             && 1.0 <= self.flush_pressure()
@@ -225,10 +229,6 @@ impl Scheduler {
     fn room(&self) -> u64 {
         let bound = self.flush_bytes_max.saturating_mul(2);
         (bound - bound / 16).saturating_sub(self.unflushed)
-    }
-
-    fn backlog_target(&self, rate: f64) -> u64 {
-        bytes_in(BACKLOG, rate).max(4 * STEP_BYTES_MIN)
     }
 }
 
@@ -277,7 +277,7 @@ impl Scheduler {
 
     /// A flush would put a long backlog into the disk's queue, and there is still room without it.
     pub(super) fn should_flush_wait(&self) -> bool {
-        let target = self.backlog_target(self.writeback_rate.get().unwrap_or(0.0));
+        let target = backlog_target(self.writeback_rate.get().unwrap_or(0.0));
         target < self.backlog / 2 && self.unflushed < self.flush_bytes_max
     }
 
