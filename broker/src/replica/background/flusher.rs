@@ -65,7 +65,8 @@ async fn run_rounds(replicas: &Replicas, shutdown: &CancellationToken) {
                 wakeups.listen_again();
             }
             () = wakeups.wait_for(Wake::FlushLater) => {
-                deadline.get_or_insert_with(|| Instant::now() + config.flush_interval);
+                let wait = config.flush_interval.saturating_sub(schedule(replicas));
+                deadline.get_or_insert_with(|| Instant::now() + wait);
             }
             () = wakeups.wait_for(Wake::FlushNow) => {}
             () = sleep(ROUND_PAUSE), if flow.needs_flush() => {}
@@ -152,6 +153,11 @@ async fn flush_largest(replicas: &Replicas, spared_bytes: u64, shutdown: &Cancel
     replicas.services.wakeups.wake(Wake::RecoveryPoints);
 }
 
+/// The time that a round may take. It begins so much before the end of the flush interval.
+fn schedule(replicas: &Replicas) -> Duration {
+    ROUND.min(replicas.config.storage.flush_interval / 3)
+}
+
 /// How many flushes may run at a time in a round of `count` partitions, of which `done` are done:
 /// one, and one more for each that is late. All threads help if appends are about to wait.
 fn running_max(replicas: &Replicas, began: Instant, count: usize, done: usize) -> usize {
@@ -162,8 +168,7 @@ fn running_max(replicas: &Replicas, began: Instant, count: usize, done: usize) -
     if is_journal_full || context.files.needs_flush() {
         return threads;
     }
-    let schedule = ROUND.min(config.flush_interval / 3);
-    let due = count as f64 * began.elapsed().div_duration_f64(schedule);
+    let due = count as f64 * began.elapsed().div_duration_f64(schedule(replicas));
     let late = (due as usize).saturating_sub(done);
     let pressed = threads as f64 * replicas.services.flow.flush_pressure();
     late.max(pressed as usize).saturating_add(1).min(threads)

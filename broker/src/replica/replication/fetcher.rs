@@ -80,12 +80,12 @@ pub(super) async fn run(
     };
     loop {
         task.take_inbox();
-        if task.session.is_empty() {
-            return;
-        }
         let now = Instant::now();
         let flow = &replicas.services.flow;
         task.session.release_due(now, |turn| flow.pause(turn));
+        if task.session.is_empty() {
+            return;
+        }
         if let Some(until) = task.session.pauses_until(now) {
             task.rest(until).await;
             continue;

@@ -126,9 +126,9 @@ impl FetchSession {
         self.followed.get(&key)
     }
 
-    /// Whether there are no partitions.
+    /// Whether there are no partitions, and no topic whose partitions must wait if they return.
     pub(super) fn is_empty(&self) -> bool {
-        self.followed.is_empty()
+        self.followed.is_empty() && self.held.is_empty()
     }
 
     /// The time when the first pause ends. Partitions pause after errors and for throttles, and
