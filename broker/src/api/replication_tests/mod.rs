@@ -203,6 +203,26 @@ async fn a_slow_sync_on_a_follower_delays_no_commit_of_another_topic() {
     assert_eq!(in_sync(&cluster), ALL);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_syncs_of_a_first_append_on_a_follower_delay_no_commit_of_another_topic() {
+    let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+    cluster.create("t", &ALL, &[]).await;
+    cluster.create("other", &ALL, &[]).await;
+    let other = cluster.replica(1, "other");
+    produce_soon(&other, "a").await;
+    cluster.disk(3).hold_directories(true);
+    let new = cluster.replica(1, "t");
+    enqueue(&new, records(&["a"])).await.unwrap().unwrap();
+    until(|| cluster.replica(2, "t").view().log_end_offset() == 1).await;
+    for _ in 0..3 {
+        produce_soon(&other, "b").await;
+    }
+    assert_eq!(new.high_watermark(), 0);
+
+    cluster.disk(3).hold_directories(false);
+    assert_eq!(produce_soon(&new, "b").await, 1);
+}
+
 /// A hanging disk reports no error. Writes to it just block.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {

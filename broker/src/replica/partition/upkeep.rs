@@ -56,6 +56,11 @@ impl Partition {
         self.may_sync_own_file() || self.log.is_locked()
     }
 
+    /// Whether the next records are the first of a new log, which saves its leader epoch with them.
+    pub(crate) fn awaits_first_records(&self) -> bool {
+        self.view.log_end_offset() == 0
+    }
+
     /// Whether the log end that was just read may include records whose sync is still running.
     pub(crate) fn may_be_syncing(&self) -> bool {
         self.log.is_locked() && self.may_sync_own_file()

@@ -65,7 +65,7 @@ pub(super) type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
 impl Drains {
     /// Takes over the duty to drain `partition`.
     pub(super) fn add(&mut self, partition: &Arc<Partition>, class: Class) {
-        if partition.append_may_wait() {
+        if partition.append_may_wait() || partition.awaits_first_records() {
             // No other partition should wait with it.
             partition.schedule_drain(class);
         } else if class == Class::Client {

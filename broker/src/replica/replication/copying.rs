@@ -36,8 +36,8 @@ use crate::{
     },
 };
 
-/// The commits of other partitions wait at most this long for an append that syncs its file.
-const LONG_APPEND_WAIT: Duration = Duration::from_millis(50);
+/// The commits of other partitions wait at most this long for an append that needs a sync.
+const LONG_APPEND_WAIT: Duration = Duration::from_millis(20);
 
 /// The result for one partition of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +100,8 @@ pub(super) async fn take_over(
                 Ok(Job::Append(fetched)) => {
                     let has_records = !fetched.records.is_empty();
                     let job = append_job(replicas, followed, fetched);
-                    if followed.partition.append_may_wait() {
+                    let is_first = has_records && followed.partition.awaits_first_records();
+                    if is_first || followed.partition.append_may_wait() {
                         long.push((key, followed, replicas.services.pool.submit(job)));
                     } else if let Some(thread) = thread.filter(|_| !is_late) {
                         copied.push((key, outcome(followed, thread.run(job).await.ok())));
