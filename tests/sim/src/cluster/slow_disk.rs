@@ -36,7 +36,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.configure_hosts();
     let random = &mut cluster.world.random;
     let slow_host = random.usize(..cluster.hosts.len());
-    let slowest = random.u64(500_000..1_000_000);
+    let slowest = random.u64(2_000_000..3_000_000);
     for (at, host) in cluster.hosts.iter_mut().enumerate() {
         let factor = if at == slow_host {
             1
