@@ -160,8 +160,8 @@ impl Log {
         let writer = SegmentWriter::new(Arc::clone(&segment), now_ms, Some(&self.writer))?;
         let sealed = std::mem::replace(&mut self.writer, writer);
         self.state.keep_roll_snapshot(base_offset);
-        self.state.add_active_segment(&segment);
         sealed.seal(&self.state.context.positions);
+        self.state.add_active_segment(&segment);
         Ok(())
     }
 

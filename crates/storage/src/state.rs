@@ -216,6 +216,10 @@ impl LogState {
 
     /// Adds a new active segment. Older segments may be replaced at the same time.
     pub(crate) fn add_active_segment(&self, segment: &Arc<Segment>) {
+        debug_assert!(
+            self.segments().active().is_sealed(),
+            "the cleaner takes every segment but the last for sealed"
+        );
         self.segments
             .rcu(|segments| segments.with_active(Arc::clone(segment)));
     }
