@@ -6,6 +6,8 @@
 //! acknowledged in [`LIGHT_MS_MAX`]. The flood gets about the bandwidth of the slowest disk.
 //! That disk is reported as slow while the flood lasts, and no other one is.
 
+use odradek_broker::simulation::SimulatedBroker;
+
 use super::{
     Cluster,
     slow_store::{check_produces, check_whole, create_topics, leader_of},
@@ -108,7 +110,7 @@ fn check_reports(cluster: &Cluster, expected: &[usize]) -> Result<(), String> {
     let is_slow = |at: &usize| {
         cluster.hosts[*at]
             .broker()
-            .is_some_and(|it| it.is_disk_slow())
+            .is_some_and(SimulatedBroker::is_disk_slow)
     };
     let reported: Vec<_> = (0..cluster.hosts.len()).filter(is_slow).collect();
     if reported == expected {
