@@ -199,17 +199,26 @@ impl Scheduler {
     }
 
     fn is_burst_too_long(&self, now: Instant) -> bool {
-        let (Some(busy), Some(rate)) = (&self.busy, self.writeback_rate.get()) else {
+        let (Some(busy), Some(rate)) = (&self.busy, self.disk_rate()) else {
             return false;
         };
         let left = BURST.saturating_sub(now.saturating_duration_since(busy.since));
         bytes_in(left, rate).max(backlog_target(rate)) < self.backlog
     }
 
+    /// The writeback's bytes a second. While its first step is late, the most that they can be.
+    fn disk_rate(&self) -> Option<f64> {
+        self.writeback_rate.get().or_else(|| {
+            let busy = self.busy.as_ref()?;
+            let took = self.served_at.saturating_duration_since(busy.since);
+            (STEP < took).then(|| busy.bytes as f64 / took.as_secs_f64())
+        })
+    }
+
     /// The bytes a second for all writers together.
     fn pace(&self) -> f64 {
         let mut pace = self.room() as f64 / PAUSE_MAX.as_secs_f64();
-        if let Some(rate) = self.writeback_rate.get()
+        if let Some(rate) = self.disk_rate()
             && self.overloaded_at.is_some()
         {
             // The bytes in the disk's own queue count twice, because they delay every sync.

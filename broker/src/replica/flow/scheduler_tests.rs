@@ -263,6 +263,18 @@ fn a_disk_that_hangs_stops_heavy_topics_first_and_all_at_the_bound() {
 }
 
 #[test]
+fn a_first_step_that_does_not_end_sets_a_pace() {
+    let mut model = Model::new(0, [Load::heavy(1, Producers), Load::light(2)]);
+    let now = model.now();
+    model.scheduler.queued(STEP_BYTES_MIN, now);
+    model.scheduler.started(STEP_BYTES_MIN, now);
+    model.run(5);
+    let backlog = model.scheduler.backlog();
+    assert!(backlog < 30 * MB, "{backlog}");
+    assert_eq!(model.loads[1].wait_ms_max, 0);
+}
+
+#[test]
 fn many_slow_syncs_do_not_make_the_flushes_smaller() {
     let mut scheduler = Scheduler::new(FLUSH_BYTES, Instant::now());
     assert_eq!(scheduler.flush_bytes(), FLUSH_BYTES_MIN);
