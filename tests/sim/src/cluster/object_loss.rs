@@ -104,8 +104,11 @@ impl ObjectLoss {
                 let Some(before) = before.filter(has_evicted) else {
                     continue;
                 };
+                // Records below the log start are deleted, and need no object.
+                let evicted = before.start.max(now.log_start)..now.local_start;
                 for (key, offsets) in missing(&cloud.objects(), &broker.metadata(), &now) {
-                    let is_evicted = offsets.start < now.local_start && before.start < offsets.end;
+                    let is_evicted =
+                        offsets.start.max(evicted.start) < offsets.end.min(evicted.end);
                     if is_evicted && self.lost.contains_key(&key) && !cloud.was_read(host, &key) {
                         let (topic, index) = (&now.topic, now.partition);
                         return Err(format!("{start} has evicted {topic}-{index} without {key}"));
