@@ -24,6 +24,8 @@ pub(crate) struct Flooder {
 }
 
 impl Flooder {
+    pub(crate) const IN_FLIGHT_BYTES: usize = IN_FLIGHT_MAX * VALUE_BYTES;
+
     pub(crate) const fn of(place: Place) -> Self {
         Self {
             place,

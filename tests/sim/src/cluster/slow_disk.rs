@@ -24,8 +24,8 @@ use crate::{
 /// The clients' links, the network and the disk's jobs have random delays, which fit into this.
 const LIGHT_MS_MAX: u64 = 1500;
 
-/// A produce of the flood that takes longer has failed.
-const FLOOD_MS_MAX: u64 = 10_000;
+/// A produce of the flood may take this many times what the disk needs for all that is in flight.
+const FLOOD_PATIENCE: u64 = 3;
 
 /// The time in which the page cache has absorbed the first burst, and the disk has caught up.
 const ONSET_MS: u64 = 20_000;
@@ -38,7 +38,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.configure_hosts();
     let random = &mut cluster.world.random;
     let slow_host = random.usize(..cluster.hosts.len());
-    let slowest = random.u64(2_000_000..3_000_000);
+    let slowest = random.u64(500_000..1_000_000) << random.u32(..3);
     for (at, host) in cluster.hosts.iter_mut().enumerate() {
         let factor = if at == slow_host {
             1
@@ -51,7 +51,6 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.network.calm_down();
     cluster.peers.clear();
     cluster.lasting_peers = 0;
-    cluster.patience_ms = FLOOD_MS_MAX;
     panics::forget();
     let result = go_through(&mut cluster, slow_host, slowest);
     Outcome::new(result, cluster.world, cluster.trace)
@@ -59,6 +58,8 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
 
 fn go_through(cluster: &mut Cluster, slow_host: usize, slowest: u64) -> Result<(), String> {
     let light_peers = begin_load(cluster)?;
+    let in_flight = (cluster.peers.len() - light_peers) * Flooder::IN_FLIGHT_BYTES;
+    cluster.patience_ms = FLOOD_PATIENCE * in_flight as u64 * 1000 / slowest;
     watch(cluster, light_peers, ONSET_MS)?;
     let before = cluster.world.produced_bytes;
     watch(cluster, light_peers, MEASURED_MS)?;
