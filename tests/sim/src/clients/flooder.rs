@@ -24,7 +24,8 @@ pub(crate) struct Flooder {
 }
 
 impl Flooder {
-    pub(crate) const IN_FLIGHT_BYTES: usize = IN_FLIGHT_MAX * VALUE_BYTES;
+    /// The default of `request.timeout.ms`.
+    pub(crate) const TIMEOUT_MS: u64 = 30_000;
 
     pub(crate) const fn of(place: Place) -> Self {
         Self {
@@ -53,7 +54,7 @@ impl Client for Flooder {
         };
         let request = ProduceRequest {
             acks: -1,
-            timeout_ms: 30_000,
+            timeout_ms: Self::TIMEOUT_MS as i32,
             topic_data: vec![topic],
             ..Default::default()
         };

@@ -24,12 +24,13 @@ use crate::{
 /// The clients' links, the network and the disk's jobs have random delays, which fit into this.
 const LIGHT_MS_MAX: u64 = 1500;
 
-/// A produce of the flood may take this many times what the disk needs for all that is in flight.
-const FLOOD_PATIENCE: u64 = 3;
+/// A produce of the flood has failed when the disk could have written this much meanwhile. That is
+/// about what the page cache takes before the disk's rate is known.
+const FLOOD_PATIENCE_BYTES: u64 = 20_000_000;
 
-/// The time in which the page cache has absorbed the first burst, and the disk has caught up.
-const ONSET_MS: u64 = 20_000;
-const MEASURED_MS: u64 = 15_000;
+/// When the disk has written this much, it has caught up with the burst in the page cache.
+const ONSET_BYTES: u64 = 60_000_000;
+const MEASURED_BYTES: u64 = 30_000_000;
 const CALM_MS: u64 = 12_000;
 
 /// Runs the seed to its end, or until a check fails.
@@ -58,12 +59,14 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
 
 fn go_through(cluster: &mut Cluster, slow_host: usize, slowest: u64) -> Result<(), String> {
     let light_peers = begin_load(cluster)?;
-    let in_flight = (cluster.peers.len() - light_peers) * Flooder::IN_FLIGHT_BYTES;
-    cluster.patience_ms = FLOOD_PATIENCE * in_flight as u64 * 1000 / slowest;
-    watch(cluster, light_peers, ONSET_MS)?;
+    let ms_for = |bytes: u64| bytes * 1000 / slowest;
+    let flood_ms_max = ms_for(FLOOD_PATIENCE_BYTES).min(Flooder::TIMEOUT_MS);
+    cluster.patience_ms = flood_ms_max;
+    watch(cluster, light_peers, ms_for(ONSET_BYTES))?;
     let before = cluster.world.produced_bytes;
-    watch(cluster, light_peers, MEASURED_MS)?;
-    let rate = (cluster.world.produced_bytes - before) as u64 * 1000 / MEASURED_MS;
+    let measured_ms = ms_for(MEASURED_BYTES);
+    watch(cluster, light_peers, measured_ms)?;
+    let rate = (cluster.world.produced_bytes - before) as u64 * 1000 / measured_ms;
     if !(slowest * 60 / 100..slowest * 120 / 100).contains(&rate) {
         return Err(format!(
             "producers get {rate} bytes a second from a disk of {slowest}"
@@ -71,7 +74,7 @@ fn go_through(cluster: &mut Cluster, slow_host: usize, slowest: u64) -> Result<(
     }
     check_reports(cluster, &[slow_host])?;
     cluster.world.is_healing = true;
-    watch(cluster, light_peers, CALM_MS)?;
+    watch(cluster, light_peers, flood_ms_max + CALM_MS)?;
     check_reports(cluster, &[])
 }
 
