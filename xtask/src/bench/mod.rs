@@ -75,8 +75,7 @@ use crate::{other_commit, peer::Peer, workspace};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Option<BenchCommand>,
-    /// Only these rows, separated by commas. The default is all but `small-batches`, `lz4` and
-    /// `many-partitions`.
+    /// Only these rows, separated by commas. The default is all but `lz4` and `many-partitions`.
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
     /// Runs of each row and broker: 3, or 5 with `--against`, or 2 with `--quick`.
@@ -176,7 +175,7 @@ fn measure(arguments: &Arguments) -> anyhow::Result<Results> {
     };
     let runs = arguments.runs.unwrap_or(runs);
     let mut usual = Row::value_variants().to_vec();
-    usual.retain(|row| !matches!(row, Row::SmallBatches | Row::Lz4 | Row::ManyPartitions));
+    usual.retain(|row| !matches!(row, Row::Lz4 | Row::ManyPartitions));
     let rows = match &arguments.rows[..] {
         [] => &usual,
         chosen => chosen,
