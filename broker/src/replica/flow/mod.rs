@@ -14,7 +14,10 @@ pub(super) mod writeback;
 mod writer;
 
 use std::{
-    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -41,6 +44,19 @@ pub(crate) struct Flow {
     flushed: AtomicU64,
     /// Bytes whose writeback has ended since the start.
     written: AtomicU64,
+}
+
+/// Counts bytes whose answers wait for a sync, until it is dropped.
+#[derive(Debug)]
+pub(super) struct Syncing {
+    flow: Arc<Flow>,
+    bytes: u64,
+}
+
+impl Drop for Syncing {
+    fn drop(&mut self) {
+        self.flow.update(|it, now| it.sync_ended(self.bytes, now));
+    }
 }
 
 /// For writers.
@@ -124,6 +140,13 @@ impl Flow {
     /// A round of the flusher has ended.
     pub(super) fn flushed_round(&self, bytes: u64, partitions: u64, took: Duration) {
         self.update(|it, _| it.flushed_round(bytes, partitions, took));
+    }
+
+    /// The answers for these bytes wait for a sync: of their own file, or of the journal.
+    pub(super) fn syncing(self: &Arc<Self>, bytes: u64) -> Syncing {
+        self.update(|it, now| it.sync_began(bytes, now));
+        let flow = Arc::clone(self);
+        Syncing { flow, bytes }
     }
 
     /// Runs a sync that takes the place of the writeback for `bytes`.

@@ -8,6 +8,8 @@
 //!    share, so a light topic never does.
 //!
 //! Flushes that fall behind set a pace in the same way: on ZFS only a flush writes anything.
+//! Appends that are synced before their answer get no burst, because every other sync waits behind
+//! them: the pace is zero while they fill [`SYNC_QUEUE`].
 //!
 //! **Bound:** no turn comes while twice `log.recovery.flush.bytes` are unflushed. Markers and the
 //! records of internal topics need no turn.
@@ -39,12 +41,18 @@ const STEP: Duration = Duration::from_millis(25);
 const STEP_BYTES_MIN: u64 = 512 << 10;
 const STEP_BYTES_MAX: u64 = 4 << 20;
 
+/// The disk's work for all appends whose answers wait for a sync.
+const SYNC_QUEUE: Duration = Duration::from_millis(50);
+
 /// One write takes at most this much of the pace, unless it is a single batch.
 const WRITE: Duration = Duration::from_millis(100);
 const WRITE_BYTES_MIN: u64 = 256 << 10;
 
 /// A writer may be this far ahead of its share, times its weight. So small bursts never wait.
 const ADVANCE_BYTES: u64 = 512 << 10;
+
+/// The same while syncs fill their queue, because an advance comes on top of that queue.
+const SYNC_ADVANCE_BYTES: u64 = 64 << 10;
 
 /// A writer asks again after at most this time, because the pace changes.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
@@ -70,6 +78,10 @@ pub(super) struct Scheduler {
     backlog: u64,
     /// The part of the backlog that the disk works on, if there is any.
     busy: Option<Busy>,
+    /// Bytes whose answers wait for a sync.
+    syncing: u64,
+    /// The last moment at which they filled [`SYNC_QUEUE`], if that is less than [`CALM`] ago.
+    sync_queue_full_at: Option<Instant>,
     writeback_rate: Rate,
     /// The bytes a second of the last large flush.
     flush_rate: Option<f64>,
@@ -136,6 +148,8 @@ impl Scheduler {
             unflushed: 0,
             backlog: 0,
             busy: None,
+            syncing: 0,
+            sync_queue_full_at: None,
             writeback_rate: Rate::default(),
             flush_rate: None,
             overloaded_at: None,
@@ -147,7 +161,7 @@ impl Scheduler {
 
     /// Whether there is a pace. Without one, a writer need not ask.
     pub(super) fn is_pacing(&self) -> bool {
-        self.overloaded_at.is_some() || self.needs_flush()
+        self.overloaded_at.is_some() || self.sync_queue_full_at.is_some() || self.needs_flush()
     }
 
     /// The turn for a write of `bytes`. Later writes of the same writer queue behind it.
@@ -160,7 +174,11 @@ impl Scheduler {
     /// `None` if the turn has come. Otherwise the time after which to ask again.
     pub(super) fn pause(&mut self, turn: Turn, now: Instant) -> Option<Duration> {
         self.advance(now);
-        let advance = ADVANCE_BYTES.min(self.flush_bytes_max / 512);
+        let advance = match self.sync_queue_full_at {
+            Some(_) => SYNC_ADVANCE_BYTES,
+            None => ADVANCE_BYTES,
+        };
+        let advance = advance.min(self.flush_bytes_max / 512);
         let bytes = self.queue.bytes_until(turn.place.saturating_sub(advance));
         let is_full = self.flush_bytes_max.saturating_mul(2) <= self.unflushed;
         if bytes == 0.0 && !is_full {
@@ -186,6 +204,7 @@ impl Scheduler {
         let is_recent = |at: &Instant| now.saturating_duration_since(*at) < CALM;
         self.delays = self.delays.filter(|(_, last)| is_recent(last));
         self.overloaded_at = self.overloaded_at.filter(is_recent);
+        self.sync_queue_full_at = self.sync_queue_full_at.filter(is_recent);
         let passed = now.saturating_duration_since(self.served_at);
         self.served_at = now;
         self.queue.serve(if self.is_pacing() {
@@ -195,6 +214,9 @@ impl Scheduler {
         });
         if self.is_burst_too_long(now) {
             self.overloaded_at = Some(now);
+        }
+        if self.sync_room() == 0 {
+            self.sync_queue_full_at = Some(now);
         }
     }
 
@@ -237,7 +259,18 @@ impl Scheduler {
     /// so that light topics can use their advance.
     fn room(&self) -> u64 {
         let bound = self.flush_bytes_max.saturating_mul(2);
-        (bound - bound / 16).saturating_sub(self.unflushed)
+        let room = (bound - bound / 16).saturating_sub(self.unflushed);
+        match self.sync_queue_full_at {
+            Some(_) => room.min(self.sync_room()),
+            None => room,
+        }
+    }
+
+    /// The bytes that still fit into [`SYNC_QUEUE`].
+    fn sync_room(&self) -> u64 {
+        let rate = self.writeback_rate.get().unwrap_or(0.0);
+        let bytes_max = bytes_in(SYNC_QUEUE, rate).max(2 * STEP_BYTES_MIN);
+        bytes_max.saturating_sub(self.syncing)
     }
 }
 
@@ -252,6 +285,21 @@ impl Scheduler {
     pub(super) fn flushed(&mut self, bytes: u64, now: Instant) {
         self.advance(now);
         self.unflushed -= bytes;
+    }
+
+    /// The answers for these bytes wait for a sync.
+    pub(super) fn sync_began(&mut self, bytes: u64, now: Instant) {
+        self.advance(now);
+        self.syncing += bytes;
+        if self.sync_room() == 0 {
+            self.sync_queue_full_at = Some(now);
+        }
+    }
+
+    /// These bytes no longer [wait for a sync](Self::sync_began).
+    pub(super) fn sync_ended(&mut self, bytes: u64, now: Instant) {
+        self.advance(now);
+        self.syncing -= bytes;
     }
 
     /// A round of the flusher has ended. A small one says nothing about the rate.

@@ -52,6 +52,8 @@ struct Model {
     bytes_per_second: u64,
     /// Without writeback, only a flush writes.
     has_writeback: bool,
+    /// Whether the answers wait until the disk has the bytes.
+    is_synced: bool,
     in_flight: u64,
     /// The bytes of the running flush, its beginning, and the bytes that it has left to write.
     flush: Option<(u64, u64, u64)>,
@@ -68,6 +70,7 @@ impl Model {
             loads: loads.into_iter().collect(),
             bytes_per_second,
             has_writeback: true,
+            is_synced: false,
             in_flight: 0,
             flush: None,
             flush_ms_max: 0,
@@ -113,6 +116,9 @@ impl Model {
                 if self.has_writeback {
                     self.scheduler.queued(load.bytes, now);
                 }
+                if self.is_synced {
+                    self.scheduler.sync_began(load.bytes, now);
+                }
             }
         }
     }
@@ -126,6 +132,9 @@ impl Model {
         }
         if 0 < self.in_flight && 0 < self.bytes_per_second {
             self.scheduler.written(self.in_flight, now);
+            if self.is_synced {
+                self.scheduler.sync_ended(self.in_flight, now);
+            }
             self.in_flight = 0;
         }
         self.in_flight += next;
@@ -260,6 +269,25 @@ fn a_disk_that_hangs_stops_heavy_topics_first_and_all_at_the_bound() {
     model.bytes_per_second = 500 * MB;
     model.run(10);
     assert_near(model.run(1)[0], 200 * MB);
+}
+
+#[test]
+fn synced_writers_get_the_whole_disk_and_keep_its_queue_short() {
+    for disk in [20 * MB, 125 * MB] {
+        let heavy = [Producers, Followers].map(|kind| Load::new(1, kind, MB / 4, 1));
+        let mut model = Model::new(disk, [Load::light(2)].into_iter().chain(heavy));
+        model.is_synced = true;
+        model.run(2);
+        for _ in 0..10 {
+            assert_near(model.run(1).iter().sum(), disk);
+            assert_eq!(model.loads[0].wait_ms_max, 0);
+            let syncing = model.scheduler.syncing;
+            assert!(syncing < disk / 20 + MB, "{syncing}");
+        }
+        model.loads.clear();
+        model.run(11);
+        assert!(!model.is_slow() && !model.scheduler.is_pacing());
+    }
 }
 
 #[test]

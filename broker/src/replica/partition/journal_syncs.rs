@@ -23,7 +23,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::{sync::watch, time::Instant};
 
 use super::{Partition, PartitionServices, wakeups::Wake, writer::Answers};
-use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
+use crate::{diagnostics::error_chain::ErrorChain, disk::Work, replica::flow::Syncing};
 
 /// A sync never waits longer for fetchers, however long the last one has lasted.
 const GATHER_MAX: Duration = Duration::from_millis(5);
@@ -88,6 +88,7 @@ struct Waiting {
     ticket: Option<Ticket>,
     partition: Weak<Partition>,
     answers: Answers,
+    _syncing: Syncing,
 }
 
 impl JournalSyncs {
@@ -204,10 +205,12 @@ impl Partition {
     /// Commits and answers when the present entries are synced. The caller must then call
     /// [`sync_journal`](PartitionServices::sync_journal).
     pub(super) fn wait_for_journal(&self, answers: Answers) {
+        let syncing = self.count_as_syncing();
         self.services.journal.state.lock().waiting.push(Waiting {
             ticket: self.view.awaited_ticket(),
             partition: Weak::clone(&self.this),
             answers,
+            _syncing: syncing,
         });
     }
 

@@ -203,6 +203,8 @@ pub(crate) struct Partition {
     cleaning: PartitionCleaning,
     /// Bytes that [`Flow`] counts as unflushed, and that no flush has begun to write.
     unflushed_bytes: AtomicU64,
+    /// The bytes of the last append, until they are counted as waiting for a sync.
+    appended_bytes: AtomicU64,
     /// The bytes for which the parked drain has a turn; 0 if it is not parked.
     reserved_bytes: AtomicUsize,
     /// The time of the last append, in milliseconds since 1970.
@@ -259,6 +261,7 @@ impl Partition {
             flusher: log.flusher(),
             cleaning: PartitionCleaning::new(log.cleaner(), config, stored.cleaned_to, end),
             unflushed_bytes: AtomicU64::new(0),
+            appended_bytes: AtomicU64::new(0),
             reserved_bytes: AtomicUsize::new(0),
             appended_ms: AtomicI64::new(i64::MIN),
             flush_is_due: AtomicBool::new(false),

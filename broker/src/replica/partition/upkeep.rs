@@ -24,7 +24,7 @@ use uuid::Uuid;
 use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, wakeups::Wake};
 use crate::{
     diagnostics::error_chain::ErrorChain,
-    replica::flow::{Writer, WriterKind},
+    replica::flow::{Syncing, Writer, WriterKind},
 };
 
 impl Partition {
@@ -110,10 +110,17 @@ impl Partition {
         // The total comes first, so that no flush subtracts bytes which the total lacks.
         let needs_flush = self.services.flow.appended(bytes);
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        self.appended_bytes.store(bytes, Ordering::Relaxed);
         self.services.wakeups.note_change();
         if needs_flush || self.view.is_short_of_files() {
             self.services.wakeups.wake(Wake::FlushNow);
         }
+    }
+
+    /// Tells the scheduler that the answers of the last append wait for a sync.
+    pub(super) fn count_as_syncing(&self) -> Syncing {
+        let bytes = self.appended_bytes.swap(0, Ordering::Relaxed);
+        self.services.flow.syncing(bytes)
     }
 
     /// Runs `flush`, notes how long it took, and counts its bytes as flushed.

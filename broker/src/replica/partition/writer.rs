@@ -320,6 +320,7 @@ impl Partition {
     ) -> bool {
         // The journal may lack only the room for these records.
         self.services.sync_journal();
+        let _syncing = self.count_as_syncing();
         let bytes = dirty.iter().map(DirtyRange::bytes).sum();
         let flush = || self.counted_flush(|| log.flush(now_ms));
         let Err(error) = self.services.flow.sync(bytes, flush) else {
