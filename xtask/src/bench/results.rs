@@ -21,6 +21,7 @@ use super::{
         MEGABYTES_PER_SECOND, MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, START, TAIL_LATENCY,
         WIDE_BATCHES,
     },
+    one_slow_disk,
     report::{
         COMPILER, Figures, MACHINE, OTHERS, SHORT_OF_CPU_PERCENT, THROUGHPUT, Table, short, spread,
     },
@@ -33,7 +34,7 @@ const BEGIN: &str = "<!-- Written by `cargo xtask docs` from docs/benchmarks.jso
 
 /// The lines of the README: title, row, figure and unit.
 #[rustfmt::skip]
-const HEADLINES: [(&str, &str, &str, &str); 11] = [
+const HEADLINES: [(&str, &str, &str, &str); 12] = [
     ("pause of writes when a leader is killed", LEADER_KILL, PAUSE, "ms"),
     ("… when that leader is also the controller", CONTROLLER_KILL, PAUSE, "ms"),
     ("… when that broker freezes, like a dead machine", FREEZE, PAUSE, "ms"),
@@ -45,6 +46,7 @@ const HEADLINES: [(&str, &str, &str, &str); 11] = [
     ("… at p99.9, under sustained writes at full speed", sustained::TITLE, sustained::TAIL, "ms"),
     ("… the same on a disk of 125 MB/s", sustained::THROTTLED, sustained::TAIL, "ms"),
     ("… at p99.9, beside another topic's heavy producer", bystander::TITLE, sustained::TAIL, "ms"),
+    ("… the same while one disk has only 20 MB/s", one_slow_disk::TITLE, sustained::TAIL, "ms"),
 ];
 
 /// The figures of one command, and how they were measured.
