@@ -3,14 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use odradek_client::Uuid;
+use odradek_client::{Uuid, cluster::image::Topic};
 use odradek_operator::{
     brokers::{Brokers, Order, Quorum, Voter},
     cluster::reconcile,
 };
 use serde_json::{Value, json};
 
-use super::{api_server::ApiServer, brokers::MemoryBrokers, operator, world::World};
+use super::{
+    api_server::ApiServer,
+    brokers::{MemoryBrokers, partitions},
+    operator,
+    world::World,
+};
 
 /// Three brokers that serve a topic.
 async fn begin() -> (ApiServer, MemoryBrokers) {
@@ -278,6 +283,31 @@ async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
         }
     }
     (world, killed)
+}
+
+#[tokio::test]
+async fn consumer_offsets_grow_with_the_cluster_unless_the_config_has_a_factor() {
+    const TOPIC: &str = "__consumer_offsets";
+    let chosen = json!({ "offsets.topic.replication.factor": "1" });
+    for (config, expected) in [(json!({}), 3), (chosen, 1)] {
+        let world = World::new(json!({ "replicas": 1, "config": config })).await;
+        let topic = Topic {
+            name: TOPIC.into(),
+            id: Uuid::from_u128(2),
+            internal: true,
+            partitions: partitions(vec![vec![0]; 50], 0),
+        };
+        let existing = &world.brokers.existing;
+        existing.lock().topics.insert(TOPIC.to_owned(), topic);
+        existing.lock().brokers = (0..3).map(|id| (id, None)).collect();
+        set_voters(&world, &[0]);
+        world.change(json!({ "replicas": 3, "config": config }));
+        settle(&world.server, &world.brokers).await;
+        assert_eq!(world.reason("Ready"), "AllBrokersReady");
+        for partition in existing.lock().topics[TOPIC].partitions.values() {
+            assert_eq!(partition.replicas.len(), expected, "{config}");
+        }
+    }
 }
 
 #[tokio::test]

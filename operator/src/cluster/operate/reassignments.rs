@@ -27,10 +27,15 @@ use crate::{
         },
         observe::objects::Observed,
     },
-    crd::cluster::KafkaCluster,
+    crd::{cluster::KafkaCluster, scalar::Scalar},
 };
 
 pub(super) const UNANSWERED: &str = "BrokersUnreachable";
+
+/// The brokers extend internal topics up to their configured replication factor. For this topic,
+/// that factor is from the cluster's first size, and a change of it would restart every broker.
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+const OFFSETS_REPLICAS: usize = 3;
 
 /// An activity whose request to the brokers has failed. If that lasts, the cluster stalls.
 pub(super) fn unanswered(activity: Activity) -> Report {
@@ -50,11 +55,22 @@ pub(crate) struct Outlook {
     pub(crate) backlog: Backlog,
 }
 
-/// Spreads all partitions over all brokers. `sizes` are the bytes of their replicas.
+/// The fewest replicas that `__consumer_offsets` should have on this number of brokers. A factor in
+/// `spec.config` is the user's choice.
+pub(super) fn offsets_replicas(config: &BTreeMap<String, Scalar>, brokers: usize) -> usize {
+    if config.contains_key("offsets.topic.replication.factor") {
+        return 1;
+    }
+    brokers.min(OFFSETS_REPLICAS)
+}
+
+/// Spreads all partitions over all brokers, and raises `__consumer_offsets` to `offsets_replicas`.
+/// `sizes` are the bytes of the replicas.
 pub(crate) fn outlook(
     existing: &Existing,
     sizes: &BTreeMap<TopicPartition, u64>,
     space: &Space,
+    offsets_replicas: usize,
 ) -> Result<Outlook, NoRoom> {
     let hosts = existing.brokers.iter().map(|(id, rack)| Host {
         id: *id,
@@ -62,17 +78,25 @@ pub(crate) fn outlook(
         is_open: true,
     });
     let partitions = existing.topics.iter().flat_map(|(name, topic)| {
-        topic.partitions.iter().map(|(index, partition)| Partition {
-            topic: name,
-            index: *index,
-            replicas: partition.replicas.clone(),
-            bytes: sizes
-                .get(&TopicPartition::new(name.as_str(), *index))
-                .copied()
-                .unwrap_or(0),
-            wanted: Some(partition.replicas.len()),
-            leader_racks: existing.leader_racks(name),
-        })
+        let least = if name == OFFSETS_TOPIC {
+            offsets_replicas
+        } else {
+            1
+        };
+        topic
+            .partitions
+            .iter()
+            .map(move |(index, partition)| Partition {
+                topic: name,
+                index: *index,
+                replicas: partition.replicas.clone(),
+                bytes: sizes
+                    .get(&TopicPartition::new(name.as_str(), *index))
+                    .copied()
+                    .unwrap_or(0),
+                wanted: Some(partition.replicas.len().max(least)),
+                leader_racks: existing.leader_racks(name),
+            })
     });
     let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());
     let planned = plan_within(&hosts, &partitions, Goal::Even, space)?
@@ -203,7 +227,7 @@ mod tests {
         };
         let mut looks = 0;
         loop {
-            let outlook = outlook(&existing, &BTreeMap::new(), &Space::default()).unwrap();
+            let outlook = outlook(&existing, &BTreeMap::new(), &Space::default(), 3).unwrap();
             if outlook.backlog.partitions == 0 {
                 break;
             }

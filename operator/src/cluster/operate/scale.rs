@@ -18,7 +18,9 @@ use serde_json::json;
 
 use super::{
     leader_balance::BALANCE_LEADERS,
-    reassignments::{UNANSWERED, outlook, refusal, removal_backlog, throttle, unanswered},
+    reassignments::{
+        UNANSWERED, offsets_replicas, outlook, refusal, removal_backlog, throttle, unanswered,
+    },
     rebuild, succession,
 };
 use crate::{
@@ -40,7 +42,7 @@ use crate::{
         },
         resources::{
             apply::{WriteError, annotate, apply, assign},
-            restore,
+            plan, restore,
             write::Write,
         },
     },
@@ -457,7 +459,9 @@ impl<B: Brokers> Scaling<'_, B> {
         }
         let bootstrap = self.cluster.names.bootstrap_host();
         let space = self.context.brokers.load(&bootstrap).await?.space();
-        let outlook = match outlook(&existing, &sizes, &space) {
+        let startup = plan::startup(self.cluster, self.observed);
+        let offsets = offsets_replicas(startup.config(), existing.brokers.len());
+        let outlook = match outlook(&existing, &sizes, &space, offsets) {
             Ok(outlook) => outlook,
             Err(error) => {
                 let message = format!("{error}: give the topic fewer replicas, or add brokers");
