@@ -1,10 +1,12 @@
 //! The gauges of the controller and of the metadata log.
 
+use odradek_metadata::decide::internal_topics;
+
 use super::MetadataHandle;
 use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
-pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 10] {
+pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 11] {
     let (is_active, image) = (metadata.is_active_controller(), metadata.image());
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let offline = partitions.filter(|partition| partition.leader.is_none());
@@ -50,6 +52,11 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 10] {
             name: "odradek_leaders_outside_racks",
             help: "Partitions led outside their leader.racks; 0 on all but the active controller",
             value: outside.unwrap_or(0) as u64,
+        },
+        Gauge {
+            name: "odradek_unreplicated_internal_partitions",
+            help: "Partitions of internal topics with one replica, in a cluster of several brokers",
+            value: internal_topics::unreplicated(&image) as u64,
         },
         Gauge {
             name: "odradek_lost_records",

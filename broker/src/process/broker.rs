@@ -19,6 +19,7 @@ use std::{
 
 use futures_util::{FutureExt, future::join_all};
 use odradek_config::{Config, quorum::QuorumRole};
+use odradek_metadata::decide::internal_topics;
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
 use parking_lot::Mutex;
@@ -370,6 +371,7 @@ fn warn_of_hazards(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     warn_of_strangers(&node.services.config);
     warn_of_unreplicated_topics(&node.services.config);
     warn_of_unnamed_voters(node, tasks, runtime);
+    warn_of_unreplicated_state(node, tasks, runtime);
 }
 
 /// Warns if the inter-broker listener has no authentication. Brokers trust every peer on such a
@@ -415,6 +417,22 @@ fn warn_of_unnamed_voters(node: &Node, tasks: &Tasks, runtime: &Runtime) {
                 "controller.quorum.bootstrap.servers names no other controller, but the metadata \
                  quorum has other voters: add their addresses to that key. Otherwise this broker \
                  creates a second cluster if it ever starts on an empty folder"
+            );
+        }
+    };
+    let warning = tasks.stop.clone().run_until_cancelled_owned(warning);
+    tasks.tracker.spawn_on(warning, runtime.handle());
+}
+
+/// Warns once if an internal topic has a single replica although there are other brokers.
+fn warn_of_unreplicated_state(node: &Node, tasks: &Tasks, runtime: &Runtime) {
+    let mut images = node.services.metadata.watch();
+    let warning = async move {
+        let found = images.wait_for(|it| 0 < internal_topics::unreplicated(it));
+        if found.await.is_ok() {
+            tracing::warn!(
+                "an internal topic such as __consumer_offsets has only one replica, so the loss of \
+                 one disk loses committed offsets or transactions: raise its replication factor"
             );
         }
     };

@@ -7,7 +7,7 @@ use thiserror::Error;
 pub const TOPIC_NAME_BYTES_MAX: usize = 249;
 
 /// Topics that only the broker writes to; clients that subscribe by pattern do not see them.
-const INTERNAL: [&str; 3] = [
+pub(crate) const INTERNAL: [&str; 3] = [
     "__consumer_offsets",
     "__transaction_state",
     "__share_group_state",

@@ -19,6 +19,7 @@ use crate::{
     features::MOVES,
     image::{MetadataImage, partition_record},
     records::Record,
+    topic_name::INTERNAL,
 };
 
 /// An internal topic and its configured number of replicas.
@@ -69,6 +70,19 @@ pub fn extend_after_cordon(
         }
     }
     records
+}
+
+/// The number of partitions of internal topics that have one replica, in a cluster of several
+/// brokers.
+pub fn unreplicated(image: &MetadataImage) -> usize {
+    if image.brokers.len() < 2 {
+        return 0;
+    }
+    let topics = INTERNAL.iter().filter_map(|name| image.topic(name));
+    let partitions = topics.flat_map(|it| &it.partitions);
+    partitions
+        .filter(|it| it.replicas_to_be().len() == 1)
+        .count()
 }
 
 fn is_waiting(image: &MetadataImage, broker: BrokerId) -> bool {
