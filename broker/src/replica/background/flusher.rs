@@ -91,6 +91,8 @@ async fn flush_all(replicas: &Replicas, shutdown: &CancellationToken) {
     match replicas.services.pool.submit_as(Work::Flush, finish).await {
         // The failure of the log directory was logged when it happened.
         Ok(Ok(_) | Err(LogError::Offline)) | Err(_) => {}
+        // The next sync writes the header.
+        Ok(Err(error)) if error.is_no_space() => replicas.services.sync_journal(),
         Ok(Err(error)) => tracing::error!(error = %ErrorChain(&error), "cannot free the journal"),
     }
 }

@@ -37,6 +37,7 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
         checkpointer::run(replicas, shutdown),
         shutdown.run_until_cancelled(producer_eviction::run(replicas)),
         shutdown.run_until_cancelled(journal_seals::run(replicas)),
+        shutdown.run_until_cancelled(services.retry_journal()),
         shutdown.run_until_cancelled(metering::run(replicas)),
         housekeeping::run(replicas, shutdown),
         space_watch::run(replicas, shutdown),

@@ -16,17 +16,23 @@ use std::{
 
 use odradek_replication::Failure;
 use odradek_storage::{
-    error::AppendError as LogAppendError,
+    error::{AppendError as LogAppendError, LogError},
     journal::{Journal, Ticket},
 };
 use parking_lot::{Condvar, Mutex};
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, sleep},
+};
 
 use super::{Partition, PartitionServices, wakeups::Wake, writer::Answers};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work, replica::flow::Syncing};
 
 /// A sync never waits longer for fetchers, however long the last one has lasted.
 const GATHER_MAX: Duration = Duration::from_millis(5);
+
+/// The pause after a sync that has found the disk full.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -37,6 +43,8 @@ pub(crate) struct JournalSyncs {
     are_back: Condvar,
     /// Changes when waiting partitions have gone on. `false` once a sync has failed.
     is_working: watch::Sender<bool>,
+    /// Notified when a sync has found the disk full.
+    lacks_space: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -98,6 +106,7 @@ impl JournalSyncs {
             state: Mutex::default(),
             are_back: Condvar::new(),
             is_working: watch::Sender::new(true),
+            lacks_space: Notify::new(),
         }
     }
 
@@ -163,15 +172,26 @@ impl PartitionServices {
         }
     }
 
+    /// Repeats each sync that has found the disk full. Never ends.
+    pub(crate) async fn retry_journal(&self) {
+        loop {
+            self.journal.lacks_space.notified().await;
+            sleep(RETRY_PAUSE).await;
+            self.sync_journal();
+        }
+    }
+
     fn sync_journal_once(&self) {
         let syncs = &self.journal;
         syncs.release(false);
         syncs.gather();
         let (has_work, began) = (syncs.journal.has_work(), Instant::now());
         let synced = syncs.journal.sync();
+        let lacks_space =
+            synced.as_ref().is_err_and(LogError::is_no_space) && syncs.journal.has_work();
         match &synced {
             Ok(()) if has_work => self.metrics.log_flushed(began.elapsed()),
-            Err(error) if has_work => {
+            Err(error) if has_work && !lacks_space => {
                 tracing::error!(error = %ErrorChain(error), "cannot sync the journal");
             }
             _ => {}
@@ -182,12 +202,16 @@ impl PartitionServices {
             .lock()
             .fetchers
             .release(&syncs.journal, now - began, now);
-        syncs.release(synced.is_err());
+        syncs.release(synced.is_err() && !lacks_space);
         if syncs.journal.needs_checkpoint() {
             self.wakeups.wake(Wake::FlushNow);
         }
         syncs.state.lock().busy_since = None;
-        self.sync_journal();
+        if lacks_space {
+            syncs.lacks_space.notify_one();
+        } else {
+            self.sync_journal();
+        }
     }
 }
 

@@ -26,8 +26,9 @@ impl Journal {
     /// again. Does not block.
     pub fn begin_checkpoint(&self) -> Option<JournalCheckpoint> {
         let (tail, logs) = {
-            let mut queue = self.queue.lock();
+            let queue = &mut *self.queue.lock();
             queue.checkpoints += 1;
+            queue.checkpointed.clone_from(&queue.logs);
             (queue.ring.close(), mem::take(&mut queue.logs))
         };
         let with_end = |log: Weak<dyn JournaledLog>| {

@@ -32,6 +32,8 @@ pub(super) struct JournalFile {
     pub(super) tail: u64,
     /// The same for [`Header::synced_below`].
     pub(super) sealed_below: u64,
+    /// The frames below this sequence number are synced.
+    pub(super) synced_below: u64,
     /// The file has synced zeros or frames up to here.
     len: u64,
 }
@@ -43,6 +45,7 @@ impl JournalFile {
             header,
             tail: header.tail,
             sealed_below: header.synced_below,
+            synced_below: header.tail,
             len: header.len,
         }
     }
@@ -108,29 +111,34 @@ impl JournalFile {
         Ok(self.len + step)
     }
 
-    /// Writes the frames and the next header, and syncs. `len` is the result of
-    /// [`extend`](Self::extend). Returns the part of the file that is new for frames.
-    pub(super) fn sync(
-        &mut self,
-        frames: Vec<Frame>,
-        synced_below: u64,
-        chunk_bytes: u64,
-        len: Option<u64>,
-    ) -> io::Result<Range<u64>> {
-        for mut frame in frames {
+    /// Writes the frames and the next header. After a failure, the call may be repeated.
+    pub(super) fn write_frames(&self, frames: &mut [Frame], chunk_bytes: u64) -> io::Result<()> {
+        for frame in frames {
             let head = FrameHead {
                 id: self.header.id,
                 sequence: frame.sequence,
-                synced_below,
+                synced_below: self.synced_below,
             };
             head.encode(&mut frame.bytes);
             self.write(&frame.bytes, frame.position)?;
         }
-        let header = self.next_header(chunk_bytes);
-        if let Some(header) = &header {
-            self.write(&header.encode(), header.position())?;
+        match self.next_header(chunk_bytes) {
+            Some(header) => self.write(&header.encode(), header.position()),
+            None => Ok(()),
         }
+    }
+
+    /// Syncs the [written](Self::write_frames) frames, which are those below `end`. `len` is the
+    /// result of [`extend`](Self::extend). Returns the part of the file that is new for frames.
+    pub(super) fn sync(
+        &mut self,
+        end: u64,
+        chunk_bytes: u64,
+        len: Option<u64>,
+    ) -> io::Result<Range<u64>> {
+        let header = self.next_header(chunk_bytes);
         self.handle.sync_data()?;
+        self.synced_below = end;
         let old_len = self.header.len;
         self.header = header.unwrap_or(self.header);
         self.len = len.unwrap_or(self.len);

@@ -4,6 +4,9 @@
 //! of the batches. The journal is read only at a start. An append that it does not take, because it
 //! is large or the journal is full, syncs its own file.
 //!
+//! On btrfs and ZFS an overwrite needs space too. While the disk has none, the frames wait in
+//! memory, their logs are flushed instead, and the journal takes no new entries.
+//!
 //! - this file: entries and their sync.
 //! - `format`: the bytes; `ring`: their places; `file`: their writes.
 //! - `checkpoint`: frees the frames whose logs are flushed.
@@ -43,7 +46,7 @@ pub(crate) use self::format::Mark;
 use self::{file::JournalFile, format::BLOCK_BYTES, of_log::JournaledLog, ring::Ring, scan::Found};
 use crate::{
     disk::Disk,
-    error::{IoError, LogError},
+    error::{IoError, LogError, is_no_space},
     log_dir::DirHealth,
 };
 
@@ -70,8 +73,8 @@ pub struct Journal {
     bytes_max: u64,
     chunk_bytes: u64,
     is_enabled: AtomicBool,
-    /// The frames below this sequence number are synced.
-    synced_below: AtomicU64,
+    /// The entries of the frames below this sequence number are synced, here or in their logs.
+    durable_below: AtomicU64,
     /// Held during all I/O.
     stored: Mutex<Stored>,
     queue: Mutex<Queue>,
@@ -92,12 +95,16 @@ struct Queue {
     ring: Ring,
     /// The logs that have added entries since the last checkpoint began.
     logs: Vec<Weak<dyn JournaledLog>>,
+    /// The logs of the last checkpoint.
+    checkpointed: Vec<Weak<dyn JournaledLog>>,
     /// The number of checkpoints that have begun.
     checkpoints: u64,
     /// Whether the file exists, and has no entry of the last process.
     is_open: bool,
     /// Whether a log has asked for room since the disk last refused some.
     may_grow: bool,
+    /// Whether the last write has found the disk full.
+    lacks_space: bool,
     /// Whether the next sync writes a header.
     has_news: bool,
     /// See [`Journal::seal`].
@@ -127,7 +134,7 @@ impl Journal {
             bytes_max,
             chunk_bytes: chunk_bytes.next_multiple_of(BLOCK_BYTES),
             is_enabled: AtomicBool::new(false),
-            synced_below: AtomicU64::new(0),
+            durable_below: AtomicU64::new(0),
             stored: Mutex::default(),
             queue: Mutex::default(),
         })
@@ -140,7 +147,7 @@ impl Journal {
 
     /// Whether these entries are durable. Does not block.
     pub fn has_synced(&self, ticket: Ticket) -> bool {
-        ticket.0 <= self.synced_below.load(Ordering::Acquire)
+        ticket.0 <= self.durable_below.load(Ordering::Acquire)
     }
 
     /// Whether [`sync`](Self::sync) has anything to do. Does not block.
@@ -153,8 +160,8 @@ impl Journal {
                 || self.wants_growth(&queue))
     }
 
-    /// Makes all entries durable that were added before this call, with one sync. A failure takes
-    /// the log directory offline.
+    /// Makes all entries durable that were added before this call, with one sync. If the disk is
+    /// full, call it again later. Any other failure takes the log directory offline.
     pub fn sync(&self) -> Result<(), LogError> {
         let mut stored = self.stored.lock();
         self.check_online()?;
@@ -171,21 +178,48 @@ impl Journal {
             len = file.extend(self.chunk_bytes).ok();
             self.queue.lock().may_grow = len.is_some();
         }
-        let (frames, end) = {
+        let (mut frames, end) = {
             let ring = &mut self.queue.lock().ring;
             (ring.take(), ring.close())
         };
-        let synced_below = self.synced_below.load(Ordering::Acquire);
         if std::mem::take(&mut self.queue.lock().is_seal_due) {
-            file.sealed_below = synced_below;
+            file.sealed_below = file.synced_below;
         }
-        let synced = file.sync(frames, synced_below, self.chunk_bytes, len);
+        let synced = match file.write_frames(&mut frames, self.chunk_bytes) {
+            Err(source) if is_no_space(&source) => {
+                let mut queue = self.queue.lock();
+                queue.ring.put_back(frames);
+                (queue.lacks_space, queue.has_news) = (true, true);
+                drop((queue, stored));
+                self.sync_logs()?;
+                return Err(self.error("write", source).into());
+            }
+            written => written.and_then(|()| file.sync(end, self.chunk_bytes, len)),
+        };
         let added = synced.map_err(|source| self.poison(source))?;
-        self.synced_below.store(end, Ordering::Release);
+        self.durable_below.fetch_max(end, Ordering::AcqRel);
         let mut queue = self.queue.lock();
+        queue.lacks_space = false;
         queue.ring.grow(added);
         queue.ring.release(file.header.tail);
         queue.has_news = file.next_header(self.chunk_bytes).is_some();
+        Ok(())
+    }
+
+    /// Makes all entries durable without the journal, if their logs can be flushed.
+    fn sync_logs(&self) -> Result<(), LogError> {
+        let (end, logs) = {
+            let queue = &mut *self.queue.lock();
+            let logs = [&queue.checkpointed[..], &queue.logs].concat();
+            (queue.ring.close(), logs)
+        };
+        let mut are_flushed = true;
+        for log in logs.iter().filter_map(Weak::upgrade) {
+            are_flushed &= log.outlive_journal(i64::MAX)?;
+        }
+        if are_flushed {
+            self.durable_below.fetch_max(end, Ordering::AcqRel);
+        }
         Ok(())
     }
 

@@ -85,6 +85,9 @@ impl Journal {
         }
         let mut unsynced = own.unsynced.lock();
         let queue = &mut *self.queue.lock();
+        if queue.lacks_space {
+            return None;
+        }
         queue.may_grow = true;
         let frame = queue.ring.frame_for(head.entry_bytes())?;
         head.encode(&mut frame.bytes);

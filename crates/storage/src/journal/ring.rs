@@ -4,7 +4,7 @@
 //! recovery sorts them by their sequence numbers.
 //!
 //! **Invariant:** an entry is accepted only together with a place that exists on the disk. So a
-//! full disk never fails a write of frames.
+//! full disk fails a write of frames only if the file system copies on write.
 
 use std::{collections::VecDeque, mem, ops::Range};
 
@@ -104,6 +104,11 @@ impl Ring {
     pub(super) fn take(&mut self) -> Vec<Frame> {
         self.close();
         mem::take(&mut self.closed)
+    }
+
+    /// Returns frames that could not be written.
+    pub(super) fn put_back(&mut self, frames: Vec<Frame>) {
+        self.closed.splice(..0, frames);
     }
 
     /// Frees the chunks whose frames are all below `tail`.

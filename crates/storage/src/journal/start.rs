@@ -163,7 +163,8 @@ impl Journal {
         let mut queue = self.queue.lock();
         queue.ring = Ring::new(self.chunk_bytes, sequence);
         (queue.is_open, queue.may_grow, queue.has_news) = (is_open, false, false);
-        self.synced_below
+        queue.lacks_space = false;
+        self.durable_below
             .store(sequence, std::sync::atomic::Ordering::Release);
     }
 }

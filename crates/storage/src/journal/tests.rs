@@ -355,3 +355,24 @@ fn a_bad_sector_is_reported_and_hides_at_most_its_own_frame() {
         assert!(2 <= found.entries[&b"t-0"[..]].len(), "{position}");
     }
 }
+
+#[test]
+fn an_overwrite_that_finds_the_disk_full_delays_no_record_and_loses_none() {
+    let (process, mut log) = Process::with_entries();
+    let journal = &process.context.journal;
+    log.append_group(&[request(batch(4, 1, 10))], from_client());
+    assert_eq!(log.view().awaits_journal_from(), Some(4));
+    process.disk.fail(0, ErrorKind::StorageFull);
+    assert!(journal.sync().unwrap_err().is_no_space());
+    assert_eq!(process.context.health.offline(), None);
+    assert_eq!(log.view().awaits_journal_from(), None);
+    let check = |end| {
+        let (log, recovery) = process.after_power_loss().open("t-0");
+        assert!(recovery.was_synced);
+        assert_filled(log.view(), 0, end);
+    };
+    check(5);
+    let journaled = [(); 2].map(|()| process.acknowledge(&mut log));
+    assert_eq!(journaled, [false, true]);
+    check(7);
+}
