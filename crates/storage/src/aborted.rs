@@ -11,7 +11,8 @@
 //!
 //! Kafka's format has no checksum. So each file has a `.txncrc` file with the length and the
 //! checksum of its last save. That file is not synced: if it is old, it covers fewer entries or
-//! causes a replay, and if it is empty, it covers none.
+//! causes a replay, and if it is empty, it covers none. The file `abort-summary` repeats all these
+//! checksums in the same way, so that a segment cannot lose both its files unnoticed.
 //!
 //! **Invariants:**
 //! - An entry is removed before its marker. A consumer that got the entry but no marker would treat
@@ -32,12 +33,16 @@ use crate::{
     error::IoError,
     index::transaction::AbortedTransaction,
     producer_state::EndedTransaction,
-    segment::{TRANSACTION_INDEX_SUFFIX, base_offset_in, segment_path},
+    segment::{LOG_SUFFIX, TRANSACTION_INDEX_SUFFIX, base_offset_in, segment_path},
     segments::Segments,
 };
 
 /// The file with the checksum of a `.txnindex` file.
 const CHECKSUM_SUFFIX: &str = ".txncrc";
+
+/// The file with the base offset and the checksum of each `.txnindex` file.
+const SUMMARY_FILE: &str = "abort-summary";
+const SUMMARY_ROW_BYTES: usize = 20;
 
 /// A transaction that the backup knows as aborted: its producer, and its offsets up to its marker.
 pub type Aborted = (i64, std::ops::RangeInclusive<i64>);
@@ -76,10 +81,15 @@ pub(crate) struct Loaded {
     pub(crate) torn_from: Option<i64>,
 }
 
-/// The `.txnindex` files on the disk, by the base offset in their names. The content is `None` if
-/// it is not known to be durable, or lacks its checksum.
+/// The `.txnindex` files on the disk.
 #[derive(Debug, Default)]
-pub(crate) struct TransactionIndexFiles(BTreeMap<i64, Option<Content>>);
+pub(crate) struct TransactionIndexFiles {
+    /// By the base offset in their names. The content is `None` if it is not known to be durable,
+    /// or lacks its checksum.
+    contents: BTreeMap<i64, Option<Content>>,
+    /// The bytes of the summary, as last read or written.
+    summary: Vec<u8>,
+}
 
 /// A summary of the entries in one file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -246,33 +256,41 @@ impl AbortedTransactions {
     pub(crate) fn load(disk: &dyn Disk, dir: &Path, names: &[DirEntry]) -> Result<Loaded, IoError> {
         let mut loaded = Loaded::default();
         let entries = &mut loaded.aborted.entries;
+        if names.iter().any(|it| it.name == SUMMARY_FILE) {
+            let path = dir.join(SUMMARY_FILE);
+            loaded.files.summary = read_file(disk, &path).map_err(IoError::on("read", &path))?;
+        }
+        let summary = decode_summary(&loaded.files.summary, names);
         // A checksum without its index shows a lost file.
         let base_offsets = names.iter().filter_map(|it| {
             base_offset_in(&it.name, TRANSACTION_INDEX_SUFFIX)
                 .or_else(|| base_offset_in(&it.name, CHECKSUM_SUFFIX))
         });
-        for base_offset in base_offsets.collect::<BTreeSet<_>>() {
+        let base_offsets: BTreeSet<_> = base_offsets.chain(summary.keys().copied()).collect();
+        for base_offset in base_offsets {
             let path = segment_path(dir, base_offset, TRANSACTION_INDEX_SUFFIX);
             let bytes =
                 unless_missing(read_file(disk, &path)).map_err(IoError::on("read", &path))?;
             let path = segment_path(dir, base_offset, CHECKSUM_SUFFIX);
             let checksum = unless_missing(read_file(disk, &path));
             let checksum = checksum.map_err(IoError::on("read", &path))?;
-            let valid = decode_file(&bytes, base_offset).filter(|_| matches(&bytes, &checksum));
+            let is_intact = matches(&bytes, &checksum)
+                && (summary.get(&base_offset)).is_none_or(|it| matches(&bytes, it));
+            let valid = decode_file(&bytes, base_offset).filter(|_| is_intact);
             let content = valid.as_ref().map(|it| Content::default().extended(it));
             let content = content.filter(|it| it.checksum_file() == checksum);
             if valid.is_none() {
                 let earlier = loaded.torn_from.unwrap_or(base_offset);
                 loaded.torn_from = Some(earlier.min(base_offset));
             }
-            loaded.files.0.insert(base_offset, content);
+            loaded.files.contents.insert(base_offset, content);
             entries.extend(valid.unwrap_or_default());
         }
         entries.sort_unstable_by_key(|entry| entry.last_offset);
         // Compaction merges segments, and a crash may leave both the old and the new files.
         entries.dedup_by_key(|entry| entry.last_offset);
         loaded.aborted.find_block_starts();
-        loaded.aborted.is_outdated = !loaded.files.0.is_empty();
+        loaded.aborted.is_outdated = !loaded.files.contents.is_empty();
         Ok(loaded)
     }
 
@@ -310,6 +328,18 @@ fn matches(bytes: &[u8], checksum_file: &[u8]) -> bool {
     covered.is_some_and(|covered| crc32c::crc32c(covered).to_be_bytes() == checksum)
 }
 
+/// The checksums in a summary, by base offset. A crash may leave those of deleted segments.
+fn decode_summary(bytes: &[u8], names: &[DirEntry]) -> BTreeMap<i64, Vec<u8>> {
+    let segments = names.iter().map(|it| base_offset_in(&it.name, LOG_SUFFIX));
+    let first = segments.flatten().min().unwrap_or(0);
+    let rows = bytes.chunks_exact(SUMMARY_ROW_BYTES).filter_map(|row| {
+        let (base_offset, checksum) = row.split_first_chunk()?;
+        Some((i64::from_be_bytes(*base_offset), checksum.to_vec()))
+    });
+    rows.filter(|(base_offset, _)| first <= *base_offset)
+        .collect()
+}
+
 fn unless_missing<T: Default>(result: io::Result<T>) -> io::Result<T> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
@@ -336,10 +366,15 @@ fn decode_file(bytes: &[u8], base_offset: i64) -> Option<Vec<AbortedTransaction>
 }
 
 impl TransactionIndexFiles {
+    /// Whether there are indexes, and no summary would show their loss.
+    pub(crate) fn lacks_summary(&self) -> bool {
+        self.summary.is_empty() && !self.contents.is_empty()
+    }
+
     /// Notes that entries for markers from `offset` on may be only in the page cache: a process can
     /// die between an append and its sync.
     pub(crate) fn distrust_from(&mut self, offset: i64) {
-        for content in self.0.values_mut() {
+        for content in self.contents.values_mut() {
             content.take_if(|content| offset <= content.last_marker);
         }
     }
@@ -355,7 +390,10 @@ impl TransactionIndexFiles {
         let path = |base_offset| segment_path(dir, base_offset, TRANSACTION_INDEX_SUFFIX);
         let mut has_new_names = false;
         for (base_offset, entries) in &unsaved.entries {
-            let (path, known) = (path(*base_offset), self.0.entry(*base_offset).or_default());
+            let (path, known) = (
+                path(*base_offset),
+                self.contents.entry(*base_offset).or_default(),
+            );
             let bytes: Vec<u8> = entries
                 .iter()
                 .flat_map(AbortedTransaction::encode)
@@ -383,7 +421,7 @@ impl TransactionIndexFiles {
             *known = Some(saved);
         }
         if unsaved.is_whole {
-            let all = self.0.keys().copied();
+            let all = self.contents.keys().copied();
             let unused: Vec<_> = all.filter(|it| !unsaved.entries.contains_key(it)).collect();
             for base_offset in unused {
                 for suffix in [CHECKSUM_SUFFIX, TRANSACTION_INDEX_SUFFIX] {
@@ -391,13 +429,35 @@ impl TransactionIndexFiles {
                     unless_missing(disk.remove_file(&path))
                         .map_err(IoError::on("remove", &path))?;
                 }
-                self.0.remove(&base_offset);
+                self.contents.remove(&base_offset);
                 has_new_names = true;
             }
         }
+        self.save_summary(disk, dir)?;
         if has_new_names {
             disk.sync_dir(dir).map_err(IoError::on("sync", dir))?;
         }
+        Ok(())
+    }
+
+    fn save_summary(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), IoError> {
+        let mut summary = Vec::new();
+        for (base_offset, content) in &self.contents {
+            summary.extend(base_offset.to_be_bytes());
+            summary.extend(content.unwrap_or_default().checksum_file());
+        }
+        if summary == self.summary {
+            return Ok(());
+        }
+        let path = dir.join(SUMMARY_FILE);
+        if summary.len() < self.summary.len() {
+            unless_missing(disk.remove_file(&path)).map_err(IoError::on("remove", &path))?;
+            self.summary.clear();
+        }
+        if !summary.is_empty() {
+            overwrite(disk, &path, &summary).map_err(IoError::on("write", &path))?;
+        }
+        self.summary = summary;
         Ok(())
     }
 }

@@ -139,6 +139,32 @@ fn a_damaged_index_costs_time_and_nothing_else() {
 }
 
 #[test]
+fn an_index_that_is_lost_or_outdated_together_with_its_checksum_is_rebuilt() {
+    for (is_lost, had_summary) in [(true, true), (false, true), (true, false)] {
+        let place = Place::new(small_segments());
+        let files = ["txnindex", "txncrc"].map(|it| place.file(&format!("{:020}.{it}", 0)));
+        let mut log = place.open();
+        fill(&mut log);
+        log.flusher().flush(NOW_MS).unwrap();
+        let older = files.each_ref().map(|it| std::fs::read(it).unwrap());
+        abort_one(&mut log, 2);
+        log.close_clean(NOW_MS).unwrap();
+        if !had_summary {
+            std::fs::remove_file(place.file(SUMMARY_FILE)).unwrap();
+            drop(place.open());
+        }
+        for (file, older) in files.iter().zip(older) {
+            if is_lost {
+                std::fs::remove_file(file).unwrap();
+            } else {
+                std::fs::write(file, older).unwrap();
+            }
+        }
+        assert_eq!(aborted(&place.open(), 0..9), [(0, 2), (5, 6), (7, 8)]);
+    }
+}
+
+#[test]
 fn what_is_cut_off_the_log_is_forgotten_here_too() {
     let place = Place::new(small_segments());
     let mut log = place.open();

@@ -92,7 +92,8 @@ impl Log {
         let state = &log.state;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
         *state.purge_point.write() = purge_point;
-        if recovery.had_damaged_aborts {
+        let lacks_summary = state.flushing.lock().transaction_indexes.lacks_summary();
+        if recovery.had_damaged_aborts || lacks_summary {
             // Otherwise an idle log is read at each start. After a failure, a flush saves them.
             let _ = log.state.save_aborted(&mut log.state.flushing.lock());
         }

@@ -18,13 +18,14 @@ use super::{Cluster, NODES, transactions::transactional};
 use crate::raw::{fetch, produce::now_ms, wire::Wire};
 
 /// The ends of the names of a partition's files. `active.log` stands for the last segment.
-const OF_PARTITION: [&str; 10] = [
+const OF_PARTITION: [&str; 11] = [
     ".log",
     "active.log",
     ".index",
     ".timeindex",
     ".txnindex",
     ".txncrc",
+    "abort-summary",
     ".snapshot",
     "partition.metadata",
     "leader-epoch-checkpoint",
