@@ -47,6 +47,10 @@ impl Log {
         let has_succeeded = results.iter().any(Result::is_ok);
         // A failed request of a follower may have left its first batches in the log.
         let has_grown = end_before < self.state.log_end_offset();
+        if has_grown {
+            self.append_times.note(end_before, context.now_ms);
+        }
+        self.evict_excess_producers();
         let flush_required = (has_succeeded || has_grown)
             && 0 < unflushed
             && (self.config.flush_messages <= unflushed || self.config.flush_ms <= since_flush_ms);
@@ -161,6 +165,9 @@ impl Group<'_> {
         let admission = request.admission;
         let sequenced = SequencedBatch::from_header(batch.header());
         let marker = transaction_marker(&batch);
+        if batch.header().has_producer_id() {
+            self.log.recall_producer(batch.header().producer_id)?;
+        }
         match self.context.origin {
             AppendOrigin::Client => {
                 if let Some(marker) = &marker {

@@ -62,8 +62,10 @@ pub mod timestamps;
 pub mod writeback;
 
 mod aborted;
+mod append_times;
 mod context;
 mod copy;
+mod evicted;
 mod expired;
 mod group;
 mod holes;

@@ -13,6 +13,7 @@ use std::sync::{Arc, atomic::Ordering};
 use odradek_protocol::LeaderEpoch;
 
 use crate::{
+    append_times::AppendTimes,
     cleaner::LogCleaner,
     config::LogConfig,
     error::{IoError, LogError, OpenError},
@@ -36,6 +37,7 @@ pub struct Log {
     view: LogView,
     pub(crate) config: LogConfig,
     pub(crate) writer: SegmentWriter,
+    pub(crate) append_times: AppendTimes,
 }
 
 impl Log {
@@ -87,6 +89,7 @@ impl Log {
             view,
             config: options.config,
             writer,
+            append_times: AppendTimes::new(context.producers.expiration_ms, options.now_ms),
         };
         log.find_synced_mark(options.previous_stop, options.now_ms, &mut recovery)?;
         let state = &log.state;
@@ -174,7 +177,10 @@ impl Log {
 
     /// Forgets producers that wrote nothing for `producer.id.expiration.ms`.
     pub fn expire_producers(&mut self, now_ms: i64) {
-        self.state.producers.lock().expire(now_ms);
+        let expired_end = self.append_times.expired_end(now_ms);
+        self.state.producers.lock().expire(now_ms, expired_end);
+        let expiration_ms = self.state.context.producers.expiration_ms;
+        self.expire_evicted_producers(now_ms.saturating_sub(expiration_ms));
     }
 
     /// Raises the local start to `offset`, for `DeleteRecords` or to follow the leader. The

@@ -6,9 +6,9 @@
 //! `i32::MAX` to 0. An unknown producer may start at any sequence, because its state may have
 //! expired.
 //!
-//! Memory is bounded to [`ProducerLimits::producers_max`] ids per partition. The producer that has
-//! been idle longest is evicted first. A producer in an open transaction is neither evicted nor
-//! expired.
+//! Memory is bounded to [`ProducerLimits::producers_max`] ids per partition. The log moves the
+//! producers that have been idle longest to files, and reads them again when they return. A
+//! producer in an open transaction is neither evicted nor expired.
 //!
 //! This module depends only on the log and its arguments; the time is a parameter. `transactions`
 //! handles the producers' transactions. The caller decides when to write a snapshot.
@@ -36,8 +36,7 @@ pub const BATCHES_REMEMBERED: usize = 5;
 pub struct ProducerLimits {
     /// A producer that wrote nothing for longer is forgotten (`producer.id.expiration.ms`).
     pub expiration_ms: i64,
-    /// The most producers remembered. Beyond this, the producer that has been idle longest is
-    /// evicted.
+    /// The most producers in memory, besides those with an open transaction.
     pub producers_max: usize,
 }
 
@@ -398,10 +397,12 @@ impl ProducerState {
         let mut producer = self.take(batch.producer_id, batch.producer_epoch);
         producer.append(batch, base_offset);
         self.put(batch.producer_id, producer);
+        self.drop_excess();
     }
 
-    /// Forgets the producers that wrote nothing for longer than the expiration.
-    pub fn expire(&mut self, now_ms: i64) {
+    /// Forgets the producers whose last timestamp is older than the expiration, unless they have
+    /// written at `expired_end` or later.
+    pub fn expire(&mut self, now_ms: i64, expired_end: i64) {
         let Self {
             limits,
             producers,
@@ -410,6 +411,7 @@ impl ProducerState {
         } = self;
         producers.retain(|producer_id, producer| {
             let keep = producer.transaction_start.is_some()
+                || expired_end <= producer.last_written
                 || now_ms.saturating_sub(producer.last_timestamp) < limits.expiration_ms;
             if !keep {
                 forgettable.remove(&(producer.last_written, *producer_id));
@@ -471,12 +473,6 @@ impl ProducerState {
             Some(start) => self.open.insert((start, producer_id)),
             None => self.forgettable.insert((written, producer_id)),
         };
-        while self.producers.len() > self.limits.producers_max {
-            let Some((_, oldest)) = self.forgettable.pop_first() else {
-                break;
-            };
-            self.producers.remove(&oldest);
-        }
     }
 
     fn unlist(&mut self, producer_id: i64, producer: &Producer) {

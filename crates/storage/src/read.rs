@@ -143,11 +143,6 @@ impl LogView {
         self.state.producers.lock().mark_idle();
     }
 
-    /// Forgets idle producers, the oldest first, to free `bytes`. Returns the bytes freed.
-    pub fn evict_idle_producers(&self, bytes: usize) -> usize {
-        self.state.producers.lock().evict_idle(bytes)
-    }
-
     /// Whether this producer has an open transaction in that epoch. If so, its next batches need no
     /// confirmation from the transaction coordinator.
     pub fn has_open_transaction(&self, producer_id: i64, epoch: i16) -> bool {

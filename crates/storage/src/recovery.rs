@@ -456,6 +456,7 @@ impl Opening<'_> {
             epochs: self.epochs,
             epochs_unsaved: learned.has_changed,
             producers: replayed.producers,
+            evicted: replayed.evicted,
             aborted: replayed.aborted,
             transaction_indexes: replayed.transaction_indexes,
             snapshot_offset: replayed.snapshot_offset,

@@ -17,6 +17,7 @@ use crate::{
     context::LogContext,
     disk::{DirEntry, Disk},
     error::{IoError, ReadError},
+    evicted::EvictedProducers,
     producer_state::{
         ProducerState, SequencedBatch, TransactionMarker, snapshot_file_name, snapshot_offset,
     },
@@ -32,6 +33,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Replayed {
     pub(crate) producers: ProducerState,
+    pub(crate) evicted: EvictedProducers,
     pub(crate) aborted: AbortedTransactions,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
@@ -92,6 +94,7 @@ pub(crate) fn replay_producers(
         replayed.aborted = earlier.aborted;
         replayed.bytes += earlier.bytes;
     }
+    replayed.evicted = EvictedProducers::up_to(disk, dir, &names, log_end_offset)?;
     replayed.transaction_indexes = loaded.files;
     replayed.has_damaged_index = loaded.torn_from.is_some();
     let replayed_from = replayed.snapshot_offset.unwrap_or(0);
@@ -144,6 +147,7 @@ fn start_at_snapshot(
 ) -> Replayed {
     let mut replayed = Replayed {
         producers: ProducerState::new(context.producers),
+        evicted: EvictedProducers::default(),
         aborted,
         transaction_indexes: TransactionIndexFiles::default(),
         has_damaged_index: false,

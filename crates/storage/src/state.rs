@@ -27,6 +27,7 @@ use crate::{
     context::LogContext,
     disk::Disk,
     error::{IoError, LogError},
+    evicted::EvictedProducers,
     journal::of_log::Journaled,
     leader_epoch::LeaderEpochCache,
     producer_state::{EndedTransaction, ProducerState},
@@ -68,6 +69,8 @@ pub(crate) struct LogState {
     /// batch. The next flush saves the checkpoint before the recovery point passes that batch.
     pub(crate) epochs_unsaved: AtomicBool,
     pub(crate) producers: Mutex<ProducerState>,
+    /// Only the writer uses this. It locks it before the producers.
+    pub(crate) evicted: Mutex<EvictedProducers>,
     /// Changed under the lock on producers, before the log end is published.
     pub(crate) aborted: RwLock<AbortedTransactions>,
     /// Saved under `flushing` before it rises.
@@ -134,6 +137,7 @@ pub(crate) struct Opened {
     pub(crate) epochs: LeaderEpochCache,
     pub(crate) epochs_unsaved: bool,
     pub(crate) producers: ProducerState,
+    pub(crate) evicted: EvictedProducers,
     pub(crate) aborted: AbortedTransactions,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
@@ -173,6 +177,7 @@ impl LogState {
             epochs_unsaved: AtomicBool::new(opened.epochs_unsaved),
             has_undecided: AtomicBool::new(opened.producers.has_undecided()),
             producers: Mutex::new(opened.producers),
+            evicted: Mutex::new(opened.evicted),
             aborted: RwLock::new(opened.aborted),
             purge_point: RwLock::default(),
             roll_snapshots: Mutex::default(),

@@ -87,6 +87,7 @@ impl Log {
         let replayed = replay_producers(&state.context, state.dir(), &kept, end_offset)?;
         flushing.snapshot_offset = replayed.snapshot_offset;
         flushing.transaction_indexes = replayed.transaction_indexes;
+        *state.evicted.lock() = replayed.evicted;
         state.take_over(replayed.producers, replayed.aborted);
         self.make_cut_durable(segment)?;
         self.forget_epochs_from(end_offset);
@@ -130,6 +131,7 @@ impl Log {
         for snapshot in list_snapshots(state.disk(), state.dir())? {
             remove_snapshot(state.disk(), state.dir(), snapshot)?;
         }
+        (state.evicted.lock()).truncate(state.disk(), state.dir(), i64::MIN)?;
         *state.producers.lock() = ProducerState::new(state.context.producers);
         flushing.snapshot_offset = None;
         state.aborted.write().forget(&[], i64::MAX);

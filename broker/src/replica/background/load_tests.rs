@@ -169,6 +169,7 @@ async fn only_idle_producers_of_large_states_are_evicted() {
     assert!((4000..=5000).contains(&sweep(&partitions, 5000)));
     assert!(is_duplicate(0, 0, 1).await);
     assert!(is_duplicate(1, 0, 0).await);
+    assert!(is_duplicate(0, 1, 0).await, "an evicted producer");
 }
 
 #[tokio::test]

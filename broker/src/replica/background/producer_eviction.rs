@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a producer is evicted only if it has not written to the partition for
 //! [`IDLE_MIN`], has no open transaction there, and the partition has more than an equal share of
-//! the limit. Live producers keep their duplicate detection, even if they exceed the limit.
+//! the limit. It moves to a file, and keeps its duplicate detection.
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::replica::{partition::Partition, replicas::Replicas};
 
-/// The longest default time for which Java's client and librdkafka retry a batch, doubled.
+/// A producer that returns costs a read, so only long pauses count.
 const IDLE_MIN: Duration = Duration::from_mins(10);
 
 /// Never ends. Cancellation safe.
@@ -38,19 +38,17 @@ pub(super) async fn run(replicas: &Replicas) {
 /// Evicts producers that wrote nothing since the last sweep, from the largest states first, until
 /// at most `bytes_max` are used. Returns the bytes that are still used.
 pub(super) fn sweep(partitions: &[Arc<Partition>], bytes_max: usize) -> usize {
-    let states = partitions
-        .iter()
-        .map(|it| (it.view().producer_bytes(), it.view()));
+    let states = partitions.iter().map(|it| (it.view().producer_bytes(), it));
     let mut states: Vec<_> = states.filter(|(bytes, _)| 0 < *bytes).collect();
     states.sort_by_key(|(bytes, _)| Reverse(*bytes));
     let mut total: usize = states.iter().map(|(bytes, _)| bytes).sum();
     let share = bytes_max / states.len().max(1);
-    for (bytes, view) in states {
+    for (bytes, partition) in states {
         let excess = bytes
             .saturating_sub(share)
             .min(total.saturating_sub(bytes_max));
-        total = total.saturating_sub(view.evict_idle_producers(excess));
-        view.mark_producers_idle();
+        total = total.saturating_sub(partition.evict_idle_producers(excess));
+        partition.view().mark_producers_idle();
     }
     total
 }

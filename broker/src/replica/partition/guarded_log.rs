@@ -166,6 +166,10 @@ impl GuardedLog {
         self.0.expire_producers(now_ms);
     }
 
+    pub(super) fn evict_idle_producers(&mut self, bytes: usize) -> usize {
+        self.0.evict_idle_producers(bytes)
+    }
+
     pub(super) fn give_back_preallocated(&mut self) -> Result<(), LogError> {
         self.0.give_back_preallocated()
     }

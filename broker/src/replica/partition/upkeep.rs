@@ -220,6 +220,12 @@ impl Partition {
         expired.map_or(Ok(None), ExpiredSegments::delete)
     }
 
+    /// Moves idle producers to a file, to free `bytes` of memory. Returns the bytes freed.
+    pub(crate) fn evict_idle_producers(&self, bytes: usize) -> usize {
+        let log = (0 < bytes).then(|| self.lock_log()).flatten();
+        log.map_or(0, |mut it| it.evict_idle_producers(bytes))
+    }
+
     /// Ends the partition in memory, at once: appends are refused with `reason` from now on.
     pub(crate) fn end(&self, reason: &AppendError) {
         self.refuse_appends(reason);

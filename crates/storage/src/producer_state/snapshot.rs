@@ -115,11 +115,23 @@ impl ProducerState {
     pub(crate) fn decode(bytes: &[u8], limits: ProducerLimits) -> Result<Self, &'static str> {
         let mut state = Self::new(limits);
         for (producer_id, row) in snapshot_rows(bytes)? {
-            let mut producer = state.take(producer_id, row.epoch);
-            producer.apply(&row);
-            state.put(producer_id, producer);
+            state.apply(producer_id, &row);
         }
         Ok(state)
+    }
+
+    /// Takes one producer from an [encoded](Self::encode) state. Returns whether it is there.
+    pub(crate) fn recall(&mut self, producer_id: i64, bytes: &[u8]) -> Result<bool, &'static str> {
+        for (_, row) in snapshot_rows(bytes)?.filter(|(id, _)| *id == producer_id) {
+            self.apply(producer_id, &row);
+        }
+        Ok(self.knows(producer_id))
+    }
+
+    fn apply(&mut self, producer_id: i64, row: &SnapshotRow) {
+        let mut producer = self.take(producer_id, row.epoch);
+        producer.apply(row);
+        self.put(producer_id, producer);
     }
 }
 

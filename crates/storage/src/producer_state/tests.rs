@@ -205,9 +205,11 @@ fn a_group_that_was_not_written_leaves_no_trace() {
 fn a_silent_producer_is_forgotten() {
     let mut partition = Partition::new();
     partition.send(batch(0, 0, 1)).unwrap();
-    partition.state.expire(5999);
+    partition.state.expire(5999, i64::MAX);
     assert_eq!(partition.state.len(), 1);
-    partition.state.expire(6000);
+    partition.state.expire(6000, 100);
+    assert_eq!(partition.state.len(), 1, "it replays old events");
+    partition.state.expire(6000, 101);
     assert!(partition.state.is_empty());
     assert_eq!(partition.send(batch(0, 1, 1)), Ok(101));
 }
@@ -254,7 +256,7 @@ fn a_producer_in_a_transaction_is_neither_evicted_nor_expired() {
         },
         41,
     );
-    state.expire(1_000_000);
+    state.expire(1_000_000, i64::MAX);
     assert_eq!(
         state.producers.keys().copied().collect::<Vec<_>>(),
         [PRODUCER]
@@ -262,7 +264,7 @@ fn a_producer_in_a_transaction_is_neither_evicted_nor_expired() {
     assert_eq!(state.first_open_transaction(), Some(40));
     state.replay_marker(&marker(0), 42);
     assert_eq!(state.first_open_transaction(), None);
-    state.expire(1_000_000);
+    state.expire(1_000_000, i64::MAX);
     assert!(state.is_empty());
 }
 
@@ -496,12 +498,12 @@ fn eviction_spares_producers_that_wrote_since_the_mark_or_have_an_open_transacti
         state.replay(&first, producer_id);
     }
     assert!(state.memory_bytes() < 50 * 270);
-    assert_eq!(state.evict_idle(usize::MAX), 0);
+    assert!(state.idle(usize::MAX).is_empty());
     state.mark_idle();
     state.replay(&batch(0, 1, 1), 50);
-    state.evict_idle(1);
+    state.remove_all(&state.idle(1));
     assert_eq!(state.summaries().next().unwrap().producer_id, 1);
-    state.evict_idle(usize::MAX);
+    state.remove_all(&state.idle(usize::MAX));
     let left: Vec<_> = state.summaries().map(|it| it.producer_id).collect();
     assert_eq!(left, [3, PRODUCER]);
 }

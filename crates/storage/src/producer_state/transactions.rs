@@ -169,7 +169,9 @@ impl ProducerState {
     ) -> Option<EndedTransaction> {
         let mut pending = PendingProducers::default();
         pending.end_transaction(self, marker, offset);
-        self.commit(pending).pop()
+        let ended = self.commit(pending).pop();
+        self.drop_excess();
+        ended
     }
 
     /// Whether this producer has an open transaction in that epoch.
