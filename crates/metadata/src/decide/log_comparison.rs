@@ -7,8 +7,9 @@
 //! replica that could have more is missing.
 //!
 //! A replica that synced each record before it acknowledged it has lost none in a power loss. But
-//! its volume may be an old snapshot. So absent replicas are dispensable only when as many such
-//! replicas have reported as a commit needs.
+//! its volume may be an old snapshot. So absent replicas are dispensable only when as many logs
+//! have been compared as a commit needs. The other logs may be behind, because their brokers may
+//! have failed first. An empty one proves nothing, because its disk may be new.
 
 use std::ops::Range;
 
@@ -107,10 +108,12 @@ impl<'a> LogComparison<'a> {
         }
     }
 
-    /// The replica that can lead without the absent ones, because `enough` synced replicas have
-    /// reported.
+    /// The replica that can lead without the absent ones, because it has all records of a synced
+    /// replica, and `enough` logs have been compared.
     pub(super) fn synced_choice(&self, enough: usize) -> Option<BrokerId> {
-        let is_waiting = self.expects_report() || self.synced().count() < enough;
+        let witnesses = self.readable();
+        let witnesses = witnesses.filter(|(id, log)| self.is_synced(*id) || 0 < log.log_end);
+        let is_waiting = self.expects_report() || witnesses.count() < enough;
         let ranked = self.ranked();
         let (best, log) = ranked.first().filter(|_| !is_waiting)?;
         (self.image.is_active(*best) && self.has_committed(log) && self.covers_synced(*best))
@@ -148,16 +151,14 @@ impl<'a> LogComparison<'a> {
 
     /// The logs of the synced replicas that had all committed records.
     fn synced(&self) -> impl Iterator<Item = &'a LogSummary> {
-        let reports = &self.partition.recovery().logs;
-        let is_synced = |id: BrokerId| {
-            reports
-                .iter()
-                .any(|it| it.broker_id == id.0 && it.is_synced)
-        };
-        let logs = self
-            .readable()
-            .filter(move |(id, _)| is_synced(*id) && self.was_complete(*id));
+        let logs = self.readable();
+        let logs = logs.filter(|(id, _)| self.is_synced(*id) && self.was_complete(*id));
         logs.map(|(_, log)| log)
+    }
+
+    fn is_synced(&self, id: BrokerId) -> bool {
+        let mut reports = self.partition.recovery().logs.iter();
+        reports.any(|it| it.broker_id == id.0 && it.is_synced)
     }
 
     /// Every replica with a readable log, the most complete one first.

@@ -210,6 +210,39 @@ mod tests {
     }
 
     #[test]
+    fn any_two_synced_replicas_lead_after_power_losses_one_after_the_other() {
+        for (returned, leader) in [([1, 2], 2), ([1, 3], 3), ([2, 3], 3)] {
+            let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+            for broker in [1, 2, 3] {
+                cluster.fence(broker);
+            }
+            for broker in returned {
+                cluster.restart_without_page_cache(broker);
+            }
+            for broker in returned {
+                cluster.unfence(broker);
+                let end = if broker == 1 { 50 } else { 100 };
+                cluster.report_synced_log(0, broker, log(&[(0, 0)], end, 50), true);
+            }
+            assert_eq!(cluster.state(0).0, Some(leader), "{returned:?}");
+            assert_eq!(cluster.partition(0).losses, []);
+        }
+    }
+
+    #[test]
+    fn a_new_disk_confirms_no_synced_replica() {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        cluster.fence_all(&[1, 2, 3]);
+        cluster.restart_without_disk(1);
+        cluster.restart_without_page_cache(2);
+        for (broker, log) in [(1, log(&[], 0, 0)), (2, log(&[(0, 0)], 100, 100))] {
+            cluster.unfence(broker);
+            cluster.report_synced_log(0, broker, log, broker == 2);
+        }
+        assert_eq!(cluster.partition(0).leader, None);
+    }
+
+    #[test]
     fn each_replica_may_report_the_same_hole() {
         let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
         let hole = |first_offset, committed_end| Loss {
