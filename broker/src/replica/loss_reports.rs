@@ -9,7 +9,6 @@ use odradek_metadata::{
     loss::{Loss, LossChange, Step},
 };
 use odradek_replication::ReplicaState;
-use odradek_storage::log_dir::PreviousStop;
 use tokio::time::sleep;
 use uuid::Uuid;
 
@@ -119,11 +118,8 @@ fn look(
 }
 
 fn verdict(replicas: &Replicas, replica: &Partition, pending: &Loss) -> Option<(Step, Loss)> {
-    let previous_stop = replicas.log_dir().previous_stop();
-    let has_rebooted = matches!(
-        previous_stop,
-        PreviousStop::PageCacheLost | PreviousStop::SyncFailed
-    );
+    let name = replica.identity().name();
+    let has_rebooted = replicas.log_dir().has_lost_page_cache(&name);
     let (step, loss) = replica.state(|it| it.settle_loss(pending, has_rebooted, replica.view()))?;
     let time_ms = replicas.now_ms();
     Some((step, Loss { time_ms, ..loss }))

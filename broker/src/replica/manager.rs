@@ -29,6 +29,7 @@ use super::{
     log_dirs::Logs,
     replicas::{Replicas, StartReport},
     replication::{self, endpoints::Endpoints},
+    unrecovered,
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -106,17 +107,10 @@ impl Manager {
         // them, because their folders must be gone before the directory is marked as recovered.
         let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
         report(&self.replicas, recovery, began.elapsed());
-        if self.replicas.has_offline() {
-            self.applier.postpone_recovery();
-        }
         let recovered = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;
             replicas.checkpoints.write_all(dir, &replicas.catalog)?;
-            if replicas.has_offline() {
-                // Some logs are not recovered yet. If the directory were marked as recovered, the
-                // next start would not recover them.
-                return Ok(());
-            }
+            unrecovered::note_at_start(replicas)?;
             dir.mark_recovered()
         });
         match recovered.await.ok_or(LoadError::Stopping)? {
@@ -169,27 +163,32 @@ impl Manager {
                 )
             })
             .collect();
-        let mut clean = !replicas.has_offline();
+        let mut unclosed: Vec<_> = replicas.offline().into_iter().map(|it| it.0).collect();
         for (partition, closed) in closing {
             match closed.await {
-                Ok(Ok(())) => {}
-                // The failure of the whole directory was reported when it happened.
-                Ok(Err(_)) if replicas.logs.dir.health().offline().is_some() => clean = false,
-                Ok(Err(error)) => {
-                    clean = false;
+                Ok(Ok(())) => continue,
+                Ok(Err(error)) if replicas.logs.dir.health().offline().is_none() => {
                     tracing::error!(
                         partition = %partition.identity(),
                         error = %ErrorChain(&error),
                         "cannot close a log"
                     );
                 }
-                Err(_) => clean = false,
+                // The failure of the whole directory was reported when it happened.
+                Ok(Err(_)) | Err(_) => {}
             }
+            unclosed.push(partition.identity().name());
         }
         let marked = replicas.blocking(move |replicas| {
             let dir = &replicas.logs.dir;
             replicas.checkpoints.write_all(dir, &replicas.catalog)?;
-            if clean && dir.health().offline().is_none() && clear_journal(replicas) {
+            if dir.health().offline().is_some() {
+                return Ok(());
+            }
+            // A log that was not closed may need its entries in the journal.
+            let needs_journal = !unclosed.is_empty();
+            unrecovered::note_at_stop(replicas, unclosed)?;
+            if needs_journal || clear_journal(replicas) {
                 dir.mark_clean()?;
             }
             Ok::<_, LogDirError>(())
@@ -227,11 +226,30 @@ impl Manager {
             tokio::select! {
                 biased; // Shutdown first.
                 () = shutdown.cancelled() => return,
-                () = sleep(REPAIR_INTERVAL) => self.applier.look_for_unusable().await,
+                () = sleep(REPAIR_INTERVAL) => {
+                    self.applier.look_for_unusable().await;
+                    self.note_recovered().await;
+                }
                 () = self.replicas.has_unusable.notified() => {
                     self.applier.look_for_unusable().await;
                 }
             }
+        }
+    }
+
+    /// Notes the logs whose recovery has ended since the start.
+    async fn note_recovered(&self) {
+        if self
+            .replicas
+            .unrecovered
+            .try_lock()
+            .is_some_and(|it| it.is_empty())
+        {
+            return;
+        }
+        if let Some(Err(error)) = self.replicas.blocking(unrecovered::update).await {
+            let error = ErrorChain(&error);
+            tracing::warn!(%error, "cannot mark the recovery as done: the next start repeats it");
         }
     }
 

@@ -52,6 +52,7 @@ mod stray_tests;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 pub(crate) mod test_support;
+mod unrecovered;
 
 pub(crate) use odradek_replication::{
     bucket::has_backup,

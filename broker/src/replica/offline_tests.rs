@@ -260,8 +260,10 @@ async fn the_recovery_from_a_power_loss_ends_when_the_last_offline_log_opens() {
     let retry_and_crash = async |broker: TestBroker| {
         broker.manager.applier.retry_failed();
         broker.settle_logs().await;
+        super::unrecovered::update(broker.replicas()).unwrap();
         let broker = broker.crash().await;
-        (broker.replicas().logs.dir.previous_stop(), broker)
+        let log = odradek_protocol::TopicPartition::new("t", 0);
+        (broker.replicas().logs.dir.previous_stop_of(&log), broker)
     };
     let (stop, broker) = retry_and_crash(broker.crash().await).await;
     assert_eq!(stop, PreviousStop::PageCacheLost);

@@ -19,7 +19,7 @@ use odradek_replication::{ReplicaState, health::LogHealth, resignation::Resignin
 use odradek_storage::{
     checkpoint::Checkpoint,
     error::LogError,
-    log_dir::{LogDir, LogDirError},
+    log_dir::{LogDir, LogDirError, UnrecoveredLogs},
     recovery::Recovery,
 };
 use parking_lot::{Mutex, RwLock};
@@ -72,6 +72,8 @@ pub(crate) struct Replicas {
     /// If folders were missing at a start without a reboot: the high watermarks of those logs that
     /// are not replaced yet.
     pub(super) missing_logs: Mutex<Option<BTreeMap<TopicPartition, i64>>>,
+    /// See [`unrecovered`](super::unrecovered).
+    pub(super) unrecovered: Mutex<UnrecoveredLogs>,
     pub(super) backlog: Backlog,
     pub(crate) lost_leaders: LostLeaders,
     /// The number of registered brokers.
@@ -148,6 +150,7 @@ impl Replicas {
             has_unusable: Notify::new(),
             has_tiered_strays: AtomicBool::new(true),
             missing_logs: Mutex::default(),
+            unrecovered: Mutex::default(),
             backlog: Backlog::default(),
             lost_leaders: LostLeaders::default(),
             brokers: Mutex::new(1),

@@ -1,6 +1,6 @@
 //! The state of a partition in the metadata, for one of its replicas.
 
-use odradek_metadata::{Duty, MetadataImage};
+use odradek_metadata::{Duty, MetadataImage, loss::Loss};
 use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use smallvec::SmallVec;
 use uuid::Uuid;

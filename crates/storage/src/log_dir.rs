@@ -9,6 +9,7 @@
 //!         replication-offset-checkpoint       high watermarks
 //!         log-start-offset-checkpoint         log starts moved inside a segment
 //!         cleaner-offset-checkpoint           how far logs are compacted
+//!         unrecovered-logs                    logs for which an earlier stop still counts
 //!         journal                             copies of acknowledged records that are not flushed
 //!         TOPIC-PARTITION/                    one log
 //!         TOPIC-PARTITION.UNIQUE-delete/      a deleted log, being removed
@@ -21,8 +22,12 @@
 //! **Invariant:** `.boot-identity` names the present kernel only after recovery is complete
 //! ([`LogDir::mark_recovered`]). A process that dies while it recovers from a power loss
 //! leaves the old identity, so the next one recovers from the power loss again.
+//!
+//! **Invariant:** a log to which either mark does not apply is listed before that mark is written
+//! ([`LogDir::note_unrecovered`]).
 
 mod guard;
+mod unrecovered;
 
 use std::fmt;
 use std::future::poll_fn;
@@ -37,13 +42,15 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use self::guard::GuardedDisk;
+pub use self::unrecovered::{Unrecovered, UnrecoveredLogs};
 use crate::checkpoint::{self, Checkpoint, CheckpointError, Checksum, DirIdentity, Offsets};
 use crate::disk::{self, Disk, EntryKind, FileLock, OpenMode, PageCacheIdentity};
 use crate::error::is_no_space;
 
 /// The name of the file that a process locks while it uses a log directory.
 pub const LOCK_FILE: &str = ".lock";
-const IDENTITY_FILE: &str = "meta.properties";
+/// The name of the file with the ids of a log directory.
+pub const IDENTITY_FILE: &str = "meta.properties";
 const CLEAN_STOP_FILE: &str = ".kafka_cleanshutdown";
 const BOOT_IDENTITY_FILE: &str = ".boot-identity";
 
@@ -52,8 +59,9 @@ const STRAY_SUFFIX: &str = "-stray";
 /// The longest file name Linux takes.
 const NAME_LEN_MAX: usize = 255;
 
-/// How the process that used the directory before this one ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// How the process that used the directory before this one ended. Each kind needs more recovery
+/// than those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PreviousStop {
     /// There was no previous process: the directory is new.
     Never,
@@ -314,6 +322,8 @@ pub struct LogDir {
     path: PathBuf,
     identity: DirIdentity,
     previous_stop: PreviousStop,
+    /// As the previous process has left them; `None` if their list is corrupt.
+    unrecovered: Option<UnrecoveredLogs>,
     health: Arc<DirHealth>,
     _lock: Box<dyn FileLock>,
 }
@@ -370,6 +380,7 @@ impl LogDir {
                 checkpoint::write_identity(&*disk, &identity_path, &identity)?;
                 (identity, PreviousStop::Never)
             };
+        let unrecovered = unrecovered::read(&*disk, path)?;
         believe_clean_stop_once(&*disk, path)?;
         let path = path.to_owned();
         Ok(Self {
@@ -377,6 +388,7 @@ impl LogDir {
             path,
             identity,
             previous_stop,
+            unrecovered,
             health,
             _lock: lock,
         })
@@ -402,6 +414,43 @@ impl LogDir {
         self.previous_stop
     }
 
+    /// The stop from which the files of one log must recover.
+    pub fn previous_stop_of(&self, partition: &TopicPartition) -> PreviousStop {
+        match self.unrecovered.as_ref().map(|it| it.get(partition)) {
+            None => self.previous_stop.max(PreviousStop::PageCacheLost),
+            Some(Some(Unrecovered::Files(stop))) => self.previous_stop.max(*stop),
+            Some(Some(Unrecovered::Election) | None) => self.previous_stop,
+        }
+    }
+
+    /// Whether a log has lost its page cache since its last complete recovery.
+    pub fn has_lost_page_cache(&self, partition: &TopicPartition) -> bool {
+        let listed = self.unrecovered.as_ref().and_then(|it| it.get(partition));
+        listed == Some(&Unrecovered::Election)
+            || PreviousStop::PageCacheLost <= self.previous_stop_of(partition)
+    }
+
+    /// Replaces the list of the logs whose recovery the next start must continue.
+    pub fn note_unrecovered(&self, logs: &UnrecoveredLogs) -> Result<(), LogDirError> {
+        unrecovered::write(&*self.disk, &self.path, logs)
+    }
+
+    /// Syncs all files of a log that is not open, so that a reboot cannot change it.
+    pub fn sync_partition(&self, partition: &TopicPartition) -> Result<(), LogDirError> {
+        let dir = self.partition_path(partition);
+        let entries = match self.disk.list(&dir) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            entries => entries.map_err(io_error("list", &dir))?,
+        };
+        for entry in entries.iter().filter(|it| it.kind == EntryKind::File) {
+            let path = dir.join(&entry.name);
+            let file = self.disk.open(&path, OpenMode::Read);
+            file.and_then(|it| it.sync_data())
+                .map_err(io_error("sync", &path))?;
+        }
+        self.disk.sync_dir(&dir).map_err(io_error("sync", &dir))
+    }
+
     /// Whether the directory is still online.
     pub fn health(&self) -> &Arc<DirHealth> {
         &self.health
@@ -418,8 +467,8 @@ impl LogDir {
         partition_dirs(&*self.disk, &self.path)
     }
 
-    /// Call this when every log is recovered. From then on, the next start can tell a process crash
-    /// from a lost page cache.
+    /// Call this when every log is recovered or [listed](Self::note_unrecovered). From then on, the
+    /// next start can tell a process crash from a lost page cache.
     pub fn mark_recovered(&self) -> Result<(), LogDirError> {
         let path = self.path.join(BOOT_IDENTITY_FILE);
         // The file is already correct. Rewriting it on a full disk would lose its content.
@@ -443,7 +492,8 @@ impl LogDir {
         written.map_err(io_error("write", &path))
     }
 
-    /// Call this when every log is synced and closed. The next open then finds a clean stop.
+    /// Call this when every log is synced, and closed or [listed](Self::note_unrecovered). The next
+    /// open then finds a clean stop.
     pub fn mark_clean(&self) -> Result<(), LogDirError> {
         let path = self.path.join(CLEAN_STOP_FILE);
         // Kafka's version 0 of the file, without a broker epoch. Only the name is synced, because

@@ -227,3 +227,36 @@ fn a_sync_that_fails_anywhere_takes_the_directory_offline() {
         Some("sync /data: other error")
     );
 }
+
+#[test]
+fn an_earlier_stop_counts_only_for_the_logs_that_have_not_recovered_from_it() {
+    let dir = TempDir::new().unwrap();
+    let logs = ["healthy", "offline", "alone"].map(|name| TopicPartition::new(name, 0));
+    let first = open(dir.path()).unwrap();
+    let listed = [
+        (
+            logs[1].clone(),
+            Unrecovered::Files(PreviousStop::SyncFailed),
+        ),
+        (logs[2].clone(), Unrecovered::Election),
+    ];
+    first.note_unrecovered(&listed.into()).unwrap();
+    first.mark_clean().unwrap();
+    drop(first);
+
+    let second = open(dir.path()).unwrap();
+    let found = logs.each_ref();
+    let found = found.map(|it| (second.previous_stop_of(it), second.has_lost_page_cache(it)));
+    let expected = [
+        (PreviousStop::Clean, false),
+        (PreviousStop::SyncFailed, true),
+        (PreviousStop::Clean, true),
+    ];
+    assert_eq!(found, expected);
+    second.mark_clean().unwrap();
+    drop(second);
+
+    fs::write(dir.path().join("unrecovered-logs"), "garbage").unwrap();
+    let stop = open(dir.path()).unwrap().previous_stop_of(&logs[0]);
+    assert_eq!(stop, PreviousStop::PageCacheLost);
+}

@@ -171,12 +171,13 @@ pub(super) fn open(
         recovery_point: stored.recovery_point,
         log_start_offset: stored.log_start,
         history_start: log.assignment.in_bucket.history_start(),
-        previous_stop: logs.dir.previous_stop(),
+        previous_stop: logs.dir.previous_stop_of(&partition),
         now_ms,
     };
     let (mut opened, recovery) = recover(logs, log, &options)?;
-    if recovery.has_cut_records {
-        // The next start would find nothing to cut, and take the log for complete.
+    let known_end = stored.high_watermark.max(stored.recovery_point);
+    if recovery.has_cut_records || opened.view().log_end_offset() < known_end {
+        // The next start would find nothing missing, and take the log for complete.
         opened.unmark_synced()?;
     }
     if log.config.flush_messages == 1 && opened.view().has_unflushed() {

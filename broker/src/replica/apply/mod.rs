@@ -93,8 +93,6 @@ struct State {
     replaced: BTreeSet<(Uuid, i32)>,
     /// The old folders of those logs, until the new copies are in sync.
     kept: Vec<(Place, String)>,
-    /// Whether the start left logs offline, so that the directory is not marked as recovered.
-    is_recovering: bool,
     /// Whether the operator knows that the journal waits for an offline log.
     has_warned_of_journal: bool,
 }
@@ -252,7 +250,6 @@ impl Applier {
         self.resume_journal().await;
         self.configure(&image, &work.reconfigured).await;
         self.acted.advance(image.applied_index);
-        self.finish_recovery().await;
         recovery
     }
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use odradek_protocol::TopicPartition;
 use odradek_replication::ReplicaState;
 use odradek_storage::{log_dir::PreviousStop, recovery::Recovery};
 
@@ -33,8 +32,10 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
     match partition {
         Ok((partition, recovery)) => {
             tell_of_end(replicas, to_open, &partition, &recovery);
-
-            if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
+            // A log that synced each append has acknowledged nothing that the failed sync lost.
+            if previous_stop(replicas, to_open) == PreviousStop::SyncFailed
+                && !partition.state(ReplicaState::is_synced)
+            {
                 partition
                     .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
             }
@@ -82,6 +83,10 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
     }
 }
 
+fn previous_stop(replicas: &Replicas, log: &LogToOpen) -> PreviousStop {
+    replicas.logs.dir.previous_stop_of(&log.identity.name())
+}
+
 /// Tells the replica whether the last stop may have cost it the end of its log.
 fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, recovery: &Recovery) {
     if recovery.was_synced {
@@ -91,7 +96,7 @@ fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, reco
     if recovery.has_cut_records {
         partition.update(ReplicaState::found_cut);
     }
-    let name = TopicPartition::new(&*log.identity.topic, log.identity.index);
+    let name = log.identity.name();
     let missing = replicas
         .missing_logs
         .lock()
@@ -102,6 +107,7 @@ fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, reco
         Some(Some(end)) if end == 0 || partition.view().log_end_offset() < end => {
             partition.update(|it| it.found_replaced(end, partition.view()));
         }
+        Some(_) if replicas.logs.dir.has_lost_page_cache(&name) => {}
         Some(_) => partition.update(ReplicaState::found_spared),
         None if is_alone && partition.view().log_end_offset() < log.stored.recovery_point => {
             partition.update(|it| it.found_replaced(log.stored.recovery_point, partition.view()));
@@ -134,7 +140,7 @@ fn tell_of_start(
                 offset,
                 "the first segment files are missing"
             );
-            let stop = replicas.logs.dir.previous_stop();
+            let stop = previous_stop(replicas, to_open);
             partition.has_lost_start(stop, offset..partition.local_start().0);
         } else {
             partition.update(|it| it.lacks_start_from(offset, partition.view()));

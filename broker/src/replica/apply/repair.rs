@@ -25,35 +25,6 @@ use crate::{
 };
 
 impl Applier {
-    /// Notes that the start could not recover all logs.
-    pub(in crate::replica) fn postpone_recovery(&self) {
-        self.state.lock().is_recovering = true;
-    }
-
-    /// Marks the directory as recovered when the last offline log is open or deleted.
-    pub(super) async fn finish_recovery(&self) {
-        {
-            let mut state = self.state.lock();
-            // An ended log is no longer listed as offline, but its files are still there.
-            if !state.is_recovering || !state.logs.ended.is_empty() || self.replicas.has_offline() {
-                return;
-            }
-            state.is_recovering = false;
-        }
-        let marked = self.replicas.blocking(|replicas| {
-            let dir = &replicas.logs.dir;
-            if dir.health().offline().is_some() {
-                return Ok(());
-            }
-            replicas.checkpoints.write_all(dir, &replicas.catalog)?;
-            dir.mark_recovered()
-        });
-        if let Some(Err(error)) = marked.await {
-            let error = ErrorChain(&error);
-            tracing::warn!(%error, "cannot mark the recovery as done: the next start repeats it");
-        }
-    }
-
     /// Lets the journal take entries, unless an offline log still has to replay its old ones.
     pub(super) async fn resume_journal(&self) {
         if self.replicas.logs.context.journal.has_resumed() {

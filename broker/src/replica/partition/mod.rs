@@ -75,7 +75,7 @@ use std::{
 use odradek_config::dynamic::LiveConfig;
 use odradek_metadata::topic_name::is_internal;
 use odradek_mirror::fetch::overshoot::Overshoot;
-use odradek_protocol::{BrokerId, LeaderEpoch};
+use odradek_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use odradek_replication::{
     Failure, Purpose, ReplicaState, Unserved, assignment::Assignment, leader::RequiredAcks,
 };
@@ -124,6 +124,13 @@ pub(crate) struct PartitionIdentity {
     pub(crate) topic_id: Uuid,
     /// The partition's number in the topic.
     pub(crate) index: i32,
+}
+
+impl PartitionIdentity {
+    /// The name of the topic, and the partition's number.
+    pub(crate) fn name(&self) -> TopicPartition {
+        TopicPartition::new(Arc::clone(&self.topic), self.index)
+    }
 }
 
 /// Services of the broker that partitions use.

@@ -175,7 +175,7 @@ impl Partition {
     pub(super) fn lacks_synced_mark(&self) -> bool {
         !self.view.is_marked_synced()
             && self.config().syncs_each_append()
-            && self.state(|it| it.is_electable() && it.health().damaged_from().is_none())
+            && self.state(|it| it.is_complete() && it.health().damaged_from().is_none())
     }
 
     /// Notes on the disk that a power loss costs this replica no committed record. Without that

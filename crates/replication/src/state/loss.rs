@@ -57,6 +57,16 @@ impl ReplicaState {
         self.is_electable
     }
 
+    /// Whether this replica has all committed records, and the metadata has each earlier loss.
+    pub const fn is_complete(&self) -> bool {
+        self.is_electable && !self.has_unsettled_loss
+    }
+
+    /// Whether this is the only replica, and it has yet to [settle](Self::settle_loss) a loss.
+    pub const fn awaits_own_verdict(&self) -> bool {
+        self.is_alone && !self.is_complete()
+    }
+
     /// Whether the start has found the log too short, and nobody has been told.
     pub fn has_lost_end(&self) -> bool {
         !self.lost.is_empty() || self.last_stop == LastStop::Cut
@@ -84,8 +94,10 @@ impl ReplicaState {
             .filter(|_| epoch <= self.leader_epoch)?;
         let is_spared = self.last_stop == LastStop::Spared && self.is_whole();
         let is_whole = (has_rebooted && self.is_synced() || is_spared)
-            && (leader.replicas(), epoch, pending.cause)
-                == (1, self.leader_epoch, Cause::PowerLoss);
+            && (leader.replicas(), pending.cause) == (1, Cause::PowerLoss)
+            && pending.committed_end <= own_start
+            // Only a synced log also proves that nothing was lost before an earlier start.
+            && (epoch == self.leader_epoch || !is_spared);
         // A mirror copies its source again.
         if is_whole || self.is_mirroring() {
             return Some((Step::Withdraw, pending.clone()));

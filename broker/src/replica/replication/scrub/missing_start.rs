@@ -46,7 +46,8 @@ impl Repair<'_> {
             );
         }
         if matches!(fate, Fate::Lost) {
-            let stop = self.scrub.replicas.log_dir().previous_stop();
+            let name = self.partition.identity().name();
+            let stop = self.scrub.replicas.log_dir().previous_stop_of(&name);
             self.partition.has_lost_start(stop, offsets);
         }
 
