@@ -104,6 +104,9 @@ pub enum Unusable {
     /// See [`ReplicaState::found_intact`].
     #[error("this replica is corrupt, and the leader's records are not known to be intact")]
     Unverified,
+    /// See [`ReplicaState::leader_to_verify`].
+    #[error("this log must be copied again, and the leader's records are not known to be intact")]
+    MissedPurge,
     /// See [`ReplicaState::keep_records`].
     #[error("the log was repaired during the fetch")]
     Stale,
@@ -177,6 +180,12 @@ impl ReplicaState {
             return Err(Unusable::Suspect);
         }
         let demand = demand?;
+        if data.diverging_epoch.end_offset < 0
+            && data.error_code == ErrorCode::None
+            && self.awaits_verification(log)
+        {
+            return Err(Unusable::MissedPurge);
+        }
         // Diverged records go in any case.
         if let Some(first) = self.health.corrupt_from()
             && data.diverging_epoch.end_offset < 0
@@ -292,7 +301,9 @@ impl ReplicaState {
             offset: data.compacted.purge_offset,
             id: data.compacted.purge_id,
         };
-        if log.may_have_missed(purge_point) {
+        let has_missed = log.may_have_missed(purge_point);
+        self.note_missed_purge(has_missed);
+        if has_missed {
             if self.is_electable {
                 self.suspect_from(log.local_start(), log);
                 return Err(Unusable::Suspect);

@@ -31,6 +31,7 @@ mod last_copy;
 pub mod lead;
 mod loss;
 pub mod mirror;
+mod missed_purge;
 pub mod permits;
 mod relay;
 pub mod repair;
@@ -78,6 +79,7 @@ pub struct ReplicaState {
     health: LogHealth,
     /// See [`Self::found_intact`].
     intact: Option<(BrokerId, Range<i64>)>,
+    missed_purge: missed_purge::MissedPurge,
     /// See [`Self::reader_found_damage`].
     stays_in_sync: bool,
     /// A fetch in flight may have asked for a lower offset than the sound end.
@@ -201,6 +203,7 @@ impl ReplicaState {
             relay: None,
             health: LogHealth::Sound,
             intact: None,
+            missed_purge: missed_purge::MissedPurge::No,
             stays_in_sync: false,
             is_fetch_stale: false,
             missing_start: 0..0,

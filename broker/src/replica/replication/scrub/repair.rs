@@ -115,6 +115,7 @@ impl Repair<'_> {
         while !self.partition.is_deleted() && disk.offline().is_none() {
             let (turn, seen) = (turns.acquire().await, self.circumstances());
             self.attempt().await;
+            self.verify_leader().await;
             drop(turn);
             if self.finish() {
                 return;
@@ -146,7 +147,12 @@ impl Repair<'_> {
     /// Ends the task if no work is left.
     fn finish(&self) -> bool {
         let mut unrepaired = self.partition.unrepaired.lock();
-        let is_done = unrepaired.offsets.is_empty() && self.corrupt_from().is_none();
+        let is_done = unrepaired.offsets.is_empty()
+            && self.corrupt_from().is_none()
+            && self
+                .partition
+                .state(ReplicaState::leader_to_verify)
+                .is_none();
         if is_done {
             *unrepaired = Unrepaired::default();
             self.partition.update(ReplicaState::repair_ended);
@@ -206,6 +212,19 @@ impl Repair<'_> {
             && let Some((_, problem)) = problems.pop_first()
         {
             self.report(problem, missing.is_some());
+        }
+    }
+
+    /// Reads the leader's records, before a log that has missed a purge is copied again.
+    async fn verify_leader(&mut self) {
+        let Some(following) = self.partition.state(ReplicaState::leader_to_verify) else {
+            return;
+        };
+        let start = self.partition.local_start().0;
+        if self.verify(following.leader, start).await.is_ok() {
+            self.fetched_bytes = 0;
+            self.partition
+                .update(|it| it.leader_verified(following.epoch));
         }
     }
 
