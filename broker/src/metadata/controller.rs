@@ -24,6 +24,7 @@ use odradek_metadata::{
         election_configs, fencing,
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
+        log_starts::raise_log_starts,
         losses::change_losses,
         mirror::{change_mirrors, tombstones},
         producer_ids, quotas, registration, removal, scram,
@@ -241,6 +242,9 @@ impl Controller {
             Request::ChangeMirrors { changes, reply } => {
                 let results = change_mirrors(image, &changes, &Schema, || self.random.uuid());
                 Decided::each(results, reply)
+            }
+            Request::RaiseLogStarts { changes, reply } => {
+                Decided::new(raise_log_starts(image, &changes), (), reply)
             }
             Request::ChangeLosses { changes, reply } => {
                 Decided::new(change_losses(image, &changes), (), reply)

@@ -21,7 +21,9 @@ use odradek_metadata::decide::{
     unreachable_leaders::Unreachable,
     update_features::FeatureUpdate,
 };
-use odradek_metadata::{loss::LossChange, mirror::Change, records::ControllerRecord};
+use odradek_metadata::{
+    log_start::LogStartChange, loss::LossChange, mirror::Change, records::ControllerRecord,
+};
 use odradek_protocol::{
     BrokerId, TopicPartition,
     messages::{
@@ -157,6 +159,10 @@ pub(super) enum Request {
     },
     ChangeLosses {
         changes: Vec<LossChange>,
+        reply: Reply<()>,
+    },
+    RaiseLogStarts {
+        changes: Vec<LogStartChange>,
         reply: Reply<()>,
     },
     Tier(TierRequest),

@@ -142,7 +142,12 @@ impl Manager {
             self.settle_logs(&shutdown),
             self.watch_logs(&shutdown),
             strays::run(&self.replicas, latest.clone(), &shutdown),
-            background::run(&self.replicas, &shutdown),
+            background::run(
+                &self.replicas,
+                &*endpoints.controller,
+                latest.clone(),
+                &shutdown
+            ),
             replication::run(&self.replicas, &endpoints, &latest, &shutdown),
         );
     }

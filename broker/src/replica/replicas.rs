@@ -268,18 +268,23 @@ impl Replicas {
 
     /// Applies retention to one partition.
     pub(crate) async fn clean_up(&self, partition: Arc<Partition>) {
-        self.evict(partition, 0).await;
+        self.expire(partition, i64::MAX).await;
     }
 
-    /// The same, and the local retention up to `seen_end`. See [`Partition::clean_up`].
+    /// The same, but no segment expires that ends above `end`.
+    pub(super) async fn expire(&self, partition: Arc<Partition>, end: i64) {
+        self.delete_segments(partition, 0, end).await;
+    }
+
+    /// Applies retention, and the local retention up to `seen_end`. See [`Partition::clean_up`].
     pub(crate) async fn evict(&self, partition: Arc<Partition>, seen_end: i64) {
+        self.delete_segments(partition, seen_end, i64::MAX).await;
+    }
+
+    async fn delete_segments(&self, partition: Arc<Partition>, seen_end: i64, end: i64) {
         let cleaned = Arc::clone(&partition);
-        match self
-            .services
-            .pool
-            .upkeep(move || cleaned.clean_up(seen_end))
-            .await
-        {
+        let clean_up = move || cleaned.clean_up(seen_end, end);
+        match self.services.pool.upkeep(clean_up).await {
             Ok(Ok(Some(deletion))) => self.deletions.add(deletion),
             // The failure of the log directory was logged when it happened.
             Ok(Ok(None) | Err(LogError::Offline)) | Err(_) => {}

@@ -15,6 +15,7 @@ use odradek_metadata::{
         create_partitions::{Growth, create_partitions},
         create_topics::{NewTopic, TopicRules, create_topics},
     },
+    log_start::LogStartChange,
     records::{ConfigRecord, PartitionRecord, Record, RegisterBrokerRecord, RemoveTopicRecord},
 };
 use odradek_protocol::{
@@ -379,6 +380,10 @@ impl LeaderEndpoint for Alone {
 }
 
 impl ControllerEndpoint for Alone {
+    fn raise_log_starts(&self, _: Vec<LogStartChange>) -> Asking<'_, ()> {
+        Box::pin(async { Err(Unreachable("there is no quorum".to_owned())) })
+    }
+
     fn alter_partitions(&self, _: AlterPartitionRequest) -> Asking<'_, AlterPartitionResponse> {
         Box::pin(async { Err(Unreachable("there is nobody else".to_owned())) })
     }

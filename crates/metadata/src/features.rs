@@ -14,6 +14,7 @@
 //! | 29 | 4.2-IV1 | the claim on a bucket, and the objects in it |
 //! | 30 | 4.3-IV0 | restored topics, holds and restore points; controller-only nodes; mirrors |
 //! | 31 | 4.4-IV0 | reports of lost records; synced replicas; checksums in checkpoint files |
+//! | 32 | 4.4-IV1 | the log start of a partition; the time of the decision in transaction markers |
 //!
 //! `transaction.version` selects the protocol of transactional clients. From level 2 on, each
 //! transaction has its own epoch, and partitions are added by their leaders (KIP-890).
@@ -35,7 +36,7 @@ pub const METADATA_VERSION: &str = "metadata.version";
 
 /// The levels of [`METADATA_VERSION`] that this program can work with. New clusters begin with the
 /// highest one.
-pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=DURABILITY;
+pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=CONFIRMATIONS;
 
 /// The protocol of transactions.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
@@ -100,6 +101,9 @@ pub const GROUP_ACLS: i16 = 31;
 
 /// The first level at which every node obeys `replication.path` and `leader.racks`.
 pub const ZONES: i16 = 31;
+
+/// The first level at which the metadata has log starts, and markers name their transaction.
+pub const CONFIRMATIONS: i16 = 32;
 
 /// The number that the first versions of this program gave to the first level. It is still in their
 /// logs.

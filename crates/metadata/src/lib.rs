@@ -13,6 +13,7 @@
 //! - [`duty`]: whether a broker is cordoned, drained or leaving
 //! - [`features`]: which records all brokers of a cluster can read
 //! - [`forwarded`]: a client's request on its way to the controller
+//! - [`log_start`]: the records that a leader has deleted
 //! - [`loss`]: committed records that are gone, or may be
 //! - [`mirror`]: the records and the changes of mirrors
 //! - [`origin`]: where a restored topic came from
@@ -31,6 +32,7 @@ pub mod duty;
 pub mod features;
 pub mod forwarded;
 pub mod image;
+pub mod log_start;
 pub mod loss;
 pub mod mirror;
 pub mod origin;

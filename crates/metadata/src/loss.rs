@@ -18,7 +18,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use crate::wire_enum::wire_enum;
+use crate::{log_start::LogStartChange, wire_enum::wire_enum};
 
 /// Each change of a partition repeats its losses. Beyond this number, some are merged.
 const LOSSES_MAX: usize = 16;
@@ -88,7 +88,7 @@ message! {
         pub loss: Loss;
     }
 
-    /// AlterPartition, with one more tagged field. The request of the protocol crate is public, so
+    /// AlterPartition, with more tagged fields. The request of the protocol crate is public, so
     /// it cannot get a field.
     pub struct PartitionReports for AlterPartition, versions 2..=3, flexible 0.. {
         /// The broker that asks.
@@ -99,6 +99,8 @@ message! {
         pub topics: Vec<TopicRequest>;
         /// From level 31 on, instead of `topics`.
         pub losses: Vec<LossChange>, tag 10000 in 2..;
+        /// From level 32 on, instead of `topics`.
+        pub log_starts: Vec<LogStartChange>, tag 10001 in 2..;
     }
 }
 

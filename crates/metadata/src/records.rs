@@ -23,6 +23,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use crate::{
+    log_start::LogStart,
     loss::Loss,
     mirror::{MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord},
     tier_records::{BucketRecord, Pointer, TailRecord},
@@ -160,6 +161,8 @@ message! {
         pub logs: Vec<ReplicaLog>, tag 8 in 0..;
         /// From level 31 on: the committed records that are lost or may be, the oldest loss first.
         pub losses: Vec<Loss>, tag 9 in 0..;
+        /// From level 32 on: the records that a leader has deleted.
+        pub log_start: LogStart, tag 10 in 0..;
     }
 
     /// The log of one replica, as its broker has reported it.

@@ -9,6 +9,7 @@ use crate::{
     access::{Access, Promotion},
     bucket::InBucket,
     follower::{FollowerIdentity, OtherReplica},
+    state::log_start::CommittedStart,
     trust::Trust,
 };
 
@@ -23,6 +24,10 @@ pub struct Assignment {
     pub partition_epoch: PartitionEpoch,
     /// Whether this replica is in sync or eligible (ELR).
     pub is_electable: bool,
+    /// Whether an election may have lost records, and no leader has looked yet.
+    pub has_unsettled_loss: bool,
+    /// The records that a leader has deleted.
+    pub committed_start: CommittedStart,
     /// The size of the ISR.
     pub in_sync: usize,
     /// Whether this replica may drop records that the leader lacks.
@@ -72,6 +77,8 @@ impl Assignment {
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
             is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
+            has_unsettled_loss: !partition.losses.iter().all(Loss::is_settled),
+            committed_start: CommittedStart::from(&partition.log_start),
             in_sync: partition.isr.len(),
             trust: Trust::of(partition, me),
             in_bucket: InBucket::of(image, topic_id, index),

@@ -326,7 +326,7 @@ fn the_finalized_metadata_version_is_told() {
         .map(|it| (&*it.name, it.max_version_level))
         .collect();
     let expected = [
-        ("metadata.version", 31),
+        ("metadata.version", 32),
         ("transaction.version", 2),
         ("group.version", 1),
         ("share.version", 2),

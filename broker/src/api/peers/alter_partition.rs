@@ -1,4 +1,4 @@
-//! AlterPartition: another broker reports which replicas are in sync, or which records are lost.
+//! AlterPartition: another broker reports which replicas are in sync, or which records are gone.
 
 use odradek_metadata::loss::PartitionReports;
 use odradek_protocol::messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse};
@@ -11,7 +11,7 @@ pub(in crate::api) async fn handle(
     request: PartitionReports,
 ) -> AlterPartitionResponse {
     let metadata = &ctx.services.metadata;
-    let altered = if request.losses.is_empty() {
+    let altered = if request.losses.is_empty() && request.log_starts.is_empty() {
         let request = AlterPartitionRequest {
             broker_id: request.broker_id,
             broker_epoch: request.broker_epoch,
@@ -19,7 +19,7 @@ pub(in crate::api) async fn handle(
         };
         metadata.alter_partitions(request).await
     } else {
-        let committed = metadata.commit_losses(request.losses).await;
+        let committed = metadata.commit_reports(request).await;
         committed.map(|()| AlterPartitionResponse::default())
     };
     altered.unwrap_or_else(|error| AlterPartitionResponse {

@@ -4,12 +4,12 @@
 //! Followers learn the new log start offset with their next fetch. The response is sent when every
 //! live replica has deleted the records, or when the request times out.
 //!
-//! The metadata has the log start of a tiered partition, so that start is committed first. No
-//! request goes to the bucket.
+//! The new starts are first committed in the metadata, so that no later leader brings the records
+//! back. No request goes to the bucket.
 
 use std::{sync::Arc, time::Duration};
 
-use odradek_metadata::topic_name;
+use odradek_metadata::{features::CONFIRMATIONS, log_start::LogStartChange, topic_name};
 use odradek_protocol::{
     ErrorCode,
     messages::delete_records::{
@@ -92,7 +92,7 @@ async fn delete(
     let all = deletions.clone();
     let raised = timeout_at(
         deadline.max(Instant::now() + COMMIT_TIME_MIN),
-        tier.raise_starts(&all),
+        commit_starts(ctx, &all),
     )
     .await;
     let raised = raised.unwrap_or_else(|_| vec![Err(ErrorCode::RequestTimedOut); all.len()]);
@@ -127,6 +127,40 @@ async fn delete(
         dropped.push(finish.await);
     }
     dropped
+}
+
+/// Commits the log starts: in the pointer of a tiered partition, and in every partition's record.
+async fn commit_starts(ctx: &RequestContext, deletions: &[Deletion]) -> Vec<Result<(), ErrorCode>> {
+    let metadata = &ctx.services.metadata;
+    let tiered = ctx.services.tier.raise_starts(deletions).await;
+    if metadata.image().metadata_version() < CONFIRMATIONS {
+        return tiered;
+    }
+    let is_committed = |change: &LogStartChange| {
+        let image = metadata.image();
+        let topic = image.topic_by_id(change.topic_id);
+        let partition = topic.and_then(|it| it.partition(change.partition));
+        change.start.offset == 0 || partition.is_some_and(|it| it.log_start.covers(&change.start))
+    };
+    let propose = |((partition, offset), tiered): (&Deletion, Result<(), ErrorCode>)| {
+        tiered?;
+        let change = partition.propose_start(*offset);
+        change.ok_or(ErrorCode::NotLeaderOrFollower)
+    };
+    let proposed: Vec<_> = deletions.iter().zip(tiered).map(propose).collect();
+    let lacking = proposed.iter().flatten().filter(|it| !is_committed(it));
+    let lacking: Vec<_> = lacking.cloned().collect();
+    if !lacking.is_empty() {
+        // The image shows which changes were committed.
+        let _ = metadata.raise_log_starts(lacking).await;
+    }
+    let result = |change: Result<LogStartChange, ErrorCode>| {
+        let is_committed = is_committed(&change?);
+        is_committed
+            .then_some(())
+            .ok_or(ErrorCode::NotLeaderOrFollower)
+    };
+    proposed.into_iter().map(result).collect()
 }
 
 /// Waits until the log of every live replica starts at `log_start` or later. Returns the low

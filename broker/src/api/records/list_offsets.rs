@@ -223,8 +223,10 @@ impl Lookup {
     async fn finish(self, tier: &Tier, time_max: Duration) -> Found {
         use TimestampQuery::{AtOrAfter, Earliest, Latest, MaxTimestamp};
         let (end, knows_end) = self.end;
-        let lacks_start =
-            self.partition.serves(Purpose::EarliestOffset) == Err(Unserved::MissingStart);
+        let lacks_start = matches!(
+            self.partition.serves(Purpose::EarliestOffset),
+            Err(Unserved::MissingStart | Unserved::Starting)
+        );
         let is_start = |it: TimestampOffset| it.offset <= self.partition.local_start().0;
         let visible = match self.query {
             // Another replica may have a better answer.

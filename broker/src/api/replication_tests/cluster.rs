@@ -13,6 +13,7 @@ use std::{
 use bytes::BytesMut;
 use odradek_metadata::{
     MetadataImage, PartitionImage,
+    log_start::LogStartChange,
     records::{ConfigRecord, PartitionRecord, Record, RegisterBrokerRecord, TopicRecord},
 };
 use odradek_protocol::{
@@ -476,6 +477,10 @@ impl LeaderEndpoint for Dialler {
 }
 
 impl ControllerEndpoint for Dialler {
+    fn raise_log_starts(&self, _: Vec<LogStartChange>) -> Asking<'_, ()> {
+        Box::pin(async { Err(Unreachable("there is no quorum".to_owned())) })
+    }
+
     fn alter_partitions(
         &self,
         request: AlterPartitionRequest,

@@ -9,14 +9,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_storage::retention::PendingDeletion;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::retention::Retention;
 use crate::{
     diagnostics::error_chain::ErrorChain,
-    disk::Work,
     replica::{partition::Partition, replicas::Replicas},
 };
 
@@ -25,7 +24,8 @@ use crate::{
 const FIRST_CHECK_AFTER_MAX: Duration = Duration::from_secs(30);
 
 /// Checks retention and removes files until `shutdown`.
-pub(in crate::replica) async fn run(replicas: &Replicas, shutdown: &CancellationToken) {
+pub(super) async fn run(retention: &Retention<'_>, shutdown: &CancellationToken) {
+    let replicas = retention.replicas;
     let every = replicas.config.storage.retention_check_interval;
     let mut low = replicas.space().watch_low();
     low.mark_changed();
@@ -40,17 +40,18 @@ pub(in crate::replica) async fn run(replicas: &Replicas, shutdown: &Cancellation
             // Never fails: the replicas have the sender.
             _ = low.changed() => {
                 if *low.borrow_and_update() {
-                    make_room(replicas, shutdown).await;
+                    make_room(retention, shutdown).await;
                 }
             }
-            _ = check.tick() => check_all(replicas, shutdown).await,
+            _ = check.tick() => retention.check_all(shutdown).await,
         }
     }
 }
 
 /// The disk is nearly full. Gives back preallocated space, applies retention, and removes deleted
 /// files at once, even if a slow reader still needs them.
-async fn make_room(replicas: &Replicas, shutdown: &CancellationToken) {
+async fn make_room(retention: &Retention<'_>, shutdown: &CancellationToken) {
+    let replicas = retention.replicas;
     remove_due(replicas).await;
     for partition in replicas.online() {
         if shutdown.is_cancelled() {
@@ -58,24 +59,7 @@ async fn make_room(replicas: &Replicas, shutdown: &CancellationToken) {
         }
         give_back_preallocated(replicas, partition).await;
     }
-    check_all(replicas, shutdown).await;
-}
-
-/// Applies retention to all partitions, in parallel: each deleted segment costs several syncs.
-async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
-    // The other half of the threads stays free for new logs and truncations.
-    let running_max = replicas.services.pool.threads_max(Work::Upkeep).div_ceil(2);
-    let mut running = FuturesUnordered::new();
-    for partition in replicas.online() {
-        if shutdown.is_cancelled() {
-            break;
-        }
-        running.push(replicas.clean_up(partition));
-        if running.len() == running_max {
-            running.next().await;
-        }
-    }
-    running.count().await;
+    retention.check_all(shutdown).await;
 }
 
 /// Resolves when the next files may be removed. Cancellation safe: the files stay in the list.

@@ -4,7 +4,7 @@
 //! - [`checkpointer`]: writes the checkpoint files.
 //! - [`journal_seals`]: notes in the journal which of its frames are synced.
 //! - [`producer_eviction`]: limits the memory of the producer state.
-//! - [`housekeeping`]: applies retention, and removes the files that wait for their deletion.
+//! - [`housekeeping`]: applies [`retention`], and removes the files that wait for their deletion.
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
 //! - [`metering`]: forgets the old traffic of each replica.
 //! - [`space_watch`]: checks the free space while the disk is nearly full.
@@ -17,18 +17,31 @@ pub(super) mod housekeeping;
 mod journal_seals;
 mod metering;
 mod producer_eviction;
+mod retention;
 mod slow_disk_watch;
 mod space_watch;
 mod stall_watch;
 
 use std::sync::Arc;
 
+use odradek_metadata::MetadataImage;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::replicas::Replicas;
+use super::{replicas::Replicas, replication::endpoints::ControllerEndpoint};
 
 /// Runs all loops until `shutdown`.
-pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
+pub(super) async fn run(
+    replicas: &Arc<Replicas>,
+    controller: &dyn ControllerEndpoint,
+    images: watch::Receiver<Arc<MetadataImage>>,
+    shutdown: &CancellationToken,
+) {
+    let retention = retention::Retention {
+        replicas,
+        controller,
+        images,
+    };
     let services = &replicas.services;
     tokio::join!(
         shutdown.run_until_cancelled(services.parked.run(&services.flow)),
@@ -39,7 +52,7 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
         shutdown.run_until_cancelled(journal_seals::run(replicas)),
         shutdown.run_until_cancelled(services.retry_journal()),
         shutdown.run_until_cancelled(metering::run(replicas)),
-        housekeeping::run(replicas, shutdown),
+        housekeeping::run(&retention, shutdown),
         space_watch::run(replicas, shutdown),
         stall_watch::run(replicas, shutdown),
         cleaner::run(replicas, shutdown),

@@ -286,7 +286,7 @@ async fn a_log_start_above_the_high_watermark_is_noticed() {
         let truncation = state.begin_truncation(permit, partition.view()).unwrap();
         state.truncated(truncation, 0);
     });
-    partition.clean_up(0).unwrap();
+    partition.clean_up(0, i64::MAX).unwrap();
 }
 
 /// Notes the high watermark at the moment at which a request is woken.

@@ -5,14 +5,15 @@
 //! deletes segments that are entirely below the log start. In the first remaining segment, records
 //! below the log start stay on the disk, but are never served.
 //!
-//! In a tiered partition the caller first commits the new start in the metadata.
+//! The caller first commits the new start in the metadata, where each later leader finds it.
 //!
 //! **Invariant:** a log start never passes the high watermark.
 
+use odradek_metadata::log_start::LogStartChange;
 use odradek_replication::{Purpose, ReplicaState};
 use odradek_storage::error::LogError;
 
-use super::Partition;
+use super::{Partition, guarded_log::GuardedLog};
 use crate::diagnostics::error_chain::ErrorChain;
 
 /// The end of the range to delete.
@@ -77,6 +78,27 @@ impl Partition {
             });
         }
         Ok(offset)
+    }
+
+    /// The change to commit before the records below `offset` are deleted; `None` unless this
+    /// replica may delete records.
+    pub(crate) fn propose_start(&self, offset: i64) -> Option<LogStartChange> {
+        Some(LogStartChange {
+            topic_id: self.identity.topic_id,
+            partition: self.identity.index,
+            start: self.state(|it| it.propose_start(offset, &self.view))?,
+        })
+    }
+
+    /// Deletes the records that an earlier leader has deleted, before a leader epoch begins.
+    pub(super) fn inherit_start(&self, log: &mut GuardedLog) -> Result<(), LogError> {
+        let permit = self.update(|it| it.inherit_start(&self.view));
+        if self.local_start().0 < permit.offset() {
+            log.advance_log_start(&permit)?;
+            self.services.wakeups.note_change();
+            self.watchers.notify();
+        }
+        Ok(())
     }
 
     /// Moves the local start, in memory, but never back. Returns the new log start. Blocks.

@@ -79,7 +79,11 @@ impl Partition {
 
     /// The end of the segments that this replica would evict, if it saw their objects. Blocks.
     pub(crate) fn evictable_end(&self) -> Result<i64, IoError> {
-        let (limits, below) = self.permit_retention(&self.config(), i64::MAX).expired();
+        self.deletable_end(i64::MAX)
+    }
+
+    pub(super) fn deletable_end(&self, seen_end: i64) -> Result<i64, IoError> {
+        let (limits, below) = self.permit_retention(&self.config(), seen_end).expired();
         self.view
             .expired_end(limits, Offset(below), self.services.clock.now_for_expiry())
     }

@@ -10,12 +10,11 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use odradek_protocol::Offset;
 use odradek_replication::ReplicaState;
 use odradek_storage::{
     append::{AppendOutcome, AppendRequest},
     config::LogConfig,
-    error::{AppendError as LogAppendError, LogError},
+    error::{AppendError as LogAppendError, IoError, LogError},
     retention::{ExpiredSegments, PendingDeletion},
 };
 use tokio::time::Instant;
@@ -189,13 +188,20 @@ impl Partition {
         }
     }
 
-    /// Deletes segments whose retention is over, and forgets inactive producers.
+    /// The end of the segments that retention would delete now. The first look at a segment may
+    /// read its batches, so it happens here, without the lock.
+    pub(crate) fn expired_end(&self) -> Result<i64, IoError> {
+        self.deletable_end(0)
+    }
+
+    /// Deletes segments whose retention is over up to `end`, and forgets inactive producers.
     /// Uploaded segments go only below `seen_end`, up to which their objects were just seen.
-    pub(crate) fn clean_up(&self, seen_end: i64) -> Result<Option<PendingDeletion>, LogError> {
+    pub(crate) fn clean_up(
+        &self,
+        seen_end: i64,
+        end: i64,
+    ) -> Result<Option<PendingDeletion>, LogError> {
         let expiry_ms = self.services.clock.now_for_expiry();
-        // The first look at a segment may read its batches, so it happens without the lock.
-        let (limits, below) = self.permit_retention(&self.config(), seen_end).expired();
-        let _ = self.view.expired_end(limits, Offset(below), expiry_ms);
         let start = self.local_start();
         let expired = {
             let Some(mut log) = self.lock_log() else {
@@ -207,7 +213,7 @@ impl Partition {
             // This call frees the memory of ended transactions. A leader makes the call during
             // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
-            let permit = self.permit_retention(log.config(), seen_end);
+            let permit = self.permit_retention(log.config(), seen_end).up_to(end);
             let expired = log.expire(&permit, &self.services.clock)?;
             self.assert_offsets_in_order();
             expired

@@ -51,12 +51,12 @@ async fn a_follower_deletes_exactly_the_segments_below_the_log_start_of_its_lead
     for log_start in 0..=3 {
         let (epoch, told) = (partition.leader_epoch(), starting_at(log_start));
         partition.append_fetched(epoch, Bytes::new(), told).unwrap();
-        partition.clean_up(0).unwrap();
+        partition.clean_up(0, i64::MAX).unwrap();
         assert_eq!(partition.log_start(), log_start);
         let left = (3 - log_start) as u64;
         assert_eq!(partition.view().size_bytes(), left * segment_bytes);
     }
-    assert!(partition.clean_up(0).unwrap().is_none());
+    assert!(partition.clean_up(0, i64::MAX).unwrap().is_none());
 }
 
 #[tokio::test]
@@ -64,7 +64,7 @@ async fn a_follower_applies_retention_when_it_leads() {
     let (mut broker, partition) = follower().await;
     broker.elect("t", 0, 1, &[1]);
     until(|| partition.serves(Purpose::Replication).is_ok()).await;
-    partition.clean_up(0).unwrap();
+    partition.clean_up(0, i64::MAX).unwrap();
     assert_eq!(partition.log_start(), 3);
 }
 

@@ -263,6 +263,7 @@ impl Partition {
         if let Beginning::Promoted(mirrored_end) = beginning {
             self.leave_source(epoch, log, mirrored_end)?;
         }
+        self.inherit_start(log)?;
         self.update(|it| it.epoch_began(epoch, self.view.log_end_offset()));
         Ok(())
     }

@@ -6,6 +6,7 @@
 use std::{fmt, pin::Pin, sync::Arc};
 
 use futures_util::future::BoxFuture;
+use odradek_metadata::log_start::LogStartChange;
 use odradek_protocol::{
     BrokerId,
     messages::{
@@ -111,6 +112,9 @@ pub(crate) trait ControllerEndpoint: fmt::Debug + Send + Sync {
         &self,
         request: AlterPartitionRequest,
     ) -> Asking<'_, AlterPartitionResponse>;
+
+    /// Commits the log starts of partitions that this broker leads.
+    fn raise_log_starts(&self, log_starts: Vec<LogStartChange>) -> Asking<'_, ()>;
 }
 
 /// Replication's endpoints for the leaders and the controller.

@@ -7,6 +7,8 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_connection::budget::ResponseBudget;
 use odradek_metadata::MetadataImage;
+use odradek_metadata::{log_start::LogStartChange, loss::PartitionReports};
+use odradek_protocol::ErrorCode;
 use odradek_protocol::messages::{
     alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
     fetch::{FetchRequest, FetchResponse},
@@ -111,6 +113,21 @@ impl LeaderEndpoint for Leaders {
 }
 
 impl ControllerEndpoint for ActiveController {
+    fn raise_log_starts(&self, log_starts: Vec<LogStartChange>) -> Asking<'_, ()> {
+        let request = PartitionReports {
+            log_starts,
+            ..Default::default()
+        };
+        Box::pin(async move {
+            let answer = self.ask(&request).await;
+            let answer = answer.map_err(|error| Unreachable(ErrorChain(&error).to_string()))?;
+            match answer.error_code {
+                ErrorCode::None => Ok(()),
+                code => Err(Unreachable(code.to_string())),
+            }
+        })
+    }
+
     fn alter_partitions(
         &self,
         request: AlterPartitionRequest,

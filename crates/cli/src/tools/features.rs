@@ -31,7 +31,7 @@ const METADATA_VERSIONS: &[(&str, i16, i16)] = &[
     ("4.1", 26, 2),
     ("4.2", 28, 2),
     ("4.3", 30, 1),
-    ("4.4", 31, 1),
+    ("4.4", 31, 2),
 ];
 
 /// Prints the levels of the cluster's features, or changes them.

@@ -32,7 +32,8 @@
 //! Leaders and in-sync sets:
 //! - [`election`]: the rules, for every change of a partition
 //! - [`leaderless`], [`log_comparison`]: the election when no replica is in sync
-//! - [`losses`]: the reports of records that are gone
+//! - [`losses`]: the reports of records that are gone; [`log_starts`]: of those that are deleted
+//! - [`quorum_recovery`]: takes all leaders away after the loss of the quorum
 //! - [`alter_partition`]: a leader proposes an in-sync set
 //! - [`elect_leaders`], [`reassign_partitions`]: an operator asks for another leader, or for other
 //!   replicas
@@ -58,6 +59,7 @@ mod founding;
 pub mod internal_topics;
 pub mod leaderless;
 pub mod log_comparison;
+pub mod log_starts;
 pub mod losses;
 pub mod mirror;
 mod placement;

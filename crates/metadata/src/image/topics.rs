@@ -7,7 +7,7 @@ use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use uuid::Uuid;
 
 use super::recovery::{self, Recovery};
-use crate::{loss::Loss, topic_name::collision_key};
+use crate::{log_start::LogStart, loss::Loss, topic_name::collision_key};
 
 /// The metadata remembers the ids of this many deleted topics. Each adds about 50 bytes to a
 /// snapshot.
@@ -223,6 +223,8 @@ pub struct PartitionImage {
     pub recovery: Option<Box<Recovery>>,
     /// The oldest first.
     pub losses: Vec<Loss>,
+    /// The records that a leader has deleted.
+    pub log_start: LogStart,
 }
 
 /// A move of a partition to other brokers (KIP-455). During the move, `replicas` has both the old
@@ -279,6 +281,7 @@ mod tests {
             moving: None,
             recovery: None,
             losses: Vec::new(),
+            log_start: LogStart::default(),
         }
     }
 

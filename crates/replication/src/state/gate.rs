@@ -4,7 +4,7 @@
 //!
 //! | [`Unserved`] | Until | Meanwhile |
 //! |---|---|---|
-//! | `Starting` | the log has noted the epoch | work of an earlier epoch may change the log |
+//! | `Starting` | the log has noted the epoch | earlier work may change the log or its start |
 //! | `Unconfirmed` | enough replicas agree with the log | it may be from an old snapshot (ADR 22) |
 //! | `CatchingUp` | earlier epochs are committed | the high watermark may be too low (KIP-207) |
 
@@ -69,7 +69,10 @@ impl ReplicaState {
             (Role::Mirroring(..), Purpose::DeleteRecords) => return Err(Unserved::Mirroring),
             (Role::Leader(leader) | Role::Mirroring(leader, _), _) => leader,
             (Role::Restoring(_), _) => return Err(Unserved::Restoring),
-            (Role::Follower { .. } | Role::Disputing, Purpose::NearestFetch(_)) => {
+            // A follower learns of a deletion only from its leader.
+            (Role::Follower { .. } | Role::Disputing, Purpose::NearestFetch(offset))
+                if self.committed_start.offset <= offset =>
+            {
                 return Ok(self.leader_epoch);
             }
             _ => return Err(Unserved::NotLeader),
@@ -93,14 +96,17 @@ impl ReplicaState {
             {
                 Err(Unserved::MissingStart)
             }
+            Purpose::EarliestOffset if 0 < self.committed_start.offset => begun,
             Purpose::EarliestOffset => Ok(self.leader_epoch),
-            Purpose::DeleteRecords => confirmed,
+            Purpose::DeleteRecords => confirmed.and(begun),
             Purpose::Replication | Purpose::Upload => begun,
             // A consumer that is ahead may have read another replica. It keeps its position.
             Purpose::Fetch(offset) | Purpose::NearestFetch(offset) => {
                 let inherited_end = leader.epoch_start().unwrap_or(self.log_end);
                 if inherited_end < offset {
                     confirmed
+                } else if offset < self.committed_start.offset {
+                    begun
                 } else {
                     Ok(self.leader_epoch)
                 }

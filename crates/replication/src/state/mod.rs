@@ -15,6 +15,7 @@
 //! - [`permits`]: the only way to remove records.
 //! - [`repair`]: the remedy for a damaged log.
 //! - `last_copy`: the records that only the bucket may still have.
+//! - [`log_start`]: the records that are deleted; `missed_purge`: a log that is copied again.
 //! - `loss`: the records that the last stop has cost.
 //!
 //! **Invariants:**
@@ -29,6 +30,7 @@ pub mod follow;
 pub mod gate;
 mod last_copy;
 pub mod lead;
+pub mod log_start;
 mod loss;
 pub mod mirror;
 mod missed_purge;
@@ -66,6 +68,10 @@ pub struct ReplicaState {
     partition_epoch: PartitionEpoch,
     /// Whether this replica is in sync or eligible (ELR).
     is_electable: bool,
+    /// Whether the partition has no other replica.
+    is_alone: bool,
+    has_unsettled_loss: bool,
+    committed_start: log_start::CommittedStart,
     in_bucket: InBucket,
     access: Access,
     promotion: Option<Promotion>,
@@ -194,6 +200,9 @@ impl ReplicaState {
             leader_epoch: assignment.leader_epoch,
             partition_epoch: assignment.partition_epoch,
             is_electable: assignment.is_electable,
+            is_alone: assignment.others.is_empty(),
+            has_unsettled_loss: assignment.has_unsettled_loss,
+            committed_start: assignment.committed_start,
             in_bucket: assignment.in_bucket.clone(),
             access: assignment.access,
             promotion: assignment.promotion,
@@ -264,6 +273,9 @@ impl ReplicaState {
         }
         self.partition_epoch = assignment.partition_epoch;
         self.is_electable = assignment.is_electable;
+        self.is_alone = assignment.others.is_empty();
+        self.has_unsettled_loss = assignment.has_unsettled_loss;
+        self.committed_start = assignment.committed_start;
         match (
             waited_for,
             self.leading().and_then(Leader::reassignment_waits_for),

@@ -102,6 +102,15 @@ impl RetentionPermit {
     pub const fn expired(&self) -> (Retention, i64) {
         (self.limits, self.below)
     }
+
+    /// The same permit, but no segment expires that ends above `end`.
+    #[must_use]
+    pub fn up_to(self, end: i64) -> Self {
+        Self {
+            below: self.below.min(end),
+            ..self
+        }
+    }
 }
 
 /// The evidence with which a broker may delete uploaded segments from its disk. By default there
@@ -181,7 +190,7 @@ impl ReplicaState {
             _ => self.source_start().unwrap_or(0),
         };
         RetentionPermit {
-            log_start: self.permit_log_start(start),
+            log_start: self.permit_log_start(start.max(self.own_start())),
             limits,
             below,
         }
@@ -296,6 +305,7 @@ impl ReplicaState {
             }
         }
         self.intact = None;
+        self.note_missed_purge(false);
         let (done, known) = ((permit.epoch, log_end), &mut self.truncations);
         let is_repeat = known.last.replace(done) == Some(done);
         known.repeats = if is_repeat {

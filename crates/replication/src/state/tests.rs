@@ -11,6 +11,7 @@ use odradek_storage::{
 
 use super::{
     follow::{Demand, LeaderOffsets, Unusable},
+    log_start::CommittedStart,
     permits::{Cut, Eviction},
     *,
 };
@@ -69,6 +70,8 @@ fn led_by(leader: i32) -> Assignment {
         partition_epoch: PartitionEpoch(0),
         is_electable: leader == 1,
         in_sync: 1,
+        has_unsettled_loss: false,
+        committed_start: CommittedStart::default(),
         trust: Trust::Unverified,
         others: [other(2), other(3)].into(),
         min_in_sync: 2,
@@ -385,7 +388,10 @@ fn an_unconfirmed_leader_deletes_no_records() {
         min_in_sync: 1,
         ..led_by(1)
     };
-    assert!(replica(&alone).permit_delete_records(50).is_some());
+    let mut leader = replica(&alone);
+    assert!(leader.permit_delete_records(50).is_none());
+    leader.epoch_began(EPOCH, 120);
+    assert!(leader.permit_delete_records(50).is_some());
 }
 
 #[test]
@@ -534,5 +540,49 @@ fn an_unverified_replica_can_dispute_a_leader_until_its_first_commit() {
             leader.may_be_disputed(high_watermark),
             high_watermark == 120
         );
+    }
+}
+
+#[test]
+fn a_log_that_missed_a_purge_stays_until_the_records_of_its_leader_were_read_intact() {
+    let mut data = PartitionData {
+        high_watermark: 300,
+        ..PartitionData::default()
+    };
+    data.compacted.purge_offset = 200;
+    let mut state = replica(&led_by(2));
+    for verified_in in [LeaderEpoch(EPOCH.0 - 1), EPOCH] {
+        let refused = state.leader_answered(EPOCH, &data, &Log).unwrap_err();
+        assert_eq!(refused, Unusable::MissedPurge);
+        assert!(state.take_effects().contains(&Effect::Repair(0)));
+        assert_eq!(state.leader_to_verify().unwrap().leader, BrokerId(2));
+        state.leader_verified(verified_in);
+    }
+    let demand = state.leader_answered(EPOCH, &data, &Log);
+    assert!(matches!(demand, Ok(Demand::CopyAgain(_))));
+}
+
+#[test]
+fn no_replica_serves_records_below_the_committed_start() {
+    let with_start = |leader, offset| {
+        replica(&Assignment {
+            committed_start: CommittedStart {
+                offset,
+                leader_epoch: 0,
+            },
+            ..led_by(leader)
+        })
+    };
+    let follower = with_start(2, 60);
+    let served = [59, 60].map(|it| follower.serves(Purpose::NearestFetch(it)).is_ok());
+    assert_eq!(served, [false, true]);
+    // The last leader has lost its end in the second case.
+    for (offset, inherited) in [(110, 110), (150, 120)] {
+        let mut leader = with_start(1, offset);
+        for purpose in [Purpose::Fetch(109), Purpose::EarliestOffset] {
+            assert_eq!(leader.serves(purpose), Err(Unserved::Starting));
+        }
+        assert_eq!(leader.inherit_start(&Log).offset(), inherited);
+        assert_eq!(leader.high_watermark(), inherited);
     }
 }

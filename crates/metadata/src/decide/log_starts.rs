@@ -1,0 +1,82 @@
+//! Leaders commit the [starts](crate::log_start) of their logs.
+//!
+//! **Invariant:** only the present leader moves a start, so each later leader knows it when it is
+//! elected.
+
+use crate::{
+    features::CONFIRMATIONS,
+    image::{MetadataImage, partition_record},
+    log_start::LogStartChange,
+    records::Record,
+};
+
+/// Applies the changes, except those of earlier leaders and of deleted partitions.
+pub fn raise_log_starts(image: &MetadataImage, changes: &[LogStartChange]) -> Vec<Record> {
+    let mut records = Vec::new();
+    if image.metadata_version() < CONFIRMATIONS {
+        return records;
+    }
+    let mut image = image.clone();
+    for change in changes {
+        let topic = image.topic_by_id(change.topic_id);
+        let Some(present) = topic.and_then(|it| it.partition(change.partition)) else {
+            continue;
+        };
+        if present.leader_epoch.0 != change.start.leader_epoch
+            || present.log_start.covers(&change.start)
+        {
+            continue;
+        }
+        let mut next = present.clone();
+        next.log_start = change.start.clone();
+        next.partition_epoch = present.partition_epoch.next();
+        let record = Record::from(partition_record(change.topic_id, change.partition, &next));
+        let applied = image.apply(record.clone(), image.applied_index);
+        applied.expect("the partition is in the image");
+        records.push(record);
+    }
+    records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        decide::sample_cluster::{Cluster, TOPIC},
+        features::METADATA_VERSION,
+        log_start::LogStart,
+    };
+
+    /// Returns the committed start afterwards.
+    fn raise(cluster: &mut Cluster, offset: i64, leader_epoch: i32) -> (i64, i32) {
+        let change = LogStartChange {
+            topic_id: TOPIC,
+            partition: 0,
+            start: LogStart {
+                offset,
+                leader_epoch,
+            },
+        };
+        cluster.commit(raise_log_starts(&cluster.image, &[change]));
+        let start = &cluster.partition(0).log_start;
+        (start.offset, start.leader_epoch)
+    }
+
+    #[test]
+    fn only_the_leader_raises_the_start_and_an_election_keeps_it() {
+        let mut cluster = Cluster::new(2, &[&[1, 2]]);
+        assert_eq!(raise(&mut cluster, 60, 0), (60, 0));
+        assert_eq!(raise(&mut cluster, 50, 0), (60, 0));
+        cluster.fence(1);
+        assert_eq!(raise(&mut cluster, 70, 0), (60, 0));
+        assert_eq!(raise(&mut cluster, 45, 1), (45, 1));
+    }
+
+    #[test]
+    fn an_older_level_gets_no_new_field() {
+        let mut cluster = Cluster::new(1, &[&[1]]);
+        let features = &mut cluster.image.features;
+        features.insert(METADATA_VERSION.into(), CONFIRMATIONS - 1);
+        assert_eq!(raise(&mut cluster, 60, 0), (0, 0));
+    }
+}
