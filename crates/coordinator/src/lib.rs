@@ -6,7 +6,7 @@
 //! - [`consumer_group`]: a consumer group or a share group. It uses [`assign`] and [`pattern`].
 //! - [`share_partition`]: the records that a share group has in flight in one partition.
 //! - [`share_progress`]: the stored part of that state.
-//! - [`transaction`]: one transactional id.
+//! - [`transaction`]: one transactional id; [`outcome_search`]: how one of its transactions ended.
 
 #![expect(
     missing_docs,
@@ -18,6 +18,7 @@ pub mod consumer_group;
 pub mod group;
 pub mod history;
 pub mod kind;
+pub mod outcome_search;
 pub mod pattern;
 pub mod share_partition;
 pub mod share_progress;

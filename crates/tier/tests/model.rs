@@ -21,7 +21,7 @@ use odradek_protocol::{
 };
 use odradek_replication::{
     ReplicaState, access::Access, assignment::Assignment, bucket::InBucket, log::LogFacts,
-    state::permits::Eviction, trust::Trust,
+    state::log_start::CommittedStart, state::permits::Eviction, trust::Trust,
 };
 use odradek_storage::{
     config::LogConfig, leader_epoch::EpochEnd, producer_state::ProducerSummary,
@@ -165,6 +165,8 @@ impl World {
             partition_epoch: PartitionEpoch(0),
             is_electable: true,
             in_sync: 1,
+            has_unsettled_loss: false,
+            committed_start: CommittedStart::default(),
             trust: Trust::Unverified,
             others: [].into_iter().collect(),
             min_in_sync: 1,

@@ -4,10 +4,11 @@
 //! In a partition of `__consumer_offsets`, the marker also applies or drops the transaction's
 //! pending offsets.
 //!
-//! **Invariant:** a transaction that was open when the log lost its end is committed only by a
-//! marker that names it. Its own marker may be among the lost records, and may have aborted it.
+//! **Invariant:** a transaction that was open when the log lost its end gets its own outcome. Its
+//! marker may be among the lost records, and the next marker may belong to a later transaction. So
+//! that marker must name it, or wait until [`orphans`](super::orphans) has found the outcome.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_coordinator::{
@@ -15,7 +16,7 @@ use odradek_coordinator::{
     transaction::{ProducerIdentity, TransactionVersion},
 };
 use odradek_protocol::{
-    TopicPartition,
+    LeaderEpoch, TopicPartition,
     records::{
         BatchBuilder,
         control::{EndTransactionMarker, Outcome},
@@ -26,7 +27,9 @@ use odradek_storage::{
     error::AppendError as LogAppendError,
     producer_state::{ProducerSummary, TransactionError as LogTransactionError},
 };
+use parking_lot::Mutex;
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use crate::{
     coordinator::{
@@ -51,7 +54,7 @@ pub(crate) struct EndOfTransaction {
     /// The leader epoch of the coordinator's log.
     pub(crate) coordinator_epoch: i32,
     pub(crate) version: TransactionVersion,
-    /// The header with which a restore finds the other markers, or nothing.
+    /// The header that names the transaction, or nothing.
     pub(crate) participants: Bytes,
 }
 
@@ -88,6 +91,26 @@ impl MarkerError {
     }
 }
 
+/// A transaction that is open in a partition, in one leader epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct OpenTransaction {
+    topic_id: Uuid,
+    index: i32,
+    leader_epoch: LeaderEpoch,
+    first_offset: Option<i64>,
+}
+
+impl OpenTransaction {
+    pub(super) fn of(partition: &Partition, producer: &ProducerSummary) -> Self {
+        Self {
+            topic_id: partition.identity().topic_id,
+            index: partition.index(),
+            leader_epoch: partition.leader_epoch(),
+            first_offset: producer.transaction_start,
+        }
+    }
+}
+
 /// Writes markers into the partitions that this broker leads.
 #[derive(Debug, Clone)]
 pub(crate) struct MarkerWriter {
@@ -95,6 +118,8 @@ pub(crate) struct MarkerWriter {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) groups: Arc<Coordinator>,
     pub(crate) clock: Clock,
+    /// The outcomes that [`orphans`](super::orphans) has found.
+    pub(super) outcomes: Arc<Mutex<BTreeMap<OpenTransaction, Outcome>>>,
 }
 
 impl MarkerWriter {
@@ -127,7 +152,8 @@ impl MarkerWriter {
         loss.follows(open.transaction_start?).then_some(open)
     }
 
-    /// `end`, or an abort in its place. The coordinator must try again while a loss is unsettled.
+    /// `end`, with the outcome of the transaction that it will end. The coordinator must try again
+    /// while that is unknown.
     fn checked(
         &self,
         at: &TopicPartition,
@@ -149,11 +175,15 @@ impl MarkerWriter {
             end.version == TransactionVersion::Newer
                 && open.epoch.checked_add(1) == Some(end.producer.epoch)
         };
-        if self
-            .doubtful(&partition, end.producer.id)
-            .is_some_and(|it| !is_named(&it))
-        {
-            (end.outcome, end.participants) = (Outcome::Abort, Bytes::new());
+        let doubtful = self.doubtful(&partition, end.producer.id);
+        if let Some(open) = doubtful.filter(|it| !is_named(it)) {
+            let open = OpenTransaction::of(&partition, &open);
+            let outcome = self.outcomes.lock().get(&open).copied();
+            let outcome = outcome.ok_or(PartitionError::NotLeader)?;
+            if outcome != end.outcome {
+                end.outcome = outcome;
+                end.participants = Bytes::new();
+            }
         }
         Ok(end)
     }

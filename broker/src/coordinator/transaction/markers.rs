@@ -17,7 +17,7 @@ use std::{
 
 use bytes::Bytes;
 use odradek_coordinator::transaction::{Decision, Refusal, Transaction, TransactionVersion};
-use odradek_metadata::features::RESTORE_POINTS;
+use odradek_metadata::features::{CONFIRMATIONS, RESTORE_POINTS};
 use odradek_protocol::{
     BrokerId, ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -137,20 +137,25 @@ impl Executor for Markers {
 }
 
 impl Markers {
-    /// The header of the markers, for a commit in a cluster with a bucket.
+    /// The header of the markers. A backup needs the partitions of each commit. In the older
+    /// protocol, a leader that has lost records needs the time of each decision.
     fn participants(&self, transaction: &Transaction) -> Option<Bytes> {
         let image = self.metadata.image();
-        let is_wanted = transaction.decision() == Some(Outcome::Commit)
+        let needs_partitions = transaction.decision() == Some(Outcome::Commit)
             && image.tier.bucket().is_some()
             && RESTORE_POINTS <= image.metadata_version();
-        let folders = transaction.partitions.iter().filter_map(|it| {
+        let needs_time = transaction.version == TransactionVersion::Older
+            && CONFIRMATIONS <= image.metadata_version();
+        let listed = transaction.partitions.iter().filter(|_| needs_partitions);
+        let folders = listed.filter_map(|it| {
             let (topic, partition) = (image.topic(&it.topic)?, it.partition);
             topic.partition(partition).map(|_| Folder {
                 topic_id: topic.id,
                 partition,
             })
         });
-        is_wanted.then(|| seal(&Participants::new(transaction.updated_ms, folders)))
+        (needs_partitions || needs_time)
+            .then(|| seal(&Participants::new(transaction.updated_ms, folders)))
     }
 
     /// Asks a leader to write markers into its partitions. Returns the partitions that need no

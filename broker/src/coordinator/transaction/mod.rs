@@ -11,11 +11,14 @@
 //! Other modules:
 //! - [`restore`]: loads the transactional ids from the log, at the start.
 //! - [`upkeep`]: aborts timed-out transactions and expires unused ids.
-//! - [`orphans`]: ends the transactions that a loss of records has left open.
+//! - [`orphans`]: ends the transactions that a loss of records has left open. It uses
+//!   [`inquiry`] to ask the coordinators, and [`position`] to tell them which transaction it means.
 
+mod inquiry;
 pub(crate) mod leader;
 pub(crate) mod markers;
 mod orphans;
+mod position;
 mod restore;
 pub(crate) mod shard;
 mod upkeep;
@@ -103,6 +106,7 @@ impl Transactions {
                 replicas: Arc::clone(replicas),
                 groups: Arc::clone(groups),
                 clock: clock.clone(),
+                outcomes: Arc::default(),
             },
             peers: BrokerConnections::new(
                 dialler,
@@ -133,7 +137,7 @@ impl Transactions {
                 self.follow_metadata(),
                 self.abort_overdue(),
                 self.forget_expired(),
-                self.abort_orphans(),
+                self.end_orphans(),
             )
         };
         stop.run_until_cancelled(all).await;

@@ -1,60 +1,63 @@
 //! Ends the transactions that a loss of records has left open.
 //!
 //! A partition may have lost a marker, and a coordinator may have lost a transaction. After either
-//! loss, the leader asks all coordinators about its open transactions. It aborts those that no
-//! coordinator will end. A coordinator aborts those that are
-//! [doubtful](super::leader::MarkerWriter::doubtful), and fences their producers.
+//! loss, the leader [asks](super::inquiry) all coordinators about its open transactions. Each gets
+//! the outcome that a coordinator's log has for it, and is aborted if there is none. A transaction
+//! is an orphan if no coordinator will send a marker. The leader then writes one itself.
 //!
 //! **Invariants:**
 //! - A transaction is an orphan only if every partition of `__transaction_state` has answered, in
 //!   the leader epoch that the metadata had after the transaction was seen.
-//! - The metadata reports an orphan before it is aborted.
+//! - The metadata reports a transaction whose outcome is lost, before it is aborted.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use odradek_coordinator::transaction::{Decision, ProducerIdentity, Refusal, TransactionVersion};
-use odradek_metadata::{MetadataImage, PartitionImage, TopicImage, loss::Cause};
-use odradek_protocol::{
-    BrokerId, TopicPartition,
-    messages::broker_document::{BrokerDocumentRequest, OPEN_TRANSACTIONS},
-    records::control::Outcome,
+use odradek_coordinator::{
+    outcome_search::Position,
+    transaction::{ProducerIdentity, TransactionVersion},
 };
+use odradek_metadata::{MetadataImage, PartitionImage, TopicImage, loss::Cause};
+use odradek_protocol::{TopicPartition, records::control::Outcome};
 use odradek_replication::{Purpose, ReplicaState};
 use odradek_storage::producer_state::ProducerSummary;
-use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use super::{Transactions, leader::EndOfTransaction, markers::Lane};
+use super::{
+    Transactions,
+    inquiry::{QUESTIONS_MAX, Question, Search},
+    leader::{EndOfTransaction, OpenTransaction},
+    position,
+};
 use crate::{coordinator::internal_topic::TRANSACTIONS_TOPIC, replica::Partition};
 
 /// The pauses between two rounds, while a transaction or a partition is not done.
 const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(1)];
 
-/// The most transactions in one question, which must fit into a string of the protocol.
-const ASKED_MAX: usize = 80;
-
-/// A transaction that is open in a partition.
-#[derive(Debug, Serialize, Deserialize)]
-struct Question {
-    topic: String,
-    partition: i32,
-    producer_id: i64,
-    is_doubtful: bool,
-}
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Answer {
-    /// The loaded partitions of `__transaction_state`, each with its leader epoch.
-    shards: BTreeSet<(i32, i32)>,
-    /// The numbers of the questions whose partition is going to get a marker.
-    active: BTreeSet<usize>,
-}
-
+/// An open transaction that a loss may concern.
 struct Suspect {
     partition: Arc<Partition>,
     producer: ProducerSummary,
+    key: OpenTransaction,
+    /// See [`MarkerWriter::doubtful`](super::leader::MarkerWriter::doubtful).
     is_doubtful: bool,
+}
+
+impl Suspect {
+    fn is_open(&self) -> bool {
+        let mut open = self.partition.view().open_transactions().into_iter();
+        open.any(|it| OpenTransaction::of(&self.partition, &it) == self.key)
+    }
+
+    fn question(&self, position: Option<Position>) -> Question {
+        Question {
+            topic: self.partition.topic().to_string(),
+            partition: self.partition.index(),
+            producer_id: self.producer.producer_id,
+            is_doubtful: self.is_doubtful,
+            search: position.map(|it| Search::new(self.producer.epoch, it)),
+        }
+    }
 }
 
 fn has_lost_end(topic: &TopicImage) -> bool {
@@ -66,7 +69,7 @@ fn has_lost_end(topic: &TopicImage) -> bool {
 
 impl Transactions {
     /// Looks for orphans after each change of a partition that a loss may concern.
-    pub(super) async fn abort_orphans(&self) {
+    pub(super) async fn end_orphans(&self) {
         let (mut images, mut known) = (self.metadata.watch(), Arc::<MetadataImage>::default());
         loop {
             let image = Arc::clone(&images.borrow_and_update());
@@ -93,19 +96,77 @@ impl Transactions {
     /// Returns whether no work is left.
     async fn look_for_orphans(&self) -> bool {
         let (suspects, mut is_done) = self.suspects();
-        for suspects in suspects.chunks(ASKED_MAX) {
-            let Some(active) = self.ask_coordinators(suspects).await else {
-                return false;
-            };
-            for (number, suspect) in suspects.iter().enumerate() {
-                is_done &= if active.contains(&number) {
-                    !suspect.is_doubtful
-                } else {
-                    self.abort(suspect).await
-                };
-            }
+        let open: BTreeSet<_> = suspects.iter().map(|it| it.key).collect();
+        let outcomes = &self.markers.writer.outcomes;
+        outcomes.lock().retain(|key, _| open.contains(key));
+        for suspects in suspects.chunks(QUESTIONS_MAX) {
+            is_done &= self.end_all(suspects).await;
         }
         is_done
+    }
+
+    /// Returns whether none of these needs another look.
+    async fn end_all(&self, suspects: &[Suspect]) -> bool {
+        // Most suspects are ordinary transactions, for which no log has to be read.
+        let questions: Vec<_> = suspects.iter().map(|it| it.question(None)).collect();
+        let (answer, is_complete) = self.ask_coordinators(&questions).await;
+        let mut is_done = true;
+        let mut undecided = Vec::new();
+        for (number, suspect) in suspects.iter().enumerate() {
+            let is_active = answer.active.contains(&number);
+            if is_active && !suspect.is_doubtful || !suspect.is_open() {
+                continue;
+            }
+            is_done = false;
+            let outcomes = &self.markers.writer.outcomes;
+            let outcome = outcomes.lock().get(&suspect.key).copied();
+            match outcome {
+                None if is_active || is_complete => undecided.push(suspect),
+                Some(outcome) if !is_active && is_complete => self.mark(suspect, outcome).await,
+                _ => {}
+            }
+        }
+        if !undecided.is_empty() {
+            self.find_outcomes(&undecided).await;
+        }
+        is_done
+    }
+
+    /// Asks how these transactions ended, and notes the answers for their markers.
+    async fn find_outcomes(&self, suspects: &[&Suspect]) {
+        let mut questions = Vec::new();
+        for suspect in suspects {
+            let Some(position) = self.position_of(suspect).await else {
+                return;
+            };
+            questions.push(suspect.question(Some(position)));
+        }
+        let (answer, is_complete) = self.ask_coordinators(&questions).await;
+        for (number, suspect) in suspects.iter().enumerate() {
+            let is_active = answer.active.contains(&number);
+            let outcome = match answer.outcome(number) {
+                _ if is_active && !suspect.is_doubtful => continue,
+                Some(outcome) => outcome,
+                None if !is_active && !is_complete => continue,
+                None if self.report_lost_outcome(suspect).await => Outcome::Abort,
+                None => continue,
+            };
+            let outcomes = &self.markers.writer.outcomes;
+            outcomes.lock().insert(suspect.key, outcome);
+            if !is_active && is_complete {
+                self.mark(suspect, outcome).await;
+            }
+        }
+    }
+
+    /// `None` if the broker stops, or the partition is deleted.
+    async fn position_of(&self, suspect: &Suspect) -> Option<Position> {
+        let (partition, producer) = (Arc::clone(&suspect.partition), suspect.producer);
+        let image = self.metadata.image();
+        let topic = image.topic_by_id(partition.identity().topic_id)?;
+        let losses = topic.partition(partition.index())?.losses.clone();
+        let read = move || position::of(&partition, &producer, &losses);
+        self.disk.read(true, read).await.ok()
     }
 
     /// The open transactions that a loss may concern, and whether all partitions were ready.
@@ -142,6 +203,7 @@ impl Transactions {
                         .doubtful(&partition, producer.producer_id);
                     let (partition, is_doubtful) = (Arc::clone(&partition), doubtful.is_some());
                     suspects.extend((is_doubtful || is_everywhere).then_some(Suspect {
+                        key: OpenTransaction::of(&partition, &producer),
                         partition,
                         producer,
                         is_doubtful,
@@ -152,133 +214,51 @@ impl Transactions {
         (suspects, are_ready)
     }
 
-    /// The numbers of the suspects that a coordinator will end; `None` unless all have answered.
-    async fn ask_coordinators(&self, suspects: &[Suspect]) -> Option<BTreeSet<usize>> {
-        let questions = suspects.iter().map(|it| Question {
-            topic: it.partition.topic().to_string(),
-            partition: it.partition.index(),
-            producer_id: it.producer.producer_id,
-            is_doubtful: it.is_doubtful,
-        });
-        let request = BrokerDocumentRequest {
-            kind: OPEN_TRANSACTIONS,
-            name: serde_json::to_string(&questions.collect::<Vec<_>>()).ok()?,
-            ..Default::default()
-        };
-        let image = self.metadata.image();
-        let shards = image
-            .topic(TRANSACTIONS_TOPIC)
-            .into_iter()
-            .flat_map(|it| &it.partitions);
-        let (mut all, mut asked) = (Answer::default(), BTreeSet::new());
-        for leader in shards.clone().filter_map(|it| it.leader) {
-            if asked.insert(leader) {
-                let answer = self
-                    .ask_coordinator(leader, &request)
-                    .await
-                    .unwrap_or_default();
-                all.shards.extend(answer.shards);
-                all.active.extend(answer.active);
-            }
+    /// Returns whether the transaction may be aborted.
+    async fn report_lost_outcome(&self, suspect: &Suspect) -> bool {
+        if !suspect.is_open() {
+            return false;
         }
-        let mut epochs = (0..).zip(shards.map(|it| it.leader_epoch.0));
-        epochs
-            .all(|it| all.shards.contains(&it))
-            .then_some(all.active)
-    }
-
-    async fn ask_coordinator(
-        &self,
-        broker: BrokerId,
-        request: &BrokerDocumentRequest,
-    ) -> Option<Answer> {
-        let json = if broker == self.config.node_id {
-            self.answer_about_open(&request.name).await?
-        } else {
-            let connection = self.peers().to(broker, Lane::Orphans).await.ok()?;
-            connection.call(request).await.ok()?.json
-        };
-        serde_json::from_slice(&json).ok()
-    }
-
-    /// Answers the leader of partitions with open transactions; `None` if `questions` is malformed.
-    pub(crate) async fn answer_about_open(&self, questions: &str) -> Option<Bytes> {
-        let questions: Vec<Question> = serde_json::from_str(questions).ok()?;
-        let place = |it: &Question| TopicPartition::new(&*it.topic, it.partition);
-        let mut answer = Answer::default();
-        for shard in self.shards.all() {
-            let is_asked = |id| questions.iter().any(|it| it.producer_id == id);
-            let known = shard
-                .select(|id, it| is_asked(it.producer.id).then(|| (Arc::clone(id), it.clone())));
-            let Ok(known) = known else { continue };
-            answer
-                .shards
-                .insert((shard.partition(), shard.coordinator_epoch()));
-            for (id, seen) in known {
-                let own = questions.iter().enumerate().filter(|(_, it)| {
-                    it.producer_id == seen.producer.id && seen.partitions.contains(&place(it))
-                });
-                answer.active.extend(own.clone().map(|(number, _)| number));
-                if own.clone().any(|(_, it)| it.is_doubtful) {
-                    // After a failure, the leader asks again.
-                    let aborted = self.change(&id, Instant::now(), |known, fresh_id, now_ms| {
-                        let known = known
-                            .filter(|it| **it == seen)
-                            .ok_or(Refusal::InvalidState)?;
-                        Ok(Decision::Write(known.abandon(fresh_id, now_ms)?, ()))
-                    });
-                    let _ = aborted.await;
-                }
-            }
+        let start = suspect.producer.transaction_start.unwrap_or(0);
+        let report = suspect.partition.loss_of(Cause::Transaction, start..start);
+        // The report of the partition's own loss names the doubtful transactions.
+        if !suspect.is_doubtful && self.metadata.change_losses(vec![report]).await.is_err() {
+            return false;
         }
-        serde_json::to_vec(&answer).ok().map(Bytes::from)
+        tracing::warn!(
+            partition = %suspect.partition.identity(),
+            producer_id = suspect.producer.producer_id,
+            first_offset = start,
+            "aborted a transaction whose outcome is lost"
+        );
+        true
     }
 
-    /// Returns whether the transaction has ended.
-    async fn abort(&self, suspect: &Suspect) -> bool {
+    /// Writes the marker of an orphan. After a failure, the next round tries again.
+    async fn mark(&self, suspect: &Suspect, outcome: Outcome) {
         let Suspect {
             partition,
             producer,
             ..
         } = suspect;
-        let is_open = || {
-            let mut open = partition.view().open_transactions().into_iter();
-            open.any(|it| {
-                (it.producer_id, it.transaction_start)
-                    == (producer.producer_id, producer.transaction_start)
-            })
-        };
-        let start = producer.transaction_start.unwrap_or(0);
-        // The report of the partition's own loss names the doubtful transactions.
-        if is_open() && !suspect.is_doubtful {
-            let report = partition.loss_of(Cause::Transaction, start..start);
-            if self.metadata.change_losses(vec![report]).await.is_err() {
-                return false;
-            }
-        }
-        if !is_open() {
-            return true;
-        }
         let end = EndOfTransaction {
             producer: ProducerIdentity {
                 id: producer.producer_id,
                 epoch: producer.epoch,
             },
-            outcome: Outcome::Abort,
+            outcome,
             coordinator_epoch: producer.coordinator_epoch.max(0),
             version: TransactionVersion::Older,
             participants: Bytes::new(),
         };
         let at = TopicPartition::new(Arc::clone(partition.topic()), partition.index());
-        let is_aborted = self.markers.writer.write(&at, &end).await.is_ok();
-        if is_aborted {
-            tracing::warn!(
+        if suspect.is_open() && self.markers.writer.write(&at, &end).await.is_ok() {
+            tracing::info!(
                 partition = %at,
                 producer_id = producer.producer_id,
-                first_offset = start,
-                "aborted a transaction whose outcome is lost"
+                ?outcome,
+                "wrote the marker of a transaction that no coordinator would end"
             );
         }
-        is_aborted
     }
 }

@@ -4,8 +4,8 @@
 //! - The last record of an id wins, no matter which earlier records compaction has kept.
 //! - A shard is loaded only when its whole log is committed.
 //! - A record from before a loss of the log's end may be outdated. Its transactional id is
-//!   forgotten, as if it had expired, so its producer id never commits anything again.
-//!   [`orphans`](super::orphans) aborts what that producer has left open.
+//!   forgotten, as if it had expired, so its producer id never begins anything again.
+//!   [`orphans`](super::orphans) ends what that producer has left open.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use odradek_coordinator::transaction::Transaction;
 use odradek_metadata::loss::Loss;
 use odradek_protocol::{
-    records::{BatchRecords, control::Outcome},
+    records::{BatchRecords, Record, control::Outcome},
     transaction_records::{self, TransactionValue},
 };
 
@@ -56,21 +56,24 @@ impl Load for TransactionShard {
     }
 }
 
+/// The transactional id of a record, unless its type is unknown, and its state, unless it is a
+/// tombstone. `None` if the record is invalid.
+pub(super) fn decode(record: &Record<'_>) -> Option<(Option<String>, Option<Transaction>)> {
+    let key = Bytes::copy_from_slice(record.key?);
+    let id = transaction_records::decode_key(&key).ok()?;
+    let Some(value) = record.value else {
+        return Some((id, None));
+    };
+    let value = TransactionValue::decode(&Bytes::copy_from_slice(value)).ok()?;
+    Some((id, Some(Transaction::from_value(value)?)))
+}
+
 impl Replay for Loading {
     fn take(&mut self, batch: &BatchRecords, _producer: Option<i64>) -> bool {
         for record in batch {
             let offset = record.as_ref().map_or(0, |it| it.offset);
             let precedes_loss = self.loss.as_ref().is_some_and(|it| it.follows(offset));
-            let read = record.ok().and_then(|record| {
-                let key = Bytes::copy_from_slice(record.key?);
-                let id = transaction_records::decode_key(&key).ok()?;
-                let Some(value) = record.value else {
-                    return Some((id, None));
-                };
-                let value = TransactionValue::decode(&Bytes::copy_from_slice(value)).ok()?;
-                Some((id, Some(Transaction::from_value(value)?)))
-            });
-            match read {
+            match record.ok().and_then(|it| decode(&it)) {
                 Some((Some(id), transaction)) => {
                     if !self.shard.restore(&id, transaction, precedes_loss) {
                         return false;

@@ -9,7 +9,11 @@
 //! - The lock is never held across an `.await`.
 //! - Every decision in the log is carried out, see [`Executor`].
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
 use odradek_metadata::{MetadataImage, loss::Loss};
@@ -94,6 +98,8 @@ struct ShardState {
     phase: Phase,
     /// Sorted, so that a simulation visits the ids in the same order in each run.
     ids: BTreeMap<Arc<str>, Entry>,
+    /// The producer ids whose records are from before a loss of the log's end.
+    forgotten: BTreeSet<i64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -152,6 +158,7 @@ impl TransactionShard {
             state: Mutex::new(ShardState {
                 phase: Phase::Loading,
                 ids: BTreeMap::new(),
+                forgotten: BTreeSet::new(),
             }),
             changed: Notify::new(),
             ended: CancellationToken::new(),
@@ -343,6 +350,11 @@ impl TransactionShard {
         partition.last_lost_end().cloned()
     }
 
+    /// Whether the log has records of this producer id that count for nothing after a loss.
+    pub(super) fn has_forgotten(&self, producer_id: i64) -> bool {
+        self.state.lock().forgotten.contains(&producer_id)
+    }
+
     /// Whether [`replace_producer_id`](Self::replace_producer_id) must come before
     /// [`store_inherited`](Self::store_inherited).
     pub(super) fn needs_fresh_id(&self, id: &str) -> bool {
@@ -376,6 +388,8 @@ impl TransactionShard {
         if state.phase != Phase::Loading {
             return false;
         }
+        let forgotten = transaction.as_ref().filter(|_| precedes_loss);
+        state.forgotten.extend(forgotten.map(|it| it.producer.id));
         match transaction.filter(|it| !precedes_loss || it.outlives_loss()) {
             Some(transaction) => {
                 let entry = Entry {

@@ -29,7 +29,7 @@ message! {
         /// The transaction version that the marker follows: 2 raises the producer's epoch with
         /// every transaction (KIP-1228).
         pub transaction_version: i8, in 2..;
-        /// Not in Kafka: the value of the marker's header for backups, or empty.
+        /// Not in Kafka: the value of the header that names the transaction, or empty.
         pub participants: Bytes, tag 20001 in 1..;
     }
 

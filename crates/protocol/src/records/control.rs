@@ -13,7 +13,7 @@ const VERSION: i16 = 0;
 const ABORT: i16 = 0;
 const COMMIT: i16 = 1;
 
-/// In a cluster with a backup, this header of a commit marker lists the transaction's partitions.
+/// This header of a marker names its transaction. For a backup, it also lists the partitions.
 pub const PARTICIPANTS_HEADER: &[u8] = b"odradek.txn";
 
 /// How a transaction ended.

@@ -2,6 +2,8 @@
 //!
 //! Kafka's marker says neither, and the coordinator's log is not in the backup. Consumers skip
 //! control records, so they never see the header.
+//!
+//! Other markers may have the header without partitions. It then only names the transaction.
 
 use std::collections::BTreeMap;
 
@@ -56,8 +58,17 @@ impl Participants {
         }
     }
 
-    /// `None` if the marker lacks the header.
+    /// The time of the decision; `None` if the marker lacks the header.
+    pub fn decided_ms_of(marker: &Record<'_>) -> Option<i64> {
+        Self::in_header(marker).map(|it| it.decided_ms)
+    }
+
+    /// `None` if the marker lists no partitions.
     pub(super) fn of(marker: &Record<'_>) -> Option<Self> {
+        Self::in_header(marker).filter(|it| !it.topics.is_empty())
+    }
+
+    fn in_header(marker: &Record<'_>) -> Option<Self> {
         let (_, value) = marker
             .headers
             .clone()
