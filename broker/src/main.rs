@@ -12,6 +12,8 @@ use odradek_broker::{
     broker::{Broker, End},
     config::{self, Config, Loaded, Surroundings},
     format::{self, FormatOptions},
+    recover_quorum::recover_quorum,
+    start_error::StartError,
     telemetry::{logging, probe},
 };
 
@@ -57,6 +59,16 @@ enum Command {
         config: Option<PathBuf>,
         #[command(flatten)]
         options: FormatOptions,
+    },
+    /// Makes this controller the only voter, after most controllers have lost their disks for good.
+    /// Without --execute, it only shows what that would cost.
+    RecoverQuorum {
+        /// The configuration file of the node.
+        #[arg(long, short, value_name = "server.properties")]
+        config: Option<PathBuf>,
+        /// Carries the plan out. The node must be stopped.
+        #[arg(long)]
+        execute: bool,
     },
     /// Prints the cluster id, the node id and the directory id of the data folder.
     Info {
@@ -178,6 +190,12 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
             let done = done.map_err(|error| masked(&config, &error.into()))?;
             println!("{}", config.settings.mask().apply(&done));
         }
+        Command::RecoverQuorum { config, execute } => {
+            let config = load(config)?.config;
+            let plan = recover_quorum(&config, execute);
+            let plan = plan.map_err(|error| masked(&config, &error.into()))?;
+            println!("{}", config.settings.mask().apply(&plan));
+        }
         Command::Info { config } => {
             let config = load(config)?.config;
             let report = format::info(&config);
@@ -193,7 +211,13 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
 fn serve(config: &Config, mut began: Instant, is_image: bool) -> anyhow::Result<()> {
     let mut pause = FIRST_PAUSE;
     loop {
-        let mut broker = Broker::start(config.clone(), began)?;
+        let mut broker = match Broker::start(config.clone(), began) {
+            Err(error @ StartError::Superseded) => {
+                tracing::warn!("restarting, because {error}");
+                continue;
+            }
+            started => started?,
+        };
         if is_image {
             announce_as_kafka(config);
         }

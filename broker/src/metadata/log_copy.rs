@@ -4,14 +4,14 @@
 //! **Invariant:** every entry is applied once and in the order of the log, even if the controller
 //! changes.
 
-use std::collections::BTreeSet;
+use std::{cmp::Ordering, collections::BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use odradek_protocol::messages::metadata_log::MetadataLogResponse;
 use odradek_protocol::{ErrorCode, messages::metadata_log::MetadataLogRequest};
 use odradek_quorum::{
     Entry, EntryKind, Member, Membership, MembershipError, QuorumStatus, SnapshotChunk,
-    SnapshotMeta, StateMachine, StateMachineError,
+    SnapshotMeta, StateMachine, StateMachineError, recovery::generation,
 };
 use tokio::sync::watch;
 
@@ -27,6 +27,8 @@ pub(super) struct LogCopy {
     machine: Publisher,
     /// The index of the next entry.
     next: u64,
+    /// The generation of the entries before it, if there are any.
+    generation: Option<u64>,
     /// The parts of a snapshot that have arrived.
     incoming: Option<(SnapshotMeta, BytesMut)>,
     membership: Membership,
@@ -42,6 +44,10 @@ pub(super) enum CopyError {
     /// The response does not continue at this broker's position in the log.
     #[error("the response does not continue at this broker's position in the log")]
     OutOfOrder,
+    /// The quorum was recovered. Its metadata may lack topics that this broker has, and they must
+    /// not count as deleted.
+    #[error("the metadata quorum was recovered")]
+    Superseded,
     /// A later version has written the metadata. All controllers have the same metadata, so no
     /// other one is tried.
     #[error("this program cannot read the metadata: {0}")]
@@ -75,6 +81,7 @@ impl LogCopy {
         let copy = Self {
             machine,
             next: 0,
+            generation: None,
             incoming: None,
             membership: Membership::default(),
             status,
@@ -120,7 +127,9 @@ impl LogCopy {
             code => return Err(CopyError::Refused(code)),
         }
         if 0 <= answer.snapshot.last.index {
-            self.collect(&decode_chunk(answer.snapshot)?)?;
+            let chunk = decode_chunk(answer.snapshot)?;
+            self.check_generation(chunk.meta.last.epoch)?;
+            self.collect(&chunk)?;
         }
         for entry in decode_entries(answer.entries)? {
             self.apply(&entry)?;
@@ -134,7 +143,18 @@ impl LogCopy {
         Ok(())
     }
 
+    fn check_generation(&mut self, epoch: u64) -> Result<(), CopyError> {
+        let offered = generation(epoch);
+        let own = *self.generation.get_or_insert(offered);
+        match own.cmp(&offered) {
+            Ordering::Less => Err(CopyError::Superseded),
+            Ordering::Equal => Ok(()),
+            Ordering::Greater => Err(CopyError::OutOfOrder),
+        }
+    }
+
     fn apply(&mut self, entry: &Entry) -> Result<(), CopyError> {
+        self.check_generation(entry.id.epoch)?;
         if entry.id.index != self.next {
             return Err(CopyError::OutOfOrder);
         }

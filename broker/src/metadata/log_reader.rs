@@ -109,6 +109,10 @@ impl LogReader {
             let Err(error) = self.read_from(address).await;
             match &error {
                 ReadError::Copy(CopyError::Unreadable(_)) => return error.to_string(),
+                ReadError::Copy(CopyError::Superseded) => {
+                    self.health.supersede();
+                    return std::future::pending().await;
+                }
                 ReadError::Dial(DialError::Refused { .. }) => {
                     if let Some(left_out) = self.complaints.permit() {
                         tracing::warn!("{error}{left_out}");

@@ -60,7 +60,7 @@ use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_metadata::decide::{election::ElectionRules, internal_topics::InternalTopic};
-use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey};
+use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey, recovery};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -83,11 +83,11 @@ use log_reader::LogReader;
 use publisher::Publisher;
 pub(crate) use request::ChangeError;
 use topic_policy::PolicyGuard;
-use voters::InitialVoters;
+use voters::{InitialVoters, VotersFileError};
 
 /// The directory of the metadata log, inside the first log directory. No partition can have this
 /// name.
-const DIRECTORY: &str = "__quorum";
+pub(crate) const DIRECTORY: &str = "__quorum";
 
 /// How long a stop waits for commits. Without a majority of voters they would never complete.
 const COMMITS_TIME_MAX: Duration = Duration::from_secs(2);
@@ -109,6 +109,9 @@ pub(crate) enum StartError {
     /// The metadata log cannot be opened.
     #[error("open the metadata log")]
     Quorum(#[from] odradek_quorum::StartError),
+    /// The voters of a superseded node cannot be forgotten.
+    #[error(transparent)]
+    Voters(#[from] VotersFileError),
     /// The thread cannot be started.
     #[error("start the thread for the metadata")]
     Thread(#[source] io::Error),
@@ -155,13 +158,6 @@ impl Metadata {
     /// Opens the metadata log in `log_directory`. When this returns, the image has all records that
     /// this node knows to be committed; a single node knows all. `dialler` connects to the other
     /// voters. Blocks for some milliseconds.
-    #[cfg_attr(
-        not(feature = "simulation"),
-        expect(
-            clippy::unused_async,
-            reason = "only a simulated quorum starts as a task"
-        )
-    )]
     pub(crate) async fn start(
         machine: &Machine,
         log_directory: &Path,
@@ -171,11 +167,12 @@ impl Metadata {
         rules: ControllerRules,
     ) -> Result<Self, StartError> {
         let log = log_directory.join(DIRECTORY);
+        let finished = recovery::finish_replacement(&*machine.disk, &log);
+        finished.map_err(odradek_quorum::StartError::from)?;
         let is_lost = voter_file::is_log_lost(&*machine.disk, log_directory, &log);
         if is_lost.map_err(StartError::Folder)? {
             return Err(StartError::LostLog);
         }
-        let (publisher, images) = Publisher::new();
         let voter = key_of(&dialler.me);
         let mut config = QuorumConfig::new(log, voter);
         config.address = Bytes::from(addresses.own);
@@ -186,15 +183,14 @@ impl Metadata {
             Founders::Alone => config.standalone = true,
             Founders::Voters(initial) => voters = initial.described(),
         }
-        let transport = QuorumTransport::new(dialler.clone());
-        let disk = Arc::clone(&machine.disk);
-        let quorum = match &machine.threads {
-            Threads::System => Quorum::start(disk, &config, publisher, transport)?,
-            #[cfg(feature = "simulation")]
-            Threads::Tasks { metadata, .. } => {
-                let delays = metadata.clone();
-                Quorum::start_here(disk, &config, publisher, transport, delays).await?
+        let (quorum, images) = match start_voter(machine, &config, &dialler).await {
+            Err(odradek_quorum::StartError::Superseded { generation }) => {
+                start_anew(machine, log_directory, &config, generation)?;
+                config.standalone = false;
+                voters.clear();
+                start_voter(machine, &config, &dialler).await?
             }
+            started => started?,
         };
         if let Err(error) = voter_file::note(&*machine.disk, log_directory) {
             // For example, the disk is full. The next start tries again.
@@ -273,6 +269,48 @@ impl Metadata {
             quorum.stop();
         }
     }
+}
+
+#[cfg_attr(
+    not(feature = "simulation"),
+    expect(
+        clippy::unused_async,
+        reason = "only a simulated quorum starts as a task"
+    )
+)]
+async fn start_voter(
+    machine: &Machine,
+    config: &QuorumConfig,
+    dialler: &Dialler,
+) -> Result<(Quorum, Images), odradek_quorum::StartError> {
+    let (publisher, images) = Publisher::new();
+    let transport = QuorumTransport::new(dialler.clone());
+    let disk = Arc::clone(&machine.disk);
+    let quorum = match &machine.threads {
+        Threads::System => Quorum::start(disk, config, publisher, transport)?,
+        #[cfg(feature = "simulation")]
+        Threads::Tasks { metadata, .. } => {
+            Quorum::start_here(disk, config, publisher, transport, metadata.clone()).await?
+        }
+    };
+    Ok((quorum, images))
+}
+
+/// Makes a superseded voter a node that waits to be added to the quorum. It keeps its partitions.
+fn start_anew(
+    machine: &Machine,
+    log_directory: &Path,
+    config: &QuorumConfig,
+    generation: u64,
+) -> Result<(), StartError> {
+    InitialVoters::default().write(&*machine.disk, log_directory)?;
+    let kept = recovery::start_anew(&machine.disk, &config.directory, config.key, generation);
+    let kept = kept.map_err(odradek_quorum::StartError::from)?;
+    tracing::warn!(
+        old_log = %kept.display(),
+        "the metadata quorum was recovered without this controller, which joins it without a vote"
+    );
+    Ok(())
 }
 
 /// The identity of this node in the metadata quorum.

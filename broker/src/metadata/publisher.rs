@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use odradek_metadata::{EntryId, MetadataImage, records};
-use odradek_quorum::{LogId, StateMachine, StateMachineError};
+use odradek_quorum::{LogId, StateMachine, StateMachineError, recovery::Survivor};
 use tokio::sync::watch;
 
 use super::Images;
@@ -42,6 +42,13 @@ impl Publisher {
         self.images.send_replace(Arc::clone(&self.image));
         Ok(())
     }
+}
+
+/// The metadata in the whole log of a survivor.
+pub(crate) fn replay(survivor: &Survivor) -> Result<Arc<MetadataImage>, StateMachineError> {
+    let (mut publisher, _images) = Publisher::new();
+    survivor.replay(&mut publisher)?;
+    Ok(publisher.image)
 }
 
 impl StateMachine for Publisher {

@@ -9,11 +9,13 @@
 //! so that the next start has nothing to recover.
 //!
 //! [`format`](mod@format) prepares the data folder; [`start_error`] says why a start failed.
+//! [`recover_quorum`] makes a stopped controller the only voter.
 //! [`quorum`] has the steps for the controller role. A controller-only node opens no logs.
 //! [`services`] builds the parts that handle requests.
 
 pub mod format;
 mod quorum;
+pub mod recover_quorum;
 mod services;
 pub mod start_error;
 
@@ -328,6 +330,7 @@ impl Node {
         tokio::select! {
             biased; // The simulation must be repeatable.
             started = steps => started,
+            () = self.services.metadata.health().superseded() => Err(StartError::Superseded),
             reason = self.lasting_disk_failure() => Err(StartError::DiskFailed(reason)),
         }
     }
@@ -411,8 +414,12 @@ fn dialler(config: &Config, machine: &Machine, dir: &LogDir) -> Result<Dialler, 
         directory_id: dir.identity().directory_id,
         incarnation_id: incarnation_id.map_err(StartError::system(REMEMBER))?,
     };
+    dialler_as(config, machine, identity)
+}
+
+fn dialler_as(config: &Config, machine: &Machine, me: PeerIdentity) -> Result<Dialler, StartError> {
     Ok(Dialler {
-        me: identity,
+        me,
         network: machine.network.clone(),
         resolver: Arc::default(),
         setup_timeout: config.replication.connection_setup_timeout,

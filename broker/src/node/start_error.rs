@@ -17,6 +17,9 @@ pub enum StartError {
     /// The data folder or the metadata log failed before the broker served clients.
     #[error("the disk failed during the start: {0}")]
     DiskFailed(String),
+    /// The quorum was recovered without this node. The next start joins the new one.
+    #[error("the metadata quorum was recovered without this node")]
+    Superseded,
     /// The system refuses threads or descriptors.
     #[error("{action}")]
     System {

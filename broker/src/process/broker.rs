@@ -194,6 +194,10 @@ impl Broker {
                     );
                     End::Again
                 }
+                () = node.services.metadata.health().superseded() => {
+                    tracing::warn!("restarting to join the recovered metadata quorum");
+                    End::Again
+                }
                 () = cure(node, pause) => {
                     tracing::warn!(
                         "restarting because the data folder has failed: records that may not have \

@@ -13,13 +13,18 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::state_file::{ReplicaKey, Vote};
+use crate::{
+    entry::LogId,
+    recovery::generation,
+    state_file::{ReplicaKey, Vote},
+};
 
 /// The knowledge of one voter about addresses, beyond the membership. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Addresses {
     state: Arc<Mutex<State>>,
     has_pending: Arc<Notify>,
+    is_superseded: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +34,10 @@ struct State {
     leader: Option<(Vote, Bytes)>,
     pending: Pending,
     is_in_doubt: bool,
+    /// The generation of this voter's entries at its start; `None` if it had none.
+    generation: Option<u64>,
+    /// An epoch of a newer generation.
+    superseded_by: Option<u64>,
 }
 
 /// The process that counts as a member.
@@ -58,6 +67,42 @@ impl State {
 }
 
 impl Addresses {
+    /// For a voter whose log ends with `last`.
+    pub(crate) fn new(last: Option<LogId>) -> Self {
+        let addresses = Self::default();
+        addresses.state.lock().generation = last.map(|it| generation(it.epoch));
+        addresses
+    }
+
+    /// Whether another node's epoch shows that this voter is [superseded](crate::recovery).
+    pub(crate) fn notes_newer_generation(&self, epoch: u64) -> bool {
+        let mut state = self.state.lock();
+        let is_newer = state.generation.is_some_and(|own| own < generation(epoch));
+        if is_newer {
+            state.superseded_by = Some(epoch);
+            self.is_superseded.notify_one();
+        }
+        is_newer
+    }
+
+    /// Notes the generation of the leader that sends this voter its first entries.
+    pub(crate) fn join_generation(&self, epoch: u64) {
+        self.state
+            .lock()
+            .generation
+            .get_or_insert_with(|| generation(epoch));
+    }
+
+    /// Resolves with an epoch of the generation that has superseded this voter.
+    pub(crate) async fn superseded(&self) -> u64 {
+        loop {
+            if let Some(epoch) = self.state.lock().superseded_by {
+                return epoch;
+            }
+            self.is_superseded.notified().await;
+        }
+    }
+
     /// The address for messages to `member`.
     pub(crate) fn of(&self, member: ReplicaKey, stored: &Bytes) -> Bytes {
         let state = self.state.lock();
@@ -115,7 +160,8 @@ impl Addresses {
     /// Whether this process may be a copy of the voter, or a voter with an outdated membership of
     /// one. Then it starts no election.
     pub(crate) fn is_in_doubt(&self) -> bool {
-        self.state.lock().is_in_doubt
+        let state = self.state.lock();
+        state.is_in_doubt || state.superseded_by.is_some()
     }
 
     /// See [`Self::is_in_doubt`].

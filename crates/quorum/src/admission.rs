@@ -10,7 +10,7 @@ use crate::{
     memory_log::MemoryLog,
     message::{Candidacy, Location, PeerMessage, PeerRefusal, PeerRequest, PeerResponse},
     raft::receive::Receiver,
-    state_file::ReplicaKey,
+    state_file::{ReplicaKey, Vote},
     view::{IN_TOUCH_WITHIN, Member, QuorumView},
 };
 
@@ -39,11 +39,18 @@ impl Admission {
         if request.to != self.view.me() {
             return PeerResponse::Refused(PeerRefusal::OtherReceiver);
         }
-        if !is_admitted {
+        let is_superseded = |vote: Vote| self.addresses.notes_newer_generation(vote.epoch);
+        if !is_admitted || claimed_vote(&request.message).is_some_and(is_superseded) {
             return PeerResponse::Refused(PeerRefusal::OtherSender);
         }
         if let Some(vote) = leader.filter(|it| self.memory.vote().epoch <= it.epoch) {
             self.addresses.follow(vote, request.from_address);
+        }
+        if let PeerMessage::AppendEntries { vote, .. } | PeerMessage::InstallSnapshot { vote, .. } =
+            &request.message
+            && self.memory.vote().epoch <= vote.epoch
+        {
+            self.addresses.join_generation(vote.epoch);
         }
         let leads = self.view.is_followed() == Some(true);
         self.receiver.handle(request.message, leads).await
@@ -52,13 +59,7 @@ impl Admission {
     /// Whether the sender is the member that it names, and not a copy of it.
     fn admits(&self, request: &PeerRequest) -> bool {
         let (from, address) = (request.from, &request.from_address);
-        let vote = match &request.message {
-            PeerMessage::AppendEntries { vote, .. }
-            | PeerMessage::InstallSnapshot { vote, .. }
-            | PeerMessage::TransferLeader { vote, .. }
-            | PeerMessage::RequestVote(Candidacy { vote, .. }) => Some(*vote),
-            PeerMessage::RequestPreVote(_) | PeerMessage::Locate { .. } => None,
-        };
+        let vote = claimed_vote(&request.message);
         // Older versions name no address.
         if address.is_empty() || vote.is_some_and(|it| self.addresses.is_followed(it, address)) {
             return true;
@@ -97,5 +98,16 @@ impl Admission {
             leader: leader.map(|leader| (leader.key, reached(leader))),
             is_blank: self.memory.last().is_none() && self.memory.vote().epoch == 0,
         })
+    }
+}
+
+/// The vote that the receiver of a message may adopt.
+const fn claimed_vote(message: &PeerMessage) -> Option<Vote> {
+    match message {
+        PeerMessage::AppendEntries { vote, .. }
+        | PeerMessage::InstallSnapshot { vote, .. }
+        | PeerMessage::TransferLeader { vote, .. }
+        | PeerMessage::RequestVote(Candidacy { vote, .. }) => Some(*vote),
+        PeerMessage::RequestPreVote(_) | PeerMessage::Locate { .. } => None,
     }
 }

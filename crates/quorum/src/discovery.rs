@@ -31,6 +31,7 @@ use crate::{
         Raft,
         network::{Network, Occupant},
     },
+    recovery::generation,
     state_file::ReplicaKey,
     view::{IN_TOUCH_WITHIN, Member, QuorumView},
 };
@@ -96,7 +97,16 @@ impl Discovery {
         tokio::select! {
             biased;
             () = async { while metrics.changed().await.is_ok() {} } => {}
+            epoch = self.addresses.superseded() => self.give_way(epoch).await,
             _ = self.work() => {}
+        }
+    }
+
+    /// Leaves a quorum that was [recovered](crate::recovery) without this voter. The next start
+    /// finds the note, and sets the log aside.
+    async fn give_way(&self, epoch: u64) {
+        if self.lost.note(LogId { epoch, index: 0 }).await.is_ok() {
+            self.health.supersede();
         }
     }
 
@@ -178,12 +188,18 @@ impl Discovery {
     /// the growth of the quorum. This voter has then begun a second history, and fails.
     async fn fail_if_grown(&self, last_at_start: Option<LogId>) -> Option<()> {
         let me = self.view.me();
+        let own_generation = last_at_start.map_or(0, |it| generation(it.epoch));
         let is_alone = || self.view.status().members.iter().all(|it| it.key == me);
         while self.other_bootstrap_servers().next().is_some() && is_alone() {
             let servers = self.ask_bootstrap_servers().await;
             let knows_more = |it: &Location| {
                 let leader = it.leader.as_ref().map(|(leader, _)| *leader);
-                it.key != me && leader.map_or(last_at_start < it.last, |leader| leader != me)
+                let is_superseded = it
+                    .last
+                    .is_some_and(|it| generation(it.epoch) < own_generation);
+                it.key != me
+                    && !is_superseded
+                    && leader.map_or(last_at_start < it.last, |leader| leader != me)
             };
             if let Some((address, _)) = servers.iter().find(|(_, it)| knows_more(it))
                 && is_alone()

@@ -3,10 +3,13 @@
 
 use std::sync::{Arc, OnceLock};
 
+use tokio::sync::watch;
+
 /// Whether this node still follows the log. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct QuorumHealth {
     failure: Arc<OnceLock<String>>,
+    is_superseded: watch::Sender<bool>,
 }
 
 impl QuorumHealth {
@@ -14,6 +17,19 @@ impl QuorumHealth {
     /// may help.
     pub fn failure(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
+    }
+
+    /// Notes that the quorum was [recovered](crate::recovery) without this node, whose metadata
+    /// no longer counts. A restart lets it join the new quorum.
+    pub fn supersede(&self) {
+        self.is_superseded.send_replace(true);
+        self.fail("the metadata quorum was recovered without this node, which must restart");
+    }
+
+    /// Resolves after [`supersede`](Self::supersede).
+    pub async fn superseded(&self) {
+        // Never fails: `self` has the sender.
+        let _ = self.is_superseded.subscribe().wait_for(|it| *it).await;
     }
 
     /// Notes that this node has stopped following the log. Only the first reason is kept.

@@ -19,6 +19,7 @@
 //! - `discovery`: finds members that have moved; `addresses`: which process counts as a member
 //! - `admission`: refuses the messages of any other process, such as a copy of a member
 //! - `lost_entries`: keeps a voter with a restored disk out of elections
+//! - [`recovery`]: makes the survivor of a lost quorum its only voter
 //!
 //! The files of one voter:
 //! - `log`: entries, vote and snapshots together; every change is on the disk when the call returns
@@ -62,6 +63,7 @@ mod power_loss;
 mod proposer;
 mod quorum;
 mod raft;
+pub mod recovery;
 mod room;
 mod segment;
 #[cfg(feature = "simulation")]

@@ -17,7 +17,8 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
-    committed::StoppedError, entry::LogId, memory_log::MemoryLog, patience::Patience, writer::Write,
+    committed::StoppedError, entry::LogId, memory_log::MemoryLog, patience::Patience,
+    recovery::generation, writer::Write,
 };
 
 /// After this time without a leader, nobody is left who could send the lost entries.
@@ -98,7 +99,10 @@ impl LostEntries {
     pub(crate) fn report(&self) {
         let are_missing = self.are_missing();
         let was_reported = mem::replace(&mut self.state.lock().is_reported, are_missing);
-        if are_missing && !was_reported {
+        let own = self.memory.last().map(|it| generation(it.epoch));
+        let lost = self.state.lock().up_to.map(|it| generation(it.epoch));
+        let is_superseded = own.is_some() && own < lost;
+        if are_missing && !was_reported && !is_superseded {
             warn!(
                 log_end = self.memory.last().map_or(0, |last| last.index + 1),
                 "this voter has lost entries of the metadata log, probably because its data folder \

@@ -19,7 +19,7 @@ use crate::{
     blocking::Blocking,
     config::QuorumConfig,
     discovery::Discovery,
-    entry::{Entry, EntryKind},
+    entry::{Entry, EntryKind, LogId},
     error::LogError,
     health::QuorumHealth,
     log::QuorumLog,
@@ -32,6 +32,7 @@ use crate::{
         Raft, Runtime, log_store::LogStore, machine::Machine, network::Network, receive::Receiver,
         settings,
     },
+    recovery::generation,
     room::Room,
     snapshot::Snapshot,
     snapshots::Snapshots,
@@ -63,6 +64,13 @@ pub enum StartError {
         found: Box<Membership>,
         /// This voter.
         expected: ReplicaKey,
+    },
+    /// The quorum was recovered without this voter, which must
+    /// [start anew](crate::recovery::start_anew) in this generation.
+    #[error("the metadata quorum was recovered without this voter")]
+    Superseded {
+        /// The generation of the recovered quorum.
+        generation: u64,
     },
     /// The membership in the log was written by a later version.
     #[error("read the members of the metadata quorum")]
@@ -122,6 +130,13 @@ impl Parts {
 
 pub(crate) fn find(disk: &Arc<dyn Disk>, config: &QuorumConfig) -> Result<Found, StartError> {
     let log = QuorumLog::open(Arc::clone(disk), &config.directory, config.segment_bytes)?;
+    let generation_of = |id: LogId| generation(id.epoch);
+    if let Some((own, lost)) = log.last().zip(log.state().lost)
+        && generation_of(own) < generation_of(lost)
+    {
+        let generation = generation_of(lost);
+        return Err(StartError::Superseded { generation });
+    }
     let snapshot = log.read_snapshot()?;
     let entries = log.read(log.first_index()..log.next_index())?;
     let membership = last_membership(snapshot.as_ref(), &entries)?;
@@ -180,7 +195,10 @@ pub(crate) async fn start_raft(
         blocking.clone(),
         health.clone(),
     );
-    let (patience, addresses) = (Patience::new(config.timing), Addresses::default());
+    let (patience, addresses) = (
+        Patience::new(config.timing),
+        Addresses::new(found.memory.last()),
+    );
     let network = Network::new(transport, config, patience.clone(), addresses.clone());
     let raft = Raft::new(
         config.key,
@@ -267,7 +285,7 @@ fn has_failed(health: &QuorumHealth) -> StartError {
     }
 }
 
-fn last_membership(
+pub(crate) fn last_membership(
     snapshot: Option<&Snapshot>,
     entries: &[Entry],
 ) -> Result<Option<Membership>, MembershipError> {

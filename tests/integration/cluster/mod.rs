@@ -56,6 +56,7 @@ mod listeners;
 mod liveness;
 mod load;
 mod long_absence;
+mod lost_quorum;
 mod membership;
 mod monitoring;
 mod moves;

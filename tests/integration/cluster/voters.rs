@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{cli::said_by, librdkafka::client::watermarks, released::golden};
 
-const LATER: &[&str] = &["--no-initial-controllers"];
+pub(super) const LATER: &[&str] = &["--no-initial-controllers"];
 
 /// Runs `kafka-metadata-quorum`. Returns its success, standard output and standard error.
 pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, String) {
@@ -24,7 +24,7 @@ pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, Strin
 }
 
 /// Adds the controller of a waiting broker as a voter. Returns the tool's warnings.
-fn add(asked: &Broker, new: &Broker) -> String {
+pub(super) fn add(asked: &Broker, new: &Broker) -> String {
     new.wait_for_line("waits until it is added to the metadata quorum");
     let file = new.log_dir().with_file_name("server.properties");
     let file = file.to_str().unwrap();

@@ -11,10 +11,11 @@
 
 use std::collections::BTreeSet;
 
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, loss::Loss};
 use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_storage::{
-    checkpoint::PartitionMetadata,
+    checkpoint::{PartitionMetadata, read_epochs},
+    leader_epoch,
     log_dir::{LogDir, LogDirError, PartitionDir},
     retention::PendingDeletion,
 };
@@ -166,7 +167,8 @@ pub(in crate::replica) fn put_away(
 
 /// Whether other brokers have every committed record of the stray in the directory `name`. The
 /// topic id must match, another broker must lead, and all other replicas must be in sync. A leader
-/// from which only this replica copies may be corrupt, so it is not enough.
+/// from which only this replica copies may be corrupt, so it is not enough. A stray from before a
+/// loss of records may have those records.
 pub(super) fn is_spare(
     log_dir: &LogDir,
     name: &str,
@@ -174,7 +176,8 @@ pub(super) fn is_spare(
     image: &MetadataImage,
     me: BrokerId,
 ) -> bool {
-    let stored = PartitionMetadata::read(&**log_dir.disk(), &log_dir.path().join(name));
+    let (disk, path) = (&**log_dir.disk(), log_dir.path().join(name));
+    let stored = PartitionMetadata::read(disk, &path);
     let topic = stored
         .ok()
         .flatten()
@@ -182,11 +185,18 @@ pub(super) fn is_spare(
     let Some(partition) = topic.and_then(|it| it.partition(index)) else {
         return false;
     };
+    let is_older_than = |loss: &Loss| {
+        let epochs = read_epochs(disk, &path.join(leader_epoch::FILE_NAME)).unwrap_or_default();
+        epochs
+            .last()
+            .is_some_and(|it| it.epoch.0 < loss.leader_epoch)
+    };
     let mut others = partition.replicas.iter().filter(|id| **id != me);
     partition.leader.is_some_and(|leader| leader != me)
         && !partition.is_recovering
         && (1 < partition.isr.len() || !partition.replicas.contains(&me))
         && others.all(|id| partition.isr.contains(id))
+        && !partition.last_lost_end().is_some_and(is_older_than)
 }
 
 /// Why the log directory could not be compared with the metadata.

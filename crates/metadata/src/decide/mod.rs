@@ -65,6 +65,7 @@ pub mod mirror;
 mod placement;
 pub mod policy_rules;
 pub mod producer_ids;
+pub mod quorum_recovery;
 pub mod quotas;
 pub mod reassign_partitions;
 pub mod registration;

@@ -28,7 +28,7 @@ const FIRST_JUMP_MAX: u64 = 1 << 52;
 const RESTORE_JUMP_MAX: u64 = 1 << 46;
 
 /// Brokers may have used later blocks than a checkpoint has.
-const SKIPPED_BY_RESTORE: i64 = 1 << 32;
+pub(super) const SKIPPED_BY_RESTORE: i64 = 1 << 32;
 
 /// Brokers drop a block that begins below this id.
 pub fn lowest_usable(image: &MetadataImage) -> i64 {

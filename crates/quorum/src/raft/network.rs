@@ -57,10 +57,10 @@ const BYTES_PER_MS_MIN: usize = 5_000;
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The time limit for the question who answers at an address, including a new connection.
-const LOCATE_TIME_MAX: Duration = Duration::from_secs(3);
+pub(crate) const LOCATE_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// The receiver of a question to whichever voter answers. No voter has this identity.
-const ANYBODY: ReplicaKey = ReplicaKey {
+pub(crate) const ANYBODY: ReplicaKey = ReplicaKey {
     node_id: 0,
     directory_id: Uuid::nil(),
 };
@@ -174,7 +174,11 @@ impl Network {
             .send_boxed(address, Lane::Discovery, request);
         let node_id = self.0.me.node_id;
         match timeout(LOCATE_TIME_MAX, answer).await {
-            Ok(Ok(PeerResponse::Located(location))) => Occupant::Voter(location),
+            Ok(Ok(PeerResponse::Located(location))) => {
+                let epoch = location.last.map_or(0, |it| it.epoch);
+                self.0.addresses.notes_newer_generation(epoch);
+                Occupant::Voter(location)
+            }
             Ok(Ok(_)) => Occupant::Unnamed,
             Ok(Err(TransportError::Duplicate)) => Occupant::Duplicate { node_id },
             Ok(Err(TransportError::Unreachable { .. })) | Err(_) => Occupant::Nobody,
@@ -240,7 +244,8 @@ impl Peer {
         });
         match timeout(time_max + self.shared.patience.allowance(), &mut answer).await {
             Ok(Ok(PeerResponse::Refused(refusal))) => Err(Failed::new(&refusal)),
-            Ok(answer) => answer.map_err(|error| Failed::new(&error)),
+            Ok(Ok(answer)) => self.unless_superseded(answer),
+            Ok(Err(error)) => Err(Failed::new(&error)),
             Err(elapsed) => {
                 // Only a late answer can show that the limit is too short. It is measured, and
                 // then dropped.
@@ -248,6 +253,18 @@ impl Peer {
                 Err(Failed::new(&elapsed))
             }
         }
+    }
+
+    /// Hides a vote of a newer generation from the library, which would adopt its epoch.
+    fn unless_superseded(&self, answer: PeerResponse) -> Result<PeerResponse, Failed> {
+        if let PeerResponse::HigherVote(vote) | PeerResponse::Voted { vote, .. } = &answer
+            && self.shared.addresses.notes_newer_generation(vote.epoch)
+        {
+            return Err(Failed::from_string(
+                "the quorum was recovered without this voter",
+            ));
+        }
+        Ok(answer)
     }
 
     /// Sends entries or a part of a snapshot. The receiver must process `bytes`.
@@ -272,7 +289,8 @@ impl Peer {
         loop {
             match timeout(CALL_TIME_MAX, &mut answer).await {
                 Ok(Ok(PeerResponse::Refused(refusal))) => return Err(Failed::new(&refusal)),
-                Ok(answer) => return answer.map_err(|error| Failed::new(&error)),
+                Ok(Ok(answer)) => return self.unless_superseded(answer),
+                Ok(Err(error)) => return Err(Failed::new(&error)),
                 Err(_) if address == self.address() && began_in == epoch() => {}
                 Err(elapsed) => return Err(Failed::new(&elapsed)),
             }

@@ -1,0 +1,140 @@
+//! The command that makes the survivor of a lost quorum its only voter.
+//!
+//! - this file: reads the survivor, asks the other controllers, and replaces the metadata log.
+//! - `plan`: tells the user what that will cost.
+
+mod plan;
+
+use std::{io, path::Path, sync::Arc};
+
+use bytes::Bytes;
+use odradek_config::{Config, quorum::QuorumRole};
+use odradek_metadata::{ApplyError, MetadataImage, decide::quorum_recovery, records};
+use odradek_protocol::BrokerId;
+use odradek_quorum::{
+    LogError, ReplicaKey, StateMachineError,
+    recovery::{Objection, Survivor},
+};
+use odradek_storage::{
+    checkpoint::{CheckpointError, read_identity},
+    log_dir::{IDENTITY_FILE, LOCK_FILE},
+};
+
+use self::plan::Plan;
+use super::{dialler_as, start_error::StartError, voter_addresses};
+use crate::{
+    machine::Machine,
+    metadata::{self, publisher::replay},
+    peer::{identity::PeerIdentity, quorum_transport::QuorumTransport},
+};
+
+/// Why the quorum was not recovered. Nothing has changed then.
+#[derive(Debug, thiserror::Error)]
+pub enum RecoveryError {
+    /// The node has no metadata log.
+    #[error("process.roles makes this node a broker only: run this command on a controller")]
+    NoController,
+    /// The folder is empty.
+    #[error("{0} is not formatted: run this command on a controller that has kept its disk")]
+    Unformatted(String),
+    /// The node runs.
+    #[error("{0} is in use: stop this node first")]
+    Running(String),
+    /// A recovery is not needed, or would lose more than necessary.
+    #[error(transparent)]
+    Refused(#[from] Objection),
+    /// The identity of the folder cannot be read.
+    #[error(transparent)]
+    Identity(#[from] CheckpointError),
+    /// The metadata log cannot be read.
+    #[error("read the metadata log")]
+    Read(#[from] odradek_quorum::StartError),
+    /// A later version has written the metadata.
+    #[error("read the metadata")]
+    Replay(#[source] StateMachineError),
+    /// The metadata contradicts itself.
+    #[error("change the metadata")]
+    Apply(#[from] ApplyError),
+    /// The new metadata log cannot be written.
+    #[error("write the new metadata log")]
+    Write(#[from] LogError),
+    /// The other controllers cannot be asked.
+    #[error(transparent)]
+    Connect(#[from] StartError),
+    /// The operating system refuses a lock or a thread.
+    #[error("prepare the recovery")]
+    System(#[from] io::Error),
+}
+
+/// Returns the plan for the user. With `execute`, it also carries the plan out.
+pub fn recover_quorum(config: &Config, execute: bool) -> Result<String, RecoveryError> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build()?;
+    runtime.block_on(recover_on(&Machine::real(), config, execute))
+}
+
+pub(crate) async fn recover_on(
+    machine: &Machine,
+    config: &Config,
+    execute: bool,
+) -> Result<String, RecoveryError> {
+    let (disk, folder) = (&machine.disk, &config.storage.directory);
+    let shown = || folder.display().to_string();
+    let me = identity(machine, config, folder)?;
+    let lock = execute.then(|| disk.lock(&folder.join(LOCK_FILE)));
+    let lock = lock.transpose()?;
+    if matches!(lock, Some(None)) {
+        return Err(RecoveryError::Running(shown()));
+    }
+    let key = ReplicaKey {
+        node_id: me.node_id.0,
+        directory_id: me.directory_id,
+    };
+    let log = folder.join(metadata::DIRECTORY);
+    let survivor = Survivor::read(disk, &log, key)?;
+    let servers = voter_addresses(config, String::new()).bootstrap_servers;
+    let servers: Vec<_> = servers.into_iter().map(Bytes::from).collect();
+    let transport = QuorumTransport::new(dialler_as(config, machine, me)?);
+    survivor.check(&transport, &servers).await?;
+
+    let image = replay(&survivor).map_err(RecoveryError::Replay)?;
+    let lost = survivor.other_voters().into_iter();
+    let plan = Plan {
+        image: &image,
+        survivor: config.node_id,
+        lost: lost.map(|it| BrokerId(it.node_id)).collect(),
+        modified_ms: survivor.modified_ms,
+        now_ms: machine.clock.now_ms(),
+    };
+    if !execute {
+        return Ok(format!("{plan}\n{}", plan::NOTHING_CHANGED));
+    }
+    let kept = survivor.take_over(disk, &log, recovered_snapshot(&image)?)?;
+    Ok(format!("{plan}\n{}", plan.next_steps(&kept)))
+}
+
+fn identity(
+    machine: &Machine,
+    config: &Config,
+    folder: &Path,
+) -> Result<PeerIdentity, RecoveryError> {
+    if matches!(config.quorum, QuorumRole::Follower(_)) {
+        return Err(RecoveryError::NoController);
+    }
+    let stored = read_identity(&*machine.disk, &folder.join(IDENTITY_FILE))?;
+    let stored = stored.ok_or_else(|| RecoveryError::Unformatted(folder.display().to_string()))?;
+    Ok(PeerIdentity {
+        cluster_id: Arc::from(stored.cluster_id),
+        node_id: stored.node_id,
+        directory_id: stored.directory_id,
+        incarnation_id: machine.random.uuid(),
+    })
+}
+
+fn recovered_snapshot(image: &MetadataImage) -> Result<Bytes, ApplyError> {
+    let mut recovered = image.clone();
+    for record in quorum_recovery::recover_quorum(image) {
+        recovered.apply(record, image.applied_index)?;
+    }
+    Ok(records::encode_batch(&recovered.to_records()))
+}

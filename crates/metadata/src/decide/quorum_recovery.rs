@@ -1,0 +1,126 @@
+//! The metadata with which the survivor of a lost quorum begins again.
+//!
+//! The survivor may have missed any number of changes. So no number that they could have used is
+//! used again, and no replica counts as complete: each election compares all logs, and reports
+//! that records may be lost.
+
+use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
+
+use super::{producer_ids::SKIPPED_BY_RESTORE, tier::restore::EPOCHS_SKIPPED};
+use crate::{
+    features::{DURABILITY, RECOVERY},
+    image::{MetadataImage, PartitionImage, Recovery, partition_record, registration_record},
+    loss::{self, Loss},
+    records::{ControllerRecord, ProducerIdsRecord, Record, RegisterBrokerRecord},
+};
+
+/// The records that make `image` safe to continue from. All nodes are fenced, and no partition has
+/// a leader.
+pub fn recover_quorum(image: &MetadataImage) -> Vec<Record> {
+    let next = image.next_producer_id.saturating_add(SKIPPED_BY_RESTORE);
+    let mut records = vec![ProducerIdsRecord { next }.into()];
+    for broker in image.brokers.values() {
+        let fenced = RegisterBrokerRecord {
+            fenced: true,
+            in_controlled_shutdown: false,
+            ..registration_record(broker)
+        };
+        records.push(fenced.into());
+    }
+    for controller in image.controllers.values() {
+        let fenced = ControllerRecord {
+            fenced: true,
+            ..ControllerRecord::clone(controller)
+        };
+        records.push(fenced.into());
+    }
+    for topic in image.topics.iter() {
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            let next = without_leader(partition, image.metadata_version());
+            records.push(partition_record(topic.id, index, &next).into());
+        }
+    }
+    records
+}
+
+/// The replicas that had all committed records, as far as the survivor knows.
+pub fn last_complete(partition: &PartitionImage) -> Vec<BrokerId> {
+    let lists = [
+        &partition.isr,
+        &partition.elr,
+        &partition.recovery().last_known_elr,
+    ];
+    let was_complete = |id: &BrokerId| {
+        lists.iter().any(|it| it.contains(id)) || partition.last_known_leader == Some(*id)
+    };
+    let replicas = partition.replicas.iter().copied();
+    replicas.filter(was_complete).collect()
+}
+
+fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
+    let mut next = PartitionImage {
+        leader: None,
+        last_known_leader: partition.leader.or(partition.last_known_leader),
+        isr: Vec::new(),
+        elr: [&partition.isr[..], &partition.elr].concat(),
+        leader_epoch: LeaderEpoch(partition.leader_epoch.0.saturating_add(EPOCHS_SKIPPED)),
+        partition_epoch: PartitionEpoch(partition.partition_epoch.0.saturating_add(EPOCHS_SKIPPED)),
+        ..partition.clone()
+    };
+    // Without a comparison, the last eligible replicas are the best that there is.
+    if level < RECOVERY || partition.replicas.len() == 1 {
+        return next;
+    }
+    next.elr.clear();
+    next.recovery = Recovery {
+        last_known_elr: last_complete(partition),
+        overruled: partition.recovery().overruled.clone(),
+        ..Recovery::default()
+    }
+    .boxed();
+    // Not even a synced replica proves anything, because it may have left the ISR since.
+    if DURABILITY <= level {
+        next.losses.push(Loss {
+            leader_epoch: next.leader_epoch.next().0,
+            ..Loss::default()
+        });
+        loss::keep_few(&mut next.losses);
+    }
+    next
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::decide::sample_cluster::{Cluster, log};
+
+    #[test]
+    fn no_number_is_used_twice_and_the_most_complete_of_all_logs_leads() {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3], &[1]]);
+        let before = cluster.image.clone();
+        cluster.commit(recover_quorum(&before));
+        assert!(before.next_producer_id + (1 << 30) < cluster.image.next_producer_id);
+        assert!(cluster.image.brokers.values().all(|it| it.fenced));
+        // The survivor has missed that broker 3 was elected, and committed more.
+        let logs = [
+            log(&[(0, 0)], 50, 50),
+            log(&[], 0, 0),
+            log(&[(0, 0), (7, 50)], 90, 80),
+        ];
+        for (broker, log) in (1..).zip(logs) {
+            assert_eq!(cluster.partition(0).leader, None, "before broker {broker}");
+            if broker == 2 {
+                cluster.restart_without_disk(broker);
+            } else {
+                cluster.restart(broker);
+            }
+            cluster.unfence(broker);
+            cluster.report_log(0, broker, log);
+        }
+        assert_eq!(cluster.state(0).0, Some(3));
+        assert!(EPOCHS_SKIPPED < cluster.partition(0).leader_epoch.0);
+        assert!(!cluster.partition(0).losses.is_empty());
+        assert_eq!(cluster.state(1).0, Some(1));
+        assert_eq!(cluster.partition(1).losses, []);
+    }
+}
