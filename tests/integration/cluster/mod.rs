@@ -39,6 +39,7 @@ mod backup_cut;
 mod balance;
 mod bucket;
 mod clocks;
+mod confirmations;
 mod controllers;
 mod coordination;
 mod copies;

@@ -28,13 +28,13 @@ use crate::{
 };
 
 /// A cluster with the topic `t`, whose syncs are noted.
-struct Site {
-    cluster: Cluster,
+pub(super) struct Site {
+    pub(super) cluster: Cluster,
     power: Power,
 }
 
 impl Site {
-    async fn start(topic_configs: &[(&str, &str)]) -> Self {
+    pub(super) async fn start(topic_configs: &[(&str, &str)]) -> Self {
         let checkpoints = "replica.high.watermark.checkpoint.interval.ms";
         let mut cluster = Cluster::start_with(&NODES.map(|it| (it, checkpoints, "100")));
         let power = Power::new().unwrap();
@@ -66,12 +66,12 @@ impl Site {
     }
 
     /// The kernel has written back the logs of the topics that begin with `kept`.
-    async fn cut(&mut self, nodes: &[i32], kept: Option<&str>) {
+    pub(super) async fn cut(&mut self, nodes: &[i32], kept: Option<&str>) {
         self.switch_off(nodes, kept);
         self.switch_on(nodes).await;
     }
 
-    fn switch_off(&mut self, nodes: &[i32], kept: Option<&str>) {
+    pub(super) fn switch_off(&mut self, nodes: &[i32], kept: Option<&str>) {
         for &node in nodes {
             self.cluster
                 .broker(node)
@@ -89,14 +89,14 @@ impl Site {
         }
     }
 
-    async fn switch_on(&mut self, nodes: &[i32]) {
+    pub(super) async fn switch_on(&mut self, nodes: &[i32]) {
         self.boot(nodes);
         let count = nodes.len();
         self.cluster.wait_for("t", |it| it.isr.len() == count).await;
     }
 
     /// A clean stop syncs everything.
-    async fn restart(&mut self) {
+    pub(super) async fn restart(&mut self) {
         for broker in &self.cluster.brokers {
             broker.signal(rustix::process::Signal::TERM);
         }
@@ -107,7 +107,7 @@ impl Site {
         self.cluster.wait_for("t", |it| it.isr.len() == 3).await;
     }
 
-    async fn write(&self, prefix: &str, count: usize) {
+    pub(super) async fn write(&self, prefix: &str, count: usize) {
         send_all(
             &self.cluster.producer(),
             "t",
@@ -150,7 +150,7 @@ impl Site {
         offsets[&TopicPartition::new("t", 0)].offset
     }
 
-    fn commit(&self, topic: &str, offset: i64) {
+    pub(super) fn commit(&self, topic: &str, offset: i64) {
         wait::until("the offset is committed", || {
             let positions = [Position::at(topic, 0, offset)];
             let mut wires = self.cluster.brokers.iter().map(Wire::connect);

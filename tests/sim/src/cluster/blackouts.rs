@@ -1,8 +1,9 @@
 //! One seed in which all machines lose power several times, with `--blackouts`.
 //!
 //! Only the transactional producers write. In a third of the seeds their topic has
-//! `flush.messages=1`, and nothing may be lost. In the others each log loses its end independently.
-//! Then no uncommitted record may show, no transaction may hang, and each lost record is reported.
+//! `flush.messages=1`, and nothing may be lost or reported. In the others each log loses its end
+//! independently. Then no uncommitted record may show, no transaction may hang, and each lost record
+//! is reported.
 
 use super::{
     Cluster, HEALING_MS_MAX, PATIENCE_MS, READING_MS_MAX, TRANSACTORS, TROUBLE_MS,
@@ -14,7 +15,7 @@ use crate::{
     clients::{auditor::Auditor, transactor::Transactor},
     faults::Event,
     history::PARTITIONS,
-    invariants::reported_losses::Losable,
+    invariants::{reported_losses::Losable, transactions},
     outcome::Outcome,
     panics,
     peer::Peer,
@@ -101,5 +102,18 @@ fn heal(cluster: &mut Cluster) -> Result<(), String> {
     for _ in 0..until(cluster, READING_MS_MAX, |it| it.world.check_ledger())? {
         cluster.world.count(Event::ReportedLoss);
     }
-    Ok(())
+    check_no_false_report(cluster)
+}
+
+/// A synced topic has lost nothing, so it must have no report either.
+fn check_no_false_report(cluster: &Cluster) -> Result<(), String> {
+    if cluster.world.losable != Losable::Nothing {
+        return Ok(());
+    }
+    let ledger = cluster.checks.newest_image().topic(transactions::TOPIC);
+    let mut partitions = ledger.into_iter().flat_map(|it| &it.partitions);
+    match partitions.find(|it| !it.losses.is_empty()) {
+        Some(reported) => Err(format!("a synced partition reports a loss: {reported:?}")),
+        None => Ok(()),
+    }
 }
