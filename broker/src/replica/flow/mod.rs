@@ -44,6 +44,8 @@ pub(crate) struct Flow {
     flushed: AtomicU64,
     /// Bytes whose writeback has ended since the start.
     written: AtomicU64,
+    /// The syncs of the journal since the start.
+    journal_syncs: AtomicU64,
 }
 
 /// Counts bytes whose answers wait for a sync, until it is dropped.
@@ -69,6 +71,7 @@ impl Flow {
             pacing_began: Notify::new(),
             flushed: AtomicU64::new(0),
             written: AtomicU64::new(0),
+            journal_syncs: AtomicU64::new(0),
         }
     }
 
@@ -149,6 +152,11 @@ impl Flow {
         Syncing { flow, bytes }
     }
 
+    /// The disk has synced entries of the journal.
+    pub(super) fn journal_synced(&self) {
+        self.journal_syncs.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Runs a sync that takes the place of the writeback for `bytes`.
     pub(super) fn sync<T>(&self, bytes: u64, sync: impl FnOnce() -> T) -> T {
         if bytes == 0 {
@@ -208,7 +216,8 @@ impl Flow {
 
     /// A number that grows as long as the disk works.
     pub(super) fn progress(&self) -> u64 {
-        self.flushed_bytes() + self.written.load(Ordering::Relaxed)
+        let bytes = self.flushed_bytes() + self.written.load(Ordering::Relaxed);
+        bytes + self.journal_syncs.load(Ordering::Relaxed)
     }
 
     /// The bytes a second that the disk has written while it had work.

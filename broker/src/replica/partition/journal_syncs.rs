@@ -190,7 +190,10 @@ impl PartitionServices {
         let lacks_space =
             synced.as_ref().is_err_and(LogError::is_no_space) && syncs.journal.has_work();
         match &synced {
-            Ok(()) if has_work => self.metrics.log_flushed(began.elapsed()),
+            Ok(()) if has_work => {
+                self.flow.journal_synced();
+                self.metrics.log_flushed(began.elapsed());
+            }
             Err(error) if has_work && !lacks_space => {
                 tracing::error!(error = %ErrorChain(error), "cannot sync the journal");
             }
