@@ -11,7 +11,7 @@ use odradek_protocol::messages::metadata_log::MetadataLogResponse;
 use odradek_protocol::{ErrorCode, messages::metadata_log::MetadataLogRequest};
 use odradek_quorum::{
     Entry, EntryKind, Member, Membership, MembershipError, QuorumStatus, SnapshotChunk,
-    SnapshotMeta, StateMachine, StateMachineError, recovery::generation,
+    SnapshotMeta, StateMachine, StateMachineError, generation,
 };
 use tokio::sync::watch;
 

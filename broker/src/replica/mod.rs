@@ -14,12 +14,13 @@
 //!   logs.
 //! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
 //! - [`cuts`]: prepares the checkpoint files for truncations.
+//! - [`unrecovered`]: the logs whose recovery the next start must continue.
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //! - [`loss_reports`]: tells the controller which committed records are gone.
 //!
-//! Each module may use those to its right: `manager` -> `apply`, `background`, `replication` ->
+//! Each module may use those to its right: `manager` -> `apply`, `background` -> `replication` ->
 //! `replicas` -> `checkpoints` -> `catalog` -> `partition`. `cargo xtask tidy` checks this.
 
 mod apply;

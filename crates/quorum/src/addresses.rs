@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 use crate::{
     entry::LogId,
-    recovery::generation,
+    generation::generation,
     state_file::{ReplicaKey, Vote},
 };
 

@@ -22,6 +22,7 @@ use crate::{
     addresses::{Addresses, Route},
     config::QuorumConfig,
     entry::LogId,
+    generation::generation,
     health::QuorumHealth,
     lost_entries::LostEntries,
     membership_change::{Change, Changes, lead_alone},
@@ -31,7 +32,6 @@ use crate::{
         Raft,
         network::{Network, Occupant},
     },
-    recovery::generation,
     state_file::ReplicaKey,
     view::{IN_TOUCH_WITHIN, Member, QuorumView},
 };

@@ -47,6 +47,7 @@ mod entry;
 mod error;
 #[cfg(test)]
 mod fault_tests;
+mod generation;
 #[cfg(test)]
 mod golden_tests;
 mod health;
@@ -87,6 +88,7 @@ pub use committed::{Committed, CommittedLog, StoppedError};
 pub use config::{QuorumConfig, Timing};
 pub use entry::{Entry, EntryKind, LogId};
 pub use error::LogError;
+pub use generation::generation;
 pub use health::QuorumHealth;
 pub use log::{ENTRY_BYTES_MAX, QuorumLog, SEGMENT_BYTES};
 pub use membership::{Membership, MembershipError};

@@ -17,8 +17,8 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
-    committed::StoppedError, entry::LogId, memory_log::MemoryLog, patience::Patience,
-    recovery::generation, writer::Write,
+    committed::StoppedError, entry::LogId, generation::generation, memory_log::MemoryLog,
+    patience::Patience, writer::Write,
 };
 
 /// After this time without a leader, nobody is left who could send the lost entries.

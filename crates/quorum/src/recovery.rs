@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use crate::{
     entry::{Entry, EntryKind, LogId},
     error::{IoContext as _, LogError},
+    generation::{EPOCHS_PER_GENERATION, generation},
     log::{QuorumLog, SEGMENT_BYTES},
     membership::Membership,
     message::{Location, PeerMessage, PeerRequest, PeerResponse},
@@ -34,16 +35,8 @@ use crate::{
     transport::{Lane, Transport},
 };
 
-/// Kafka's protocol has 31 bits for the epoch, which leaves room for 127 recoveries.
-const EPOCHS_PER_GENERATION: u64 = 1 << 24;
-
 /// More entries than the survivor can have missed.
 const INDEXES_SKIPPED: u64 = 1 << 32;
-
-/// The number of recoveries before an epoch.
-pub const fn generation(epoch: u64) -> u64 {
-    epoch / EPOCHS_PER_GENERATION
-}
 
 /// The metadata log of a voter, as it was when it was read.
 #[derive(Debug)]

@@ -21,6 +21,7 @@ use crate::{
     discovery::Discovery,
     entry::{Entry, EntryKind, LogId},
     error::LogError,
+    generation::generation,
     health::QuorumHealth,
     log::QuorumLog,
     lost_entries::LostEntries,
@@ -32,7 +33,6 @@ use crate::{
         Raft, Runtime, log_store::LogStore, machine::Machine, network::Network, receive::Receiver,
         settings,
     },
-    recovery::generation,
     room::Room,
     snapshot::Snapshot,
     snapshots::Snapshots,
@@ -195,10 +195,8 @@ pub(crate) async fn start_raft(
         blocking.clone(),
         health.clone(),
     );
-    let (patience, addresses) = (
-        Patience::new(config.timing),
-        Addresses::new(found.memory.last()),
-    );
+    let patience = Patience::new(config.timing);
+    let addresses = Addresses::new(found.memory.last());
     let network = Network::new(transport, config, patience.clone(), addresses.clone());
     let raft = Raft::new(
         config.key,

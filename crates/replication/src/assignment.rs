@@ -1,6 +1,6 @@
 //! The state of a partition in the metadata, for one of its replicas.
 
-use odradek_metadata::{Duty, MetadataImage, loss::Loss};
+use odradek_metadata::{Duty, MetadataImage, log_start::LogStart, loss::Loss};
 use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -9,7 +9,6 @@ use crate::{
     access::{Access, Promotion},
     bucket::InBucket,
     follower::{FollowerIdentity, OtherReplica},
-    state::log_start::CommittedStart,
     trust::Trust,
 };
 
@@ -42,6 +41,24 @@ pub struct Assignment {
     pub access: Access,
     /// `None` unless the topic was a mirror topic.
     pub promotion: Option<Promotion>,
+}
+
+/// See [`LogStart`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct CommittedStart {
+    /// The first offset that is not deleted.
+    pub offset: i64,
+    /// The last leader epoch whose records this concerns.
+    pub leader_epoch: i32,
+}
+
+impl From<&LogStart> for CommittedStart {
+    fn from(start: &LogStart) -> Self {
+        Self {
+            offset: start.offset,
+            leader_epoch: start.leader_epoch,
+        }
+    }
 }
 
 impl Assignment {

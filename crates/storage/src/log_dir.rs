@@ -414,43 +414,6 @@ impl LogDir {
         self.previous_stop
     }
 
-    /// The stop from which the files of one log must recover.
-    pub fn previous_stop_of(&self, partition: &TopicPartition) -> PreviousStop {
-        match self.unrecovered.as_ref().map(|it| it.get(partition)) {
-            None => self.previous_stop.max(PreviousStop::PageCacheLost),
-            Some(Some(Unrecovered::Files(stop))) => self.previous_stop.max(*stop),
-            Some(Some(Unrecovered::Election) | None) => self.previous_stop,
-        }
-    }
-
-    /// Whether a log has lost its page cache since its last complete recovery.
-    pub fn has_lost_page_cache(&self, partition: &TopicPartition) -> bool {
-        let listed = self.unrecovered.as_ref().and_then(|it| it.get(partition));
-        listed == Some(&Unrecovered::Election)
-            || PreviousStop::PageCacheLost <= self.previous_stop_of(partition)
-    }
-
-    /// Replaces the list of the logs whose recovery the next start must continue.
-    pub fn note_unrecovered(&self, logs: &UnrecoveredLogs) -> Result<(), LogDirError> {
-        unrecovered::write(&*self.disk, &self.path, logs)
-    }
-
-    /// Syncs all files of a log that is not open, so that a reboot cannot change it.
-    pub fn sync_partition(&self, partition: &TopicPartition) -> Result<(), LogDirError> {
-        let dir = self.partition_path(partition);
-        let entries = match self.disk.list(&dir) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            entries => entries.map_err(io_error("list", &dir))?,
-        };
-        for entry in entries.iter().filter(|it| it.kind == EntryKind::File) {
-            let path = dir.join(&entry.name);
-            let file = self.disk.open(&path, OpenMode::Read);
-            file.and_then(|it| it.sync_data())
-                .map_err(io_error("sync", &path))?;
-        }
-        self.disk.sync_dir(&dir).map_err(io_error("sync", &dir))
-    }
-
     /// Whether the directory is still online.
     pub fn health(&self) -> &Arc<DirHealth> {
         &self.health

@@ -20,8 +20,8 @@ use odradek_protocol::{
     messages::alter_tier::{ObjectId, Upload},
 };
 use odradek_replication::{
-    ReplicaState, access::Access, assignment::Assignment, bucket::InBucket, log::LogFacts,
-    state::log_start::CommittedStart, state::permits::Eviction, trust::Trust,
+    ReplicaState, access::Access, assignment::Assignment, assignment::CommittedStart,
+    bucket::InBucket, log::LogFacts, state::permits::Eviction, trust::Trust,
 };
 use odradek_storage::{
     config::LogConfig, leader_epoch::EpochEnd, producer_state::ProducerSummary,

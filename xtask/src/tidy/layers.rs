@@ -37,8 +37,9 @@ const LAYERS: &[(&str, &[&str])] = &[
         "broker/src/replica",
         &[
             "manager",
-            "apply background gauges loss_reports replication",
-            "cuts",
+            "apply background gauges loss_reports",
+            "replication",
+            "cuts unrecovered",
             "replicas",
             "checkpoints",
             "catalog deletions",

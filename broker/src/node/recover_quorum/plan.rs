@@ -7,8 +7,8 @@ use odradek_metadata::{MetadataImage, PartitionImage, decide::quorum_recovery::l
 use odradek_protocol::BrokerId;
 
 /// The last line of a plan that is only shown.
-pub(super) const NOTHING_CHANGED: &str = "Nothing has changed. To recover the quorum, stop this node, and repeat this command with \
-     --execute.";
+pub(super) const NOTHING_CHANGED: &str = "Nothing has changed. To recover the quorum, stop this \
+    node, and repeat this command with --execute.";
 
 /// The most partitions that a line names.
 const NAMED_MAX: usize = 20;

@@ -1,7 +1,7 @@
 //! A synced record is of no use without the state of its transaction, the offsets that were
 //! committed with it, and the state of its share groups. So while any topic has `flush.messages=1`,
-//! the topics of that state have it too, unless they have a value of their own. So do the topics for
-//! dead letters, because a share group forgets a record once its letter is written.
+//! the topics of that state have it too, unless they have a value of their own. So do the topics
+//! for dead letters, because a share group forgets a record once its letter is written.
 
 use std::{collections::BTreeSet, sync::Arc};
 

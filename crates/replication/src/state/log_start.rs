@@ -7,25 +7,7 @@ use odradek_metadata::log_start::LogStart;
 use odradek_protocol::LeaderEpoch;
 
 use super::{ReplicaState, Role, permits::LogStartPermit};
-use crate::{Purpose, log::LogFacts};
-
-/// See [`LogStart`].
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub struct CommittedStart {
-    /// The first offset that is not deleted.
-    pub offset: i64,
-    /// The last leader epoch whose records this concerns.
-    pub leader_epoch: i32,
-}
-
-impl From<&LogStart> for CommittedStart {
-    fn from(start: &LogStart) -> Self {
-        Self {
-            offset: start.offset,
-            leader_epoch: start.leader_epoch,
-        }
-    }
-}
+use crate::{Purpose, assignment::CommittedStart, log::LogFacts};
 
 impl ReplicaState {
     /// The start to commit before the records below `offset` are deleted. `None` unless this

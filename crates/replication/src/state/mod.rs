@@ -15,7 +15,7 @@
 //! - [`permits`]: the only way to remove records.
 //! - [`repair`]: the remedy for a damaged log.
 //! - `last_copy`: the records that only the bucket may still have.
-//! - [`log_start`]: the records that are deleted; `missed_purge`: a log that is copied again.
+//! - `log_start`: the records that are deleted; `missed_purge`: a log that is copied again.
 //! - `loss`: the records that the last stop has cost.
 //!
 //! **Invariants:**
@@ -30,7 +30,7 @@ pub mod follow;
 pub mod gate;
 mod last_copy;
 pub mod lead;
-pub mod log_start;
+mod log_start;
 mod loss;
 pub mod mirror;
 mod missed_purge;
@@ -71,7 +71,7 @@ pub struct ReplicaState {
     /// Whether the partition has no other replica.
     is_alone: bool,
     has_unsettled_loss: bool,
-    committed_start: log_start::CommittedStart,
+    committed_start: crate::assignment::CommittedStart,
     in_bucket: InBucket,
     access: Access,
     promotion: Option<Promotion>,

@@ -11,12 +11,12 @@ use odradek_storage::{
 
 use super::{
     follow::{Demand, LeaderOffsets, Unusable},
-    log_start::CommittedStart,
     permits::{Cut, Eviction},
     *,
 };
 use crate::{
     Purpose, Unserved,
+    assignment::CommittedStart,
     follower::{FollowerIdentity, FollowerLog, OtherReplica},
 };
 

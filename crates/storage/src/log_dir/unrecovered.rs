@@ -7,10 +7,10 @@ use std::{collections::BTreeMap, io, path::Path};
 
 use odradek_protocol::TopicPartition;
 
-use super::{LogDirError, PreviousStop, io_error};
+use super::{LogDir, LogDirError, PreviousStop, io_error};
 use crate::{
     checkpoint::{CheckpointError, Checksum, read_offsets, write_offsets},
-    disk::Disk,
+    disk::{Disk, EntryKind, OpenMode},
 };
 
 const FILE_NAME: &str = "unrecovered-logs";
@@ -48,6 +48,45 @@ impl Unrecovered {
     }
 }
 
+impl LogDir {
+    /// The stop from which the files of one log must recover.
+    pub fn previous_stop_of(&self, partition: &TopicPartition) -> PreviousStop {
+        match self.unrecovered.as_ref().map(|it| it.get(partition)) {
+            None => self.previous_stop.max(PreviousStop::PageCacheLost),
+            Some(Some(Unrecovered::Files(stop))) => self.previous_stop.max(*stop),
+            Some(Some(Unrecovered::Election) | None) => self.previous_stop,
+        }
+    }
+
+    /// Whether a log has lost its page cache since its last complete recovery.
+    pub fn has_lost_page_cache(&self, partition: &TopicPartition) -> bool {
+        let listed = self.unrecovered.as_ref().and_then(|it| it.get(partition));
+        listed == Some(&Unrecovered::Election)
+            || PreviousStop::PageCacheLost <= self.previous_stop_of(partition)
+    }
+
+    /// Replaces the list of the logs whose recovery the next start must continue.
+    pub fn note_unrecovered(&self, logs: &UnrecoveredLogs) -> Result<(), LogDirError> {
+        write(&*self.disk, &self.path, logs)
+    }
+
+    /// Syncs all files of a log that is not open, so that a reboot cannot change it.
+    pub fn sync_partition(&self, partition: &TopicPartition) -> Result<(), LogDirError> {
+        let dir = self.partition_path(partition);
+        let entries = match self.disk.list(&dir) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            entries => entries.map_err(io_error("list", &dir))?,
+        };
+        for entry in entries.iter().filter(|it| it.kind == EntryKind::File) {
+            let path = dir.join(&entry.name);
+            let file = self.disk.open(&path, OpenMode::Read);
+            file.and_then(|it| it.sync_data())
+                .map_err(io_error("sync", &path))?;
+        }
+        self.disk.sync_dir(&dir).map_err(io_error("sync", &dir))
+    }
+}
+
 /// `None` if the file is corrupt.
 pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<UnrecoveredLogs>, LogDirError> {
     let codes = match read_offsets(disk, &dir.join(FILE_NAME)) {
@@ -63,11 +102,7 @@ pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<UnrecoveredLogs
 
 /// Replaces the file durably, or removes it. A file that returns after a power loss only causes
 /// a longer check.
-pub(super) fn write(
-    disk: &dyn Disk,
-    dir: &Path,
-    logs: &UnrecoveredLogs,
-) -> Result<(), LogDirError> {
+fn write(disk: &dyn Disk, dir: &Path, logs: &UnrecoveredLogs) -> Result<(), LogDirError> {
     let path = dir.join(FILE_NAME);
     if logs.is_empty() {
         return match disk.remove_file(&path) {

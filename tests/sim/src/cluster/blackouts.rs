@@ -2,8 +2,8 @@
 //!
 //! Only the transactional producers write. In a third of the seeds their topic has
 //! `flush.messages=1`, and nothing may be lost or reported. In the others each log loses its end
-//! independently. Then no uncommitted record may show, no transaction may hang, and each lost record
-//! is reported.
+//! independently. Then no uncommitted record may show, no transaction may hang, and each lost
+//! record is reported.
 
 use super::{
     Cluster, HEALING_MS_MAX, PATIENCE_MS, READING_MS_MAX, TRANSACTORS, TROUBLE_MS,
