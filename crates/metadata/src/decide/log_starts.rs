@@ -3,39 +3,26 @@
 //! **Invariant:** only the present leader moves a start, so each later leader knows it when it is
 //! elected.
 
+use super::partition_edits::PartitionEdits;
 use crate::{
-    features::CONFIRMATIONS,
-    image::{MetadataImage, partition_record},
-    log_start::LogStartChange,
-    records::Record,
+    features::CONFIRMATIONS, image::MetadataImage, log_start::LogStartChange, records::Record,
 };
 
 /// Applies the changes, except those of earlier leaders and of deleted partitions.
 pub fn raise_log_starts(image: &MetadataImage, changes: &[LogStartChange]) -> Vec<Record> {
-    let mut records = Vec::new();
     if image.metadata_version() < CONFIRMATIONS {
-        return records;
+        return Vec::new();
     }
-    let mut image = image.clone();
+    let mut edits = PartitionEdits::of(image);
     for change in changes {
-        let topic = image.topic_by_id(change.topic_id);
-        let Some(present) = topic.and_then(|it| it.partition(change.partition)) else {
-            continue;
-        };
-        if present.leader_epoch.0 != change.start.leader_epoch
-            || present.log_start.covers(&change.start)
-        {
-            continue;
-        }
-        let mut next = present.clone();
-        next.log_start = change.start.clone();
-        next.partition_epoch = present.partition_epoch.next();
-        let record = Record::from(partition_record(change.topic_id, change.partition, &next));
-        let applied = image.apply(record.clone(), image.applied_index);
-        applied.expect("the partition is in the image");
-        records.push(record);
+        edits.edit(change.topic_id, change.partition, |partition| {
+            let is_of_leader = partition.leader_epoch.0 == change.start.leader_epoch;
+            if is_of_leader && !partition.log_start.covers(&change.start) {
+                partition.log_start = change.start.clone();
+            }
+        });
     }
-    records
+    edits.records
 }
 
 #[cfg(test)]

@@ -2,36 +2,27 @@
 //!
 //! **Invariant:** a repeated change does nothing.
 
+use super::partition_edits::PartitionEdits;
 use crate::{
     features::DURABILITY,
-    image::{MetadataImage, partition_record},
+    image::MetadataImage,
     loss::{self, Loss, LossChange, Step},
     records::Record,
 };
 
 /// Applies the changes, except for deleted partitions.
 pub fn change_losses(image: &MetadataImage, changes: &[LossChange]) -> Vec<Record> {
-    let (mut image, mut records) = (image.clone(), Vec::new());
     if image.metadata_version() < DURABILITY {
-        return records;
+        return Vec::new();
     }
+    let mut edits = PartitionEdits::of(image);
     for change in changes {
-        let topic = image.topic_by_id(change.topic_id);
-        let Some(present) = topic.and_then(|it| it.partition(change.partition)) else {
-            continue;
-        };
-        let mut next = present.clone();
-        apply(&mut next.losses, change.step, &change.loss);
-        loss::keep_few(&mut next.losses);
-        if next != *present {
-            next.partition_epoch = present.partition_epoch.next();
-            let record = Record::from(partition_record(change.topic_id, change.partition, &next));
-            let applied = image.apply(record.clone(), image.applied_index);
-            applied.expect("the partition is in the image");
-            records.push(record);
-        }
+        edits.edit(change.topic_id, change.partition, |partition| {
+            apply(&mut partition.losses, change.step, &change.loss);
+            loss::keep_few(&mut partition.losses);
+        });
     }
-    records
+    edits.records
 }
 
 fn apply(losses: &mut Vec<Loss>, step: Step, told: &Loss) {

@@ -62,6 +62,7 @@ pub mod log_comparison;
 pub mod log_starts;
 pub mod losses;
 pub mod mirror;
+mod partition_edits;
 mod placement;
 pub mod policy_rules;
 pub mod producer_ids;
