@@ -328,8 +328,8 @@ impl Group<'_> {
     ///
     /// If the log was never flushed, the epoch is saved at once. This also makes the name of the
     /// first segment durable. Without that, a crash could leave only a later segment, which would
-    /// look like a log whose beginning was deleted. In all other cases the next flush saves the
-    /// epoch, and no append waits for it.
+    /// look like a log whose beginning was deleted. And a log without that file has never had a
+    /// record. In all other cases the next flush saves the epoch, and no append waits for it.
     fn enter_epoch(&mut self, epoch: LeaderEpoch, start_offset: i64) -> Result<(), AppendError> {
         let state = Arc::clone(&self.log.state);
         if !state.begins_epoch(epoch, start_offset) {
@@ -347,6 +347,7 @@ impl Group<'_> {
             true
         };
         let saved = state.change_epochs(&mut state.flushing.lock(), enter);
+        let saved = saved.and_then(|()| state.sync_own_name());
         saved.map_err(|error| self.fail(error))
     }
 

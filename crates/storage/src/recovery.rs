@@ -58,6 +58,7 @@ use crate::{
 
 /// The work that was done to open a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub struct Recovery {
     /// Bytes of batches that were read and verified.
     pub bytes_scanned: u64,
@@ -77,6 +78,8 @@ pub struct Recovery {
     pub missing_from: Option<i64>,
     /// The last process synced each append before it was acknowledged.
     pub was_synced: bool,
+    /// The power has failed before the first record of a log that syncs each append.
+    pub was_unused: bool,
     /// The last stop does not explain the bytes that were cut off, so they may be acknowledged.
     pub has_cut_records: bool,
     /// An index of aborted transactions was damaged, and the log was read in its place.

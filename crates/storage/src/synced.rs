@@ -8,9 +8,10 @@
 use std::{io::ErrorKind, path::PathBuf, sync::atomic::Ordering};
 
 use crate::{
-    disk::{read_file, replace_file},
+    disk::{exists, read_file, replace_file},
     error::{IoError, LogError, OpenError},
     journal::{Mark, of_log::JournaledLog},
+    leader_epoch,
     log::Log,
     log_dir::PreviousStop,
     read::LogView,
@@ -36,7 +37,12 @@ impl Log {
     ) -> Result<(), OpenError> {
         let path = self.mark_path();
         let mark = match read_file(self.state.disk(), &path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                recovery.was_unused = self.config.syncs_each_append()
+                    && previous_stop == PreviousStop::PageCacheLost
+                    && !self.may_have_had_records()?;
+                return Ok(());
+            }
             read => Mark::decode(&read.map_err(IoError::on("read", &path))?),
         };
         let replayed = mark.map(|it| self.replay_journal(it, now_ms)).transpose()?;
@@ -72,6 +78,14 @@ impl Log {
             Err(LogError::Io(error)) => Err(error.into()),
             _ => Ok(()),
         }
+    }
+
+    /// The directory and the file with the leader epochs are durable before the first record.
+    fn may_have_had_records(&self) -> Result<bool, IoError> {
+        let epochs = self.state.dir().join(leader_epoch::FILE_NAME);
+        let has_epochs =
+            exists(self.state.disk(), &epochs).map_err(IoError::on("find", &epochs))?;
+        Ok(has_epochs || 0 < self.view().log_end_offset())
     }
 
     /// Creates the file, if the config syncs each append. Call this only for a replica that has all
@@ -164,6 +178,22 @@ mod tests {
             assert!(0 < recovery.bytes_truncated);
             assert_eq!(recovery.has_cut_records, has_cut_records);
         }
+    }
+
+    #[test]
+    fn a_log_that_has_lost_all_records_is_not_taken_for_a_new_one() {
+        let place = Place::new(LogConfig {
+            flush_messages: 1,
+            ..LogConfig::default()
+        });
+        let was_unused = || {
+            let opened = place.try_open(PreviousStop::PageCacheLost, 0);
+            opened.unwrap().1.was_unused
+        };
+        assert!(was_unused() && was_unused());
+        fill_to(&mut place.open(), 3, 10);
+        std::fs::write(place.file(&place.file_names(".log")[0]), []).unwrap();
+        assert!(!was_unused() && !was_unused());
     }
 
     #[test]

@@ -89,7 +89,7 @@ fn previous_stop(replicas: &Replicas, log: &LogToOpen) -> PreviousStop {
 
 /// Tells the replica whether the last stop may have cost it the end of its log.
 fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, recovery: &Recovery) {
-    if recovery.was_synced {
+    if recovery.was_synced || recovery.was_unused && log.stored.high_watermark == 0 {
         partition.update(ReplicaState::found_synced);
     }
     let is_alone = log.assignment.others.is_empty();

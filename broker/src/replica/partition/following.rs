@@ -190,6 +190,7 @@ impl Partition {
             now_ms,
         };
         let requests = [AppendRequest::new(records)];
+        self.mark_synced_in(log);
         let mut outcome = log.append_group(&requests, context);
         self.note_appended(&requests, &mut outcome);
         if self.note_unsynced() {

@@ -20,7 +20,10 @@ use odradek_storage::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, wakeups::Wake};
+use super::{
+    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, guarded_log::GuardedLog,
+    wakeups::Wake,
+};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::flow::{Syncing, Writer, WriterKind},
@@ -180,11 +183,20 @@ impl Partition {
     /// Notes on the disk that a power loss costs this replica no committed record. Without that
     /// note, an election waits for all replicas.
     pub(super) fn mark_synced(&self) {
-        if let Some(mut log) = self.lock_log().filter(|_| self.lacks_synced_mark())
+        if let Some(mut log) = self.lock_log() {
+            self.mark_synced_in(&mut log);
+        }
+    }
+
+    /// Each append calls this first, because the work in the background may come too late.
+    pub(super) fn mark_synced_in(&self, log: &mut GuardedLog) {
+        if log.config().syncs_each_append()
+            && self.lacks_synced_mark()
             && let Err(error) = log.mark_synced(self.services.clock.now_ms())
+            && let Some(left_out) = self.services.file_errors.permit()
         {
             let (partition, error) = (&self.identity, ErrorChain(&error));
-            tracing::warn!(%partition, %error, "cannot note that each append is synced");
+            tracing::warn!(%partition, %error, "cannot note that each append is synced{left_out}");
         }
     }
 

@@ -293,6 +293,7 @@ impl Partition {
             leader_epoch: epoch,
             now_ms,
         };
+        self.mark_synced_in(log);
         let mut outcome = log.append_group(requests, context);
         self.note_appended(requests, &mut outcome);
         self.note_unsynced();
