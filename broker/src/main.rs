@@ -12,7 +12,7 @@ use odradek_broker::{
     broker::{Broker, End},
     config::{self, Config, Loaded, Surroundings},
     format::{self, FormatOptions},
-    recover_quorum::recover_quorum,
+    recover_quorum::{Timing, recover_quorum},
     start_error::StartError,
     telemetry::{logging, probe},
 };
@@ -69,6 +69,10 @@ enum Command {
         /// Carries the plan out. The node must be stopped.
         #[arg(long)]
         execute: bool,
+        /// Lets the next start of the node carry the plan out, if it comes within ten minutes. The
+        /// node may be running, as in a container.
+        #[arg(long, conflicts_with = "execute")]
+        at_next_start: bool,
     },
     /// Prints the cluster id, the node id and the directory id of the data folder.
     Info {
@@ -190,9 +194,18 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
             let done = done.map_err(|error| masked(&config, &error.into()))?;
             println!("{}", config.settings.mask().apply(&done));
         }
-        Command::RecoverQuorum { config, execute } => {
+        Command::RecoverQuorum {
+            config,
+            execute,
+            at_next_start,
+        } => {
+            let timing = match (execute, at_next_start) {
+                (true, _) => Timing::Now,
+                (_, true) => Timing::AtNextStart,
+                _ => Timing::Never,
+            };
             let config = load(config)?.config;
-            let plan = recover_quorum(&config, execute);
+            let plan = recover_quorum(&config, timing);
             let plan = plan.map_err(|error| masked(&config, &error.into()))?;
             println!("{}", config.settings.mask().apply(&plan));
         }

@@ -159,6 +159,13 @@ impl SimulatedMachine {
         let options = FormatOptions::of_quorum(cluster_id, voters);
         format::format_on(&self.into(), config, options)
     }
+
+    /// Asks the next start on this machine to recover the quorum.
+    pub fn request_quorum_recovery(self, config: &Config) -> io::Result<()> {
+        let machine = Machine::from(self);
+        let folder = &config.storage.directory;
+        crate::node::recover_quorum::request::write(&*machine.disk, folder, machine.clock.now_ms())
+    }
 }
 
 impl From<SimulatedMachine> for Machine {
@@ -373,6 +380,13 @@ impl SimulatedBroker {
         let quorum = self.node.services.metadata.health();
         let offline = self.node.dir.health().offline();
         offline.or_else(|| quorum.failure()).map(str::to_owned)
+    }
+
+    /// Whether the quorum was recovered without this node, which must therefore restart.
+    pub fn is_superseded(&self) -> bool {
+        let superseded = pin!(self.node.services.metadata.health().superseded());
+        let mut context = Context::from_waker(Waker::noop());
+        superseded.poll(&mut context).is_ready()
     }
 
     /// The age of the backup as `/v1/broker` reports it.

@@ -106,6 +106,8 @@ impl Node {
         registry: &mut Registry,
         audit: AuditLog,
     ) -> Result<Self, StartError> {
+        let recovered = Box::pin(recover_quorum::if_requested(machine, config)).await;
+        recovered.map_err(StartError::state("recover the quorum"))?;
         let dir = Arc::new(open_directory(config, machine)?);
         let dialler = dialler(config, machine, &dir)?;
         let (mut joins_later, mut static_quorum, mut known_voters) = (false, None, None);

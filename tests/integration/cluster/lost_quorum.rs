@@ -85,6 +85,28 @@ async fn one_disk_of_three_brings_back_the_cluster_with_its_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_request_for_the_next_start_is_dropped_if_the_quorum_is_back_by_then() {
+    let mut cluster = Cluster::start();
+    let request = cluster.broker(1).log_dir().join("recover-quorum");
+    for is_back in [true, false] {
+        for node in [2, 3] {
+            cluster.broker_mut(node).kill();
+        }
+        let (is_done, said) = recover(cluster.broker(1), &cluster, &["--at-next-start"]);
+        assert!(is_done && request.exists(), "{said}");
+        if is_back {
+            for node in [2, 3] {
+                cluster.broker_mut(node).start_again();
+            }
+        }
+        cluster.broker_mut(1).kill();
+        cluster.broker_mut(1).start_again();
+        let old_log = cluster.broker(1).log_dir().join("__quorum.old1");
+        assert_eq!((request.exists(), old_log.exists()), (false, !is_back));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn old_controllers_that_return_join_the_survivor_and_keep_their_records() {
     let mut cluster = Cluster::start();
     cluster.create_topic("t").await;

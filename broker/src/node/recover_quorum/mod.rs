@@ -2,8 +2,10 @@
 //!
 //! - this file: reads the survivor, asks the other controllers, and replaces the metadata log.
 //! - `plan`: tells the user what that will cost.
+//! - [`request`]: leaves the work to the next start.
 
 mod plan;
+pub(crate) mod request;
 
 use std::{io, path::Path, sync::Arc};
 
@@ -20,9 +22,10 @@ use odradek_storage::{
     log_dir::{IDENTITY_FILE, LOCK_FILE},
 };
 
-use self::plan::Plan;
+use self::{plan::Plan, request::Request};
 use super::{dialler_as, start_error::StartError, voter_addresses};
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     machine::Machine,
     metadata::{self, publisher::replay},
     peer::{identity::PeerIdentity, quorum_transport::QuorumTransport},
@@ -61,27 +64,59 @@ pub enum RecoveryError {
     /// The other controllers cannot be asked.
     #[error(transparent)]
     Connect(#[from] StartError),
-    /// The operating system refuses a lock or a thread.
+    /// The operating system refuses a lock, a thread or a file.
     #[error("prepare the recovery")]
     System(#[from] io::Error),
 }
 
-/// Returns the plan for the user. With `execute`, it also carries the plan out.
-pub fn recover_quorum(config: &Config, execute: bool) -> Result<String, RecoveryError> {
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    let runtime = runtime.enable_all().build()?;
-    runtime.block_on(recover_on(&Machine::real(), config, execute))
+/// When a recovery takes place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Timing {
+    /// The plan is only shown.
+    Never,
+    /// The node must be stopped.
+    Now,
+    /// The node may be running. Its next start checks the plan again.
+    AtNextStart,
 }
 
-pub(crate) async fn recover_on(
+/// Returns the plan for the user, and carries it out as `timing` says.
+pub fn recover_quorum(config: &Config, timing: Timing) -> Result<String, RecoveryError> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build()?;
+    runtime.block_on(recover_on(&Machine::real(), config, timing))
+}
+
+/// Recovers the quorum during a start, if there is a [`request`] and the quorum is still lost.
+pub(super) async fn if_requested(machine: &Machine, config: &Config) -> Result<(), RecoveryError> {
+    let disk = &*machine.disk;
+    let folder = &config.storage.directory;
+    match request::read(disk, folder, machine.clock.now_ms())? {
+        None => return Ok(()),
+        Some(Request::Expired) => {
+            tracing::warn!("the quorum is not recovered: the request for that has expired");
+        }
+        Some(Request::Valid) => match recover_on(machine, config, Timing::Now).await {
+            Ok(plan) => plan.lines().for_each(|line| tracing::warn!("{line}")),
+            Err(error @ (RecoveryError::Refused(_) | RecoveryError::NoController)) => {
+                let error = ErrorChain(&error);
+                tracing::warn!(%error, "the quorum is not recovered, despite the request");
+            }
+            Err(error) => return Err(error),
+        },
+    }
+    Ok(request::remove(disk, folder)?)
+}
+
+async fn recover_on(
     machine: &Machine,
     config: &Config,
-    execute: bool,
+    timing: Timing,
 ) -> Result<String, RecoveryError> {
     let (disk, folder) = (&machine.disk, &config.storage.directory);
     let shown = || folder.display().to_string();
     let me = identity(machine, config, folder)?;
-    let lock = execute.then(|| disk.lock(&folder.join(LOCK_FILE)));
+    let lock = (timing == Timing::Now).then(|| disk.lock(&folder.join(LOCK_FILE)));
     let lock = lock.transpose()?;
     if matches!(lock, Some(None)) {
         return Err(RecoveryError::Running(shown()));
@@ -106,11 +141,18 @@ pub(crate) async fn recover_on(
         modified_ms: survivor.modified_ms,
         now_ms: machine.clock.now_ms(),
     };
-    if !execute {
-        return Ok(format!("{plan}\n{}", plan::NOTHING_CHANGED));
-    }
-    let kept = survivor.take_over(disk, &log, recovered_snapshot(&image)?)?;
-    Ok(format!("{plan}\n{}", plan.next_steps(&kept)))
+    let ending = match timing {
+        Timing::Never => plan::NOTHING_CHANGED.to_owned(),
+        Timing::AtNextStart => {
+            request::write(&**disk, folder, plan.now_ms)?;
+            plan::requested(request::LIFETIME)
+        }
+        Timing::Now => {
+            let kept = survivor.take_over(disk, &log, recovered_snapshot(&image)?)?;
+            plan.next_steps(&kept)
+        }
+    };
+    Ok(format!("{plan}\n{ending}"))
 }
 
 fn identity(

@@ -1,6 +1,6 @@
 //! Describes a recovery of the quorum to the person who decides on it. Pure.
 
-use std::{fmt, path::Path};
+use std::{fmt, path::Path, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use odradek_metadata::{MetadataImage, PartitionImage, decide::quorum_recovery::last_complete};
@@ -9,6 +9,12 @@ use odradek_protocol::BrokerId;
 /// The last line of a plan that is only shown.
 pub(super) const NOTHING_CHANGED: &str = "Nothing has changed. To recover the quorum, stop this \
     node, and repeat this command with --execute.";
+
+/// The last line of a plan that the next start carries out, if it comes within `lifetime`.
+pub(super) fn requested(lifetime: Duration) -> String {
+    let minutes = lifetime.as_secs() / 60;
+    format!("This node will recover the quorum if it restarts within {minutes} minutes.")
+}
 
 /// The most partitions that a line names.
 const NAMED_MAX: usize = 20;
@@ -29,7 +35,7 @@ impl Plan<'_> {
     pub(super) fn next_steps(&self, kept: &Path) -> String {
         format!(
             "Node {} is now the only voter. Its old metadata log is in {}.\n\
-             Start this node. Then format the new disks with --no-initial-controllers, start their \
+             Once it runs, format the new disks with --no-initial-controllers, start their \
              nodes, and give them their votes with kafka-metadata-quorum.sh add-controller.",
             self.survivor,
             kept.display()
