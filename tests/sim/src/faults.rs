@@ -272,6 +272,8 @@ pub(crate) enum AccidentKind {
     FlippedFile,
     /// A bit changes in a metadata log.
     FlippedMetadata,
+    /// Most voters are lost, and a person recovers the quorum on the survivor.
+    LostQuorum,
 }
 
 impl AccidentKind {
@@ -286,6 +288,7 @@ impl AccidentKind {
             Self::FlippedBit => "flipped bits in partitions",
             Self::FlippedFile => "flipped bits in derived files",
             Self::FlippedMetadata => "flipped bits in metadata logs",
+            Self::LostQuorum => "recoveries of a lost quorum",
         }
     }
 }

@@ -283,6 +283,12 @@ impl Host {
         formatted.expect("the disk is new and well");
     }
 
+    /// Asks the next start to make this node the only voter.
+    pub(crate) fn request_quorum_recovery(&mut self, now_ms: u64) {
+        let requested = self.machine(now_ms).request_quorum_recovery(&self.config);
+        requested.expect("the disk is well");
+    }
+
     /// Connects to a port; `stream` is the broker's end.
     pub(crate) fn connect(&self, port: Port, stream: DuplexStream) -> Answer {
         let process = match &self.life {

@@ -97,7 +97,7 @@ pub(crate) struct World {
     /// A removal was requested and is not cancelled, so a broker may lose its vote.
     pub(crate) is_removing: bool,
     /// The hosts whose removal was ever requested.
-    once_removed: BTreeSet<usize>,
+    pub(crate) once_removed: BTreeSet<usize>,
     /// How many voters the last active controller had.
     pub(crate) voters: usize,
     /// Earlier hosts do not have the controller role.

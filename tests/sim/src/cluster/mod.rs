@@ -24,7 +24,7 @@ mod trouble;
 use std::sync::Arc;
 
 use crate::{
-    clients::{World, archivist::Archivist, operator::LostDisk, reader::Reader},
+    clients::{World, archivist::Archivist, reader::Reader},
     clock,
     faults::{AccidentKind, Event},
     history::{History, PARTITIONS},
@@ -334,7 +334,7 @@ impl Cluster {
     fn go_on(&mut self) -> Result<(), String> {
         let now_ms = self.world.now_ms;
         match self.stage {
-            Stage::Trouble if now_ms < TROUBLE_MS => {
+            Stage::Trouble if now_ms < TROUBLE_MS || self.accidents.is_unfinished() => {
                 let (accidents, mut scene) = self.scene();
                 let accident = accidents.go_on(&mut scene)?;
                 let (world, trace) = (&mut self.world, &mut self.trace);
@@ -357,7 +357,7 @@ impl Cluster {
             }
             Stage::Healing { until_ms, is_whole } => {
                 if now_ms.is_multiple_of(PERSON_INTERVAL_MS) {
-                    self.look_for_removed_voter();
+                    self.scene().1.look_for_removed_voter();
                 }
                 let missing = self.checks.missing(&self.hosts);
                 let missing = missing.or_else(|| self.trouble.unfinished());
@@ -431,18 +431,6 @@ impl Cluster {
         (&mut self.accidents, scene)
     }
 
-    /// Finds a broker that has lost its vote, which a person must give back.
-    fn look_for_removed_voter(&mut self) {
-        let world = &mut self.world;
-        if world.lost_disk.is_none()
-            && let Some(removed) = LostDisk::of_removed(&self.hosts, world)
-        {
-            world.lost_disk = Some(removed);
-            // Only a new process registers again.
-            self.hosts[removed.host].disk().stop_after(0);
-        }
-    }
-
     fn read_everything(&mut self) {
         let now_ms = self.world.now_ms;
         self.trace.note(now_ms, || "reading everything".to_owned());
@@ -486,6 +474,13 @@ impl Cluster {
         error_lines::check(&errors, self.hosts[host].had_bad_disk())
             .map_err(|problem| format!("{name} {problem}"))?;
         match news {
+            News::Nothing
+                if self.hosts[host]
+                    .broker()
+                    .is_some_and(|it| it.is_superseded()) =>
+            {
+                self.hosts[host].stop();
+            }
             News::Nothing => {}
             News::Started => {
                 self.trace.note(now_ms, || format!("{name} started"));
@@ -510,8 +505,11 @@ impl Cluster {
             {
                 self.hosts[host].disk().release_locks();
             }
-            // A late UnregisterBroker has removed the new broker, which now starts again.
-            News::StartFailed(reason) if reason.contains("source: Unregistered") => {
+            // A late UnregisterBroker has removed the new broker, or the quorum was recovered
+            // without it. It starts again.
+            News::StartFailed(reason)
+                if reason.contains("source: Unregistered") || reason.contains("Superseded") =>
+            {
                 self.hosts[host].disk().release_locks();
             }
             News::StartFailed(_) if self.hosts[host].had_failing_disk() => {

@@ -1,5 +1,6 @@
 //! The accidents of ordinary operation: old volumes, copies, long absences, wrong clocks, new
-//! addresses and flipped bits. One accident happens at a time, and each kind has its own file.
+//! addresses, flipped bits and a lost quorum. One accident happens at a time, and each kind has its
+//! own file.
 //!
 //! **Invariant:** an accident destroys records only while another replica has them. So no invariant
 //! of the cluster has an exception for an accident, except that of the topic with unclean
@@ -12,13 +13,14 @@ mod flipped_bit;
 mod flipped_file;
 mod flipped_metadata;
 mod long_absence;
+mod lost_quorum;
 mod restored_leader;
 mod restored_volume;
 mod scene;
 
 use std::fmt::Debug;
 
-use super::TROUBLE_MS;
+use super::{HEALING_MS_MAX, TROUBLE_MS};
 use crate::faults::{AccidentKind, Event};
 use changed_address::ChangedAddress;
 use clock_jump::ClockJump;
@@ -27,6 +29,7 @@ use flipped_bit::FlippedBit;
 use flipped_file::FlippedFile;
 use flipped_metadata::FlippedMetadata;
 use long_absence::LongAbsence;
+use lost_quorum::LostQuorum;
 use restored_leader::RestoredLeader;
 use restored_volume::RestoredVolume;
 pub(super) use scene::Scene;
@@ -38,6 +41,11 @@ const LAST_BEGIN_MS: u64 = TROUBLE_MS - 3_000;
 trait Accident: Debug {
     /// Called each millisecond. Fails if the cluster reacts wrongly.
     fn go_on(&mut self, scene: &mut Scene<'_>) -> Result<Progress, String>;
+
+    /// Whether the cluster cannot heal yet. The time for faults lasts that much longer.
+    fn is_unfinished(&self) -> bool {
+        false
+    }
 
     /// Ends the accident at once, because the time for faults is over.
     fn end(&mut self, _scene: &mut Scene<'_>) {}
@@ -87,6 +95,9 @@ impl Accidents {
         let Some(accident) = &mut self.current else {
             return Ok(Progress::Over);
         };
+        if TROUBLE_MS + HEALING_MS_MAX < now_ms {
+            return Err(format!("this accident does not end: {accident:?}"));
+        }
         let progress = accident.go_on(scene)?;
         if progress == Progress::Over {
             scene.note(|| "the accident is over".to_owned());
@@ -94,6 +105,11 @@ impl Accidents {
             self.next_ms = now_ms + scene.world.random.u64(500..6000);
         }
         Ok(progress)
+    }
+
+    /// Whether the current accident must go on, even if the time for faults is over.
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.current.as_ref().is_some_and(|it| it.is_unfinished())
     }
 
     /// Ends the current accident.
@@ -122,6 +138,7 @@ fn begin(kind: AccidentKind, scene: &mut Scene<'_>) -> Option<Box<dyn Accident>>
         AccidentKind::RestoredLeader => Box::new(RestoredLeader::begin(scene)?),
         AccidentKind::FlippedFile => Box::new(FlippedFile::begin(scene)),
         AccidentKind::FlippedMetadata => Box::new(FlippedMetadata::default()),
+        AccidentKind::LostQuorum => Box::new(LostQuorum::default()),
     })
 }
 

@@ -4,7 +4,7 @@ use odradek_protocol::BrokerId;
 
 use super::Progress;
 use crate::{
-    clients::World,
+    clients::{World, operator::LostDisk},
     cluster::{checks::Checks, settings::Settings, trouble::Trouble},
     host::Host,
     network::Network,
@@ -65,6 +65,17 @@ impl Scene<'_> {
             Progress::Over
         } else {
             Progress::Alone
+        }
+    }
+
+    /// Finds a broker that has lost its vote, which a person must give back.
+    pub(in crate::cluster) fn look_for_removed_voter(&mut self) {
+        if self.world.lost_disk.is_none()
+            && let Some(removed) = LostDisk::of_removed(self.hosts, self.world)
+        {
+            self.world.lost_disk = Some(removed);
+            // Only a new process registers again.
+            self.hosts[removed.host].disk().stop_after(0);
         }
     }
 
