@@ -22,8 +22,8 @@ use crate::{
     cli,
     librdkafka::client::{create_topic, producer, send_all, topic_id, values, watermarks},
     queues::{
-        GROUP, STATE_TOPIC, coordinator, initialize,
-        member::{ACCEPT, Member},
+        GROUP, STATE_TOPIC, allow_dead_letters, configure_group, coordinator, initialize,
+        member::{ACCEPT, Member, REJECT},
     },
     raw::wire::Wire,
 };
@@ -102,6 +102,8 @@ async fn metadata_changes_and_group_offsets_survive_a_power_loss() {
         "consumer-groups --delete-offsets --group g --topic other",
         "topics --delete --topic gone",
         "configs --alter --topic other --add-config retention.bytes=123456",
+        "configs --alter --user ann --add-config SCRAM-SHA-256=[password=secret]",
+        "configs --alter --user ann --add-config producer_byte_rate=654321",
     ] {
         run(site.cluster.broker(1), command, "");
     }
@@ -114,6 +116,11 @@ async fn metadata_changes_and_group_offsets_survive_a_power_loss() {
     assert_eq!(offsets, [(TopicPartition::new("t", 0), 7)]);
     let topics = run(site.cluster.broker(1), "topics --describe", "");
     assert!(topics.contains("retention.bytes=123456") && !topics.contains("gone"));
+    let user = run(site.cluster.broker(1), "configs --describe --user ann", "");
+    assert!(
+        user.contains("SCRAM-SHA-256") && user.contains("654321"),
+        "{user}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -137,6 +144,50 @@ async fn a_share_group_of_a_synced_topic_neither_skips_nor_repeats_records() {
     let leader = site.cluster.leader("t").await;
     let taken = Member::new(site.cluster.broker(leader), id, "bob").take();
     assert_eq!(taken[0].0, 4..10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_letter_survives_a_power_loss_without_a_config_of_its_own() {
+    let mut site = Site::start(SYNCED).await;
+    site.cluster.create_topic("dlq.jobs").await;
+    allow_dead_letters(site.cluster.broker(1), "dlq.jobs");
+    let of_group = [
+        ("errors.deadletterqueue.topic.name", "dlq.jobs"),
+        ("errors.deadletterqueue.copy.record.enable", "true"),
+    ];
+    configure_group(site.cluster.broker(1), &of_group);
+    let id = topic_id(&mut Wire::connect(site.cluster.broker(1)), "t");
+    let keeper = coordinator(site.cluster.broker(1), id);
+    initialize(site.cluster.broker(keeper), GROUP, id, 0);
+    site.write("job", 1).await;
+    let leader = site.cluster.leader("t").await;
+    let mut ann = Member::new(site.cluster.broker(leader), id, "ann");
+    assert_eq!(ann.take(), [(0..1, 1)]);
+    ann.tell(0..1, REJECT);
+    wait::until("the dead letter", || {
+        (committed(&site.cluster, "dlq.jobs") == ["job-0"]).then_some(())
+    });
+    site.cut(&NODES, None).await;
+    site.cluster
+        .wait_for("dlq.jobs", |it| it.isr.len() == 3)
+        .await;
+    assert_eq!(committed(&site.cluster, "dlq.jobs")[0], "job-0");
+    assert_eq!(reported_topics(site.cluster.broker(1)), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_acl_survives_a_power_loss() {
+    let mut site = Site::start(&[]).await;
+    for broker in &mut site.cluster.brokers {
+        let class = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+        broker.set("authorizer.class.name", class);
+        broker.set("super.users", "User:ANONYMOUS");
+    }
+    site.restart().await;
+    let add = "acls --add --deny-principal User:eve --operation Read --topic t";
+    run(site.cluster.broker(1), add, "");
+    site.cut(&NODES, None).await;
+    assert!(run(site.cluster.broker(2), "acls --list", "").contains("User:eve"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
