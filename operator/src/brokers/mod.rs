@@ -356,6 +356,13 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         bootstrap: &str,
     ) -> impl Future<Output = Result<BTreeMap<String, i16>, Error>> + Send;
 
+    /// The fewest replicas that a partition of this topic has. `None` if there is no such topic.
+    fn replication_factor(
+        &self,
+        bootstrap: &str,
+        topic: &str,
+    ) -> impl Future<Output = Result<Option<usize>, Error>> + Send;
+
     /// Whether a broker can replicate through a bucket, once its features are finalized.
     fn supports_relay(&self, bootstrap: &str) -> impl Future<Output = Result<bool, Error>> + Send;
 

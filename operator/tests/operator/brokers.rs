@@ -581,6 +581,12 @@ impl Brokers for MemoryBrokers {
         Ok(self.newer_features.lock().clone())
     }
 
+    async fn replication_factor(&self, _: &str, topic: &str) -> Result<Option<usize>, Error> {
+        let existing = self.existing.lock();
+        let partitions = existing.partitions().filter(|(at, _)| at.topic == topic);
+        Ok(partitions.map(|(_, it)| it.replicas.len()).min())
+    }
+
     async fn supports_relay(&self, _: &str) -> Result<bool, Error> {
         Ok(!*self.lack_relay.lock())
     }

@@ -311,6 +311,27 @@ async fn consumer_offsets_grow_with_the_cluster_unless_the_config_has_a_factor()
 }
 
 #[tokio::test]
+async fn consumer_offsets_that_have_stayed_at_one_replica_get_a_warning() {
+    const TOPIC: &str = "__consumer_offsets";
+    let world = World::new(json!({})).await;
+    for (replicas, reason) in [
+        (vec![0], "OffsetsNotReplicated"),
+        (vec![0, 1], "NoWarnings"),
+    ] {
+        let topic = Topic {
+            name: TOPIC.into(),
+            id: Uuid::from_u128(2),
+            internal: true,
+            partitions: partitions(vec![replicas; 2], 0),
+        };
+        let existing = &world.brokers.existing;
+        existing.lock().topics.insert(TOPIC.to_owned(), topic);
+        world.reconcile().await;
+        assert_eq!(world.reason("Warning"), reason);
+    }
+}
+
+#[tokio::test]
 async fn only_the_second_of_two_brokers_restarts_to_become_a_controller() {
     let (world, _) = grow_from_two(None).await;
     let mut evictions = world.server.take_writes();

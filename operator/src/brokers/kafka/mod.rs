@@ -403,6 +403,18 @@ impl Brokers for KafkaBrokers {
         Ok(newer.map(|(name, it)| (name, it.supported_max)).collect())
     }
 
+    async fn replication_factor(
+        &self,
+        bootstrap: &str,
+        topic: &str,
+    ) -> Result<Option<usize>, Error> {
+        let admin = self.admin(bootstrap)?;
+        let described = admin.describe_topics(&[topic.to_owned()]).await?;
+        let topics = described.into_iter().filter_map(|(_, it)| it.ok());
+        let partitions = topics.flat_map(|it| it.partitions.into_values());
+        Ok(partitions.map(|it| it.replicas.len()).min())
+    }
+
     async fn supports_relay(&self, bootstrap: &str) -> Result<bool, Error> {
         const RELAY_LEVEL: i16 = 31;
         let features = self.admin(bootstrap)?.describe_features().await?.features;

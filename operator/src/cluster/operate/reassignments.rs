@@ -34,7 +34,7 @@ pub(super) const UNANSWERED: &str = "BrokersUnreachable";
 
 /// The brokers extend internal topics up to their configured replication factor. For this topic,
 /// that factor is from the cluster's first size, and a change of it would restart every broker.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 const OFFSETS_REPLICAS: usize = 3;
 
 /// An activity whose request to the brokers has failed. If that lasts, the cluster stalls.
@@ -57,7 +57,7 @@ pub(crate) struct Outlook {
 
 /// The fewest replicas that `__consumer_offsets` should have on this number of brokers. A factor in
 /// `spec.config` is the user's choice.
-pub(super) fn offsets_replicas(config: &BTreeMap<String, Scalar>, brokers: usize) -> usize {
+pub(crate) fn offsets_replicas(config: &BTreeMap<String, Scalar>, brokers: usize) -> usize {
     if config.contains_key("offsets.topic.replication.factor") {
         return 1;
     }

@@ -3,6 +3,7 @@
 //! - `rebalance`: the phases of a rebalance; `proposal`: whether one is worthwhile
 //! - `execution`, `progress`: carry out its plan
 //! - `growth`, `expansion`: expand volumes before they are full
+//! - `offsets`: warns of committed offsets without a second replica
 //!
 //! Invariant: this stage has no obstacles and no activity. The cluster stays `Ready`, so a
 //! deployment tool does not wait for work that it has not asked for.
@@ -10,6 +11,7 @@
 mod execution;
 mod expansion;
 mod growth;
+mod offsets;
 mod progress;
 mod proposal;
 mod rebalance;
@@ -37,7 +39,7 @@ const WATCHING: Duration = Duration::from_secs(30);
 pub struct Upkeep {
     /// The next `status.rebalance`.
     pub rebalance: Option<RebalanceStatus>,
-    /// The reasons why volumes cannot grow, or a rebalance does not end.
+    /// The reasons why volumes cannot grow or a rebalance does not end, and other findings.
     pub warnings: Vec<Warning>,
     /// The longest time until the next reconciliation.
     pub due_in: Option<Duration>,
@@ -60,7 +62,11 @@ pub(crate) async fn step<B: Brokers>(
             is_watching = true;
         }
     }
-    let rebalance = rebalance::step(input, other_work(input, activity).as_deref()).await;
+    let other_work = other_work(input, activity);
+    if other_work.is_none() {
+        warnings.extend(offsets::warning(input).await);
+    }
+    let rebalance = rebalance::step(input, other_work.as_deref()).await;
     let now = (input.context.now)();
     warnings.extend(
         rebalance
