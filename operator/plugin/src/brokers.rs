@@ -46,6 +46,8 @@ pub(crate) struct Pod {
     pub(crate) uses_tls: bool,
     /// The value that `spec.restartAt` had when the pod was created.
     pub(crate) restart_at: Option<String>,
+    /// The path of the broker's config in its container.
+    pub(crate) config_file: Option<String>,
 }
 
 impl Broker {
@@ -147,8 +149,17 @@ impl Pod {
             // At the stage `Accepted`, other brokers may have no port with TLS yet.
             uses_tls: matches!(stage, Some("Used" | "Required")),
             restart_at: text(&startup["specified"]["restartAt"]),
+            config_file: config_file(pod),
         }
     }
+}
+
+/// The broker's first argument, with the values of its variables.
+fn config_file(pod: &Value) -> Option<String> {
+    let argument = find(&pod["spec"]["containers"], "name", CONTAINER)["args"][0].as_str()?;
+    let metadata = &pod["metadata"];
+    let with_name = argument.replace("$(POD_NAME)", metadata["name"].as_str()?);
+    Some(with_name.replace("$(ODRADEK_NAMESPACE)", metadata["namespace"].as_str()?))
 }
 
 /// The item of a list whose field has this value, or null.

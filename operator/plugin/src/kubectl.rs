@@ -98,6 +98,14 @@ impl Kubectl {
             .with_context(|| format!("cannot read the answer of `kubectl {action}`"))
     }
 
+    /// Deletes a pod, and waits until it is gone.
+    pub(crate) fn delete_pod(&self, name: &str) -> anyhow::Result<()> {
+        let child = self.spawn(&["delete", "pod", name], true)?;
+        let status = child.wait_with_output()?.status;
+        ensure!(status.success(), "`kubectl delete pod {name}` has failed");
+        Ok(())
+    }
+
     /// Lists a kind whose CRD may be missing. It has no terminal, so call it after a login.
     pub(crate) fn list_if_installed<T: DeserializeOwned>(
         &self,

@@ -1,6 +1,6 @@
 //! `kubectl odradek`: shows, restarts and rebalances a KafkaCluster.
 //!
-//! - [`status`], [`restart`], [`rebalance`], [`convert`]: the commands.
+//! - [`status`], [`restart`], [`rebalance`], [`recover_quorum`], [`convert`]: the commands.
 //! - [`tools`]: runs Kafka's tools in the pod of a broker.
 //! - [`brokers`], [`resource`]: the objects of a cluster, as Kubernetes has them.
 //! - [`kubectl`]: runs the user's `kubectl`, through which every request goes.
@@ -13,6 +13,7 @@ mod convert;
 mod kubectl;
 mod output;
 mod rebalance;
+mod recover_quorum;
 mod resource;
 mod restart;
 mod status;
@@ -67,6 +68,18 @@ enum Command {
         #[arg(long, default_value = "20s", value_name = "TIME", value_parser = duration)]
         settle: Duration,
     },
+    /// Make the surviving controller the only voter, after most controllers have lost their volumes
+    /// for good. Without --execute, it only shows what that would cost.
+    RecoverQuorum {
+        #[command(flatten)]
+        target: Target,
+        /// Carry out the plan: restart the survivor, and wait until it is ready.
+        #[arg(long)]
+        execute: bool,
+        /// How long to wait for the survivor.
+        #[arg(long, default_value = "10m", value_name = "TIME", value_parser = duration)]
+        timeout: Duration,
+    },
     /// Print Strimzi's Kafka, KafkaNodePools, KafkaTopics and KafkaUsers as resources of Odradek.
     /// Changes nothing.
     Convert(convert::Options),
@@ -112,6 +125,11 @@ fn run(kubectl: &Kubectl, command: Command) -> anyhow::Result<()> {
             options,
             settle,
         } => rebalance::run(kubectl, &find(target)?, &options, settle),
+        Command::RecoverQuorum {
+            target,
+            execute,
+            timeout,
+        } => recover_quorum::run(kubectl, &find(target)?, execute, timeout),
     }
 }
 

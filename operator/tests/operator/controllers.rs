@@ -303,6 +303,11 @@ async fn one_controller_with_an_empty_volume_votes_again_as_a_new_member_but_two
     world.assert_progress("Stalled VolumeLost", "too few other voters");
     assert_eq!(*world.brokers.voters.lock(), before);
     assert!(world.brokers.told.lock().is_empty());
+    world.assert_progress("Stalled VolumeLost", "kubectl odradek recover-quorum demo");
+
+    world.brokers.voters.lock().retain(|it| it.id == 101);
+    settle(&world).await;
+    assert_ready_with(&world, &[100, 101, 102]);
 }
 
 #[tokio::test]

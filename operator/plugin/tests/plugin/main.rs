@@ -7,5 +7,6 @@ mod fake;
 mod options;
 mod pools;
 mod rebalance;
+mod recover_quorum;
 mod restart;
 mod status;

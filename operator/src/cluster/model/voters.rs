@@ -86,6 +86,11 @@ impl Voters {
         self.present().contains(&id)
     }
 
+    /// Whether the quorum has just reported that this node is no voter.
+    pub fn has_no_vote(&self, id: usize) -> bool {
+        self.are_confirmed() && !self.may_vote(id)
+    }
+
     /// Whether the quorum has no other voter than this node.
     pub fn is_only(&self, id: usize) -> bool {
         if self.present().is_empty() {

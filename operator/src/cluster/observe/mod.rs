@@ -10,12 +10,14 @@
 //! - `services`: a Service that is deleted during a reconciliation
 //! - `broker_admin`: requests about single brokers
 //! - `location`: the namespace that the volumes come from
+//! - `lost_quorum`: whether the quorum may need a recovery
 
 pub mod addresses;
 pub(crate) mod broker_admin;
 pub(crate) mod bucket_secrets;
 pub mod claim_size;
 pub(crate) mod location;
+pub(crate) mod lost_quorum;
 pub mod members;
 mod namespace;
 pub mod nodes;

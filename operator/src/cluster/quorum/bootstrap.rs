@@ -15,6 +15,7 @@ use crate::{
         observe::{
             addresses::{Waiting, admin_address, root_cause},
             broker_admin::Orders,
+            lost_quorum,
             objects::Observed,
             pods::BrokerPod,
         },
@@ -175,7 +176,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
         if is_sure && had_vote && 2 * ready <= voters.present().len() {
             let message = format!(
                 "{name} has an empty volume, and too few other voters are ready. Restore these \
-                 voters, or restore the old volume"
+                 voters, or restore the old volume{}",
+                lost_quorum::advice(self.cluster, self.observed)
             );
             return Err(NotTold::Blocked(Obstacle::permanent("VolumeLost", message)));
         }
@@ -222,8 +224,10 @@ impl<B: Brokers> Bootstrap<'_, B> {
 
     /// Lets a broker that has lost its disk join as a new member.
     async fn replace(&self, newcomer: &Newcomer<'_>) -> Result<(), NotTold> {
-        // An objection asks for the old volume, and an `emptyDir` never returns.
-        if !self.observed.is_ephemeral(&newcomer.pod.name)
+        // An objection asks for the old volume, and an `emptyDir` never returns. A node without a
+        // vote can do no harm, as after a recovery of the quorum.
+        if !self.cluster.voters.has_no_vote(newcomer.id)
+            && !self.observed.is_ephemeral(&newcomer.pod.name)
             && let Some(objection) = self.objection(newcomer).await
         {
             return Err(NotTold::Blocked(objection));
@@ -264,7 +268,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
                 reason: "VolumeLost",
                 message: format!(
                     "{name} has an empty volume, and too few other brokers are ready. Restore \
-                     these brokers, or restore the old volume"
+                     these brokers, or restore the old volume{}",
+                    lost_quorum::advice(self.cluster, self.observed)
                 ),
                 passes: false,
             });

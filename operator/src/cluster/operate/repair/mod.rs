@@ -41,6 +41,7 @@ use crate::{
         },
         observe::{
             broker_admin::Orders,
+            lost_quorum,
             objects::{Claim, Observed, claims, persistent_volumes, pods},
             pods::BrokerPod,
         },
@@ -249,7 +250,15 @@ impl<B: Brokers> Repair<'_, B> {
     async fn release(&self, claim: &Claim) -> Result<Option<String>, WriteError> {
         let renewal = renewal(&self.cluster.names, claim);
         if let Some(it) = self.objection().await {
-            return Ok(Some(format!("{}. {}", it.cause(), it.remedy(&renewal))));
+            let more = match it {
+                Objection::AnotherIsDown if self.cluster.voters.has_no_vote(self.id) => {
+                    format!(". To give up this volume: {renewal}")
+                }
+                Objection::AnotherIsDown => lost_quorum::advice(self.cluster, self.observed),
+                _ => String::new(),
+            };
+            let (cause, remedy) = (it.cause(), it.remedy(&renewal));
+            return Ok(Some(format!("{cause}. {remedy}{more}")));
         }
         if !self.resource.spec.repair.replace_volumes {
             return Ok(Some(format!(
