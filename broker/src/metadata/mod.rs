@@ -4,7 +4,8 @@
 //!
 //! - [`handle`]: the interface for other modules: read the image, ask for a change.
 //! - [`request`]: the requests to the controller; [`queue`]: their order.
-//! - [`controller`]: decides one request after the other, and commits the result.
+//! - [`controller`]: decides one request after the other, and commits the result;
+//!   [`decision`]: the records of each request.
 //! - [`publisher`]: applies committed records to the image, and publishes it.
 //!
 //! The other modules:
@@ -31,6 +32,7 @@
 //! [`voters`] and [`initial_users`] are the first voters and users, as formatting stored them.
 
 mod controller;
+mod decision;
 mod duty_change;
 pub(crate) mod epoch_file;
 mod fencing;

@@ -10,7 +10,7 @@ const LONG_LINES_MAX: usize = 130;
 /// File and name of the functions that are still too long. Add none: split the function instead.
 const LONG: &[(&str, &str)] = &[
     ("broker/src/api/mod.rs", "answer"),
-    ("broker/src/metadata/controller.rs", "decide"),
+    ("broker/src/metadata/decision.rs", "decide"),
     ("broker/src/telemetry/metrics.rs", "new"),
     ("crates/cli/src/tools/reassign_partitions.rs", "action"),
     (
