@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The time for an answer from a pod, whose node may be dead.
-const ANSWER_MAX: Duration = Duration::from_secs(60);
+const ANSWER_MAX: Duration = Duration::from_mins(1);
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
