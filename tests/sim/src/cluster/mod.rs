@@ -498,21 +498,7 @@ impl Cluster {
                 self.trouble
                     .lose_disk(host, &mut self.hosts[host], &mut self.world);
             }
-            // The first start on a new disk needs room for its files. It is repeated.
-            News::StartFailed(_)
-                if self.world.full_disks.contains(&host)
-                    && self.world.lost_disk.is_some_and(|it| it.host == host) =>
-            {
-                self.hosts[host].disk().release_locks();
-            }
-            // A late UnregisterBroker has removed the new broker, or the quorum was recovered
-            // without it. It starts again.
-            News::StartFailed(reason)
-                if reason.contains("source: Unregistered") || reason.contains("Superseded") =>
-            {
-                self.hosts[host].disk().release_locks();
-            }
-            News::StartFailed(_) if self.hosts[host].had_failing_disk() => {
+            News::StartFailed(reason) if self.may_fail_to_start(host, &reason) => {
                 self.hosts[host].disk().release_locks();
             }
             News::StartFailed(reason) => return Err(format!("{name} cannot start: {reason}")),
@@ -523,6 +509,17 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Whether a failed start has a known cause. It is then repeated.
+    fn may_fail_to_start(&self, host: usize, reason: &str) -> bool {
+        // The first start on a new disk needs room for its files.
+        let lacks_room = self.world.full_disks.contains(&host)
+            && self.world.lost_disk.is_some_and(|it| it.host == host);
+        // A late UnregisterBroker has removed the new broker, or the quorum was recovered without
+        // it.
+        let is_removed = reason.contains("source: Unregistered") || reason.contains("Superseded");
+        lacks_room || is_removed || self.hosts[host].had_failing_disk()
     }
 
     /// Handles a process that died in the middle of a disk operation.
