@@ -185,6 +185,7 @@ pub(crate) fn of_change(error: &ChangeError) -> Refusal {
         ChangeError::Refused(refusal) => return refusal.clone(),
         // The client refreshes its metadata, and finds the new controller.
         ChangeError::Stopped
+        | ChangeError::Unannounced(_)
         | ChangeError::Propose(
             ProposeError::NotLeader { .. } | ProposeError::Unknown | ProposeError::Stopped,
         ) => ErrorCode::NotController,

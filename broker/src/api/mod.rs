@@ -61,7 +61,6 @@ use odradek_protocol::{
     messages::{
         fetch::{FetchRequest, FetchResponse},
         produce::ProduceRequest,
-        relay_fetch::RelayFetchResponse,
         share_fetch::ShareFetchRequest,
     },
 };
@@ -349,7 +348,7 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::AddPartitionsToTxn => answer!(transactions::add_partitions_to_txn::handle),
         ApiKey::AddOffsetsToTxn => answer!(transactions::add_offsets_to_txn::handle),
         ApiKey::EndTxn => answer!(transactions::end_txn::handle),
-        ApiKey::WriteTxnMarkers => answer!(transactions::write_txn_markers::handle),
+        ApiKey::WriteTxnMarkers => begun(answer!(transactions::write_txn_markers::handle)),
         ApiKey::TxnOffsetCommit => answer!(transactions::txn_offset_commit::handle),
         ApiKey::InitializeShareGroupState => {
             answer!(share::share_group_state::handle::<wire::Initialize>)
@@ -407,6 +406,14 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
     })
 }
 
+/// Runs a request up to its first wait, so that it overlaps with the earlier ones.
+fn begun(mut answer: Answer) -> Answer {
+    match futures_util::FutureExt::now_or_never(&mut answer) {
+        Some(done) => Box::pin(ready(done)),
+        None => answer,
+    }
+}
+
 /// Enqueues the authorized writes, see [`records::produce::start`]. With `acks=0` there is no
 /// response, so a denial closes the connection.
 fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) -> Answer {
@@ -446,12 +453,12 @@ fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Ans
             return reply.with(FetchResponse::default());
         }
         let may_read = authorize::readable_topics(&ctx, &body);
-        let (response, ranges, objects) = records::fetch::handle(&ctx, body, &may_read).await;
+        let has_rack = !body.rack_id.is_empty();
+        let (response, ranges, relayed) = records::fetch::handle(&ctx, body, &may_read).await;
         throttle::after_fetch(&ctx, &ranges);
-        if objects.is_empty() {
-            reply.with_ranges(response, ranges)
-        } else {
-            reply.with_ranges(RelayFetchResponse::new(response, objects), ranges)
+        match relayed.filter(|_| has_rack) {
+            Some(fields) => reply.with_ranges(fields.around(response), ranges),
+            None => reply.with_ranges(response, ranges),
         }
     })
 }

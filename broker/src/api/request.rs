@@ -54,7 +54,8 @@ pub(crate) struct Request {
 /// the peer disconnects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Several may be in flight. They are completed even if the peer disconnects.
+    /// Produce and WriteTxnMarkers. Several may be in flight, and wait for their commits. They are
+    /// completed even if the peer disconnects.
     Produce,
     /// May wait for a long time. Can be dropped when the peer disconnects.
     Fetch,
@@ -69,7 +70,7 @@ impl Kind {
     /// The kind of a request with this API key.
     pub(crate) fn of(api_key: i16) -> Self {
         match ApiKey::try_from(api_key) {
-            Ok(ApiKey::Produce) => Self::Produce,
+            Ok(ApiKey::Produce | ApiKey::WriteTxnMarkers) => Self::Produce,
             Ok(ApiKey::Fetch | ApiKey::ShareFetch) => Self::Fetch,
             Ok(ApiKey::JoinGroup | ApiKey::SyncGroup) => Self::Membership,
             _ => Self::Other,

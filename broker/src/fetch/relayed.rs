@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use odradek_protocol::{
     BrokerId,
-    messages::relay_fetch::{RelayChunk, RelayObject},
+    messages::relay_fetch::{DirectPartition, RelayChunk, RelayFetchResponse, RelayObject},
 };
-use odradek_replication::relay::Offer;
+use odradek_replication::relay::{Bypass, Offer};
 use uuid::Uuid;
 
 use super::{
@@ -25,7 +25,12 @@ pub(super) fn offer(
     room: Room,
     reading: &mut Reading,
 ) -> bool {
-    let Some(epoch) = wanted.current_leader_epoch.filter(|_| room.takes_chunks) else {
+    let is_direct = partition.direct_for().is_some();
+    if is_direct {
+        reading.offer = Offer::Direct(Bypass::Saturation);
+    }
+    let epoch = wanted.current_leader_epoch;
+    let Some(epoch) = epoch.filter(|_| room.takes_chunks && !is_direct) else {
         partition.update(|it| it.takes_records(follower));
         return false;
     };
@@ -45,10 +50,17 @@ pub(super) fn offer(
     !matches!(reading.offer, Offer::Direct(_))
 }
 
-/// The references for a response that has these partitions.
-pub(crate) fn objects(looked: &[Looked]) -> Vec<RelayObject> {
+/// The relay's fields for a response that has these partitions, if it needs any.
+pub(crate) fn fields(looked: &[Looked]) -> Option<RelayFetchResponse> {
     let mut objects = BTreeMap::<Uuid, Vec<RelayChunk>>::new();
+    let mut direct = Vec::new();
     for (place, Looked { candidate, reading }) in (0..).zip(looked) {
+        if reading.offer == Offer::Direct(Bypass::Saturation)
+            && let Ok(Some(left)) = candidate.partition.as_ref().map(|it| it.direct_for())
+        {
+            let duration_ms = left.as_millis() as i32;
+            direct.push(DirectPartition { place, duration_ms });
+        }
         let offset = candidate.wanted.fetch_offset;
         for chunk in reading.chunks() {
             objects.entry(chunk.object).or_default().push(RelayChunk {
@@ -64,8 +76,13 @@ pub(crate) fn objects(looked: &[Looked]) -> Vec<RelayObject> {
             });
         }
     }
-    objects
-        .into_iter()
+    let objects = objects.into_iter();
+    let objects: Vec<_> = objects
         .map(|(id, chunks)| RelayObject { id, chunks })
-        .collect()
+        .collect();
+    (!objects.is_empty() || !direct.is_empty()).then(|| RelayFetchResponse {
+        objects,
+        direct,
+        ..RelayFetchResponse::default()
+    })
 }

@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Images,
     decision::{Decided, decide, decide_tier},
+    hand_over,
     initial_levels::InitialLevels,
     queue,
     request::{ChangeError, Request},
@@ -91,7 +92,13 @@ impl Controller {
         let (mut payloads, mut answers, mut short) = (Vec::new(), Vec::new(), Vec::new());
         let mut unclean = Vec::new();
         for request in group {
+            let (request, told) = request.with_told_leaders();
             let Decided { records, answer } = self.decide(&image, request, &voters);
+            let replaced = hand_over::replaced_leaders(&image, &records);
+            if epoch.is_some() && told.is_some_and(|it| !it.is_superset(&replaced)) {
+                answer(Err(ChangeError::Unannounced(replaced)));
+                continue;
+            }
             answers.push(answer);
             if records.is_empty() {
                 continue;
@@ -124,22 +131,7 @@ impl Controller {
             self.commit(payloads, epoch).await
         };
         match &index {
-            // The quorum itself logs an ERROR if it has stopped because of a failure.
-            Err(
-                error @ (ProposeError::NotLeader { .. }
-                | ProposeError::Unknown
-                | ProposeError::Stopped),
-            ) => {
-                tracing::debug!(%error, "could not change the metadata");
-            }
-            Err(error) => {
-                tracing::error!(error = %ErrorChain(error), "could not change the metadata");
-                if matches!(error, ProposeError::DiskFull(_)) {
-                    // The disk is full here, so no broker could be fenced and no leader elected.
-                    // Another voter may have space.
-                    self.quorum.transfer_leadership(None).await;
-                }
-            }
+            Err(error) => self.note_failure(error).await,
             Ok(_) => {
                 tell_of_shortage(&short);
                 unclean.iter().for_each(tell_of_unclean_election);
@@ -147,6 +139,22 @@ impl Controller {
         }
         for answer in answers {
             answer(index.clone().map_err(ChangeError::from));
+        }
+    }
+
+    async fn note_failure(&self, error: &ProposeError) {
+        // The quorum itself logs an ERROR if it has stopped because of a failure.
+        if let ProposeError::NotLeader { .. } | ProposeError::Unknown | ProposeError::Stopped =
+            error
+        {
+            tracing::debug!(%error, "could not change the metadata");
+            return;
+        }
+        tracing::error!(error = %ErrorChain(error), "could not change the metadata");
+        if matches!(error, ProposeError::DiskFull(_)) {
+            // The disk is full here, so no broker could be fenced and no leader elected. Another
+            // voter may have space.
+            self.quorum.transfer_leadership(None).await;
         }
     }
 

@@ -1,22 +1,15 @@
 //! Tells leaders of a planned election, so that their relayed records reach the followers first.
 //! The next leader would lack them, although `acks=1` has acknowledged them.
 //!
-//! **Invariant:** the election follows within a time limit, whatever the leaders answer.
+//! **Invariant:** the controller writes a planned election only after the old leader's answer, or
+//! after a time limit. It checks the records themselves, so no kind of request can miss that.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use odradek_connection::Address;
-use odradek_metadata::{
-    BrokerImage, MetadataImage, ResourceKind,
-    decide::{
-        alter_configs::{Alteration, Changes, Operation},
-        reassign_partitions::Reassignment,
-    },
-    duty::{DRAINED, LEAVING},
-    features::ZONES,
-};
-use odradek_protocol::{BrokerId, TopicPartition, messages::peer_hello::HAND_OVER};
+use odradek_metadata::{BrokerImage, MetadataImage, features::ZONES, records::Record, relay};
+use odradek_protocol::{BrokerId, messages::peer_hello::HAND_OVER};
 use tokio::time::timeout;
 
 use crate::{diagnostics::error_chain::ErrorChain, peer::dial::Dialler};
@@ -36,11 +29,9 @@ pub(crate) struct Announcer {
 }
 
 impl Announcer {
-    pub(super) async fn tell(&self, image: &MetadataImage, leaders: Leaders) {
+    pub(super) async fn tell(&self, image: &MetadataImage, leaders: &Leaders) {
         let brokers = leaders.iter().filter_map(|it| image.brokers.get(it));
-        let relaying = brokers
-            .filter(|it| it.rack.is_some() && it.is_active() && ZONES <= image.metadata_version());
-        let each: Vec<_> = relaying.map(|it| self.tell_one(it)).collect();
+        let each: Vec<_> = brokers.map(|it| self.tell_one(it)).collect();
         let _ = timeout(NOTICE_TIME_MAX, join_all(each)).await;
     }
 
@@ -71,41 +62,25 @@ impl Announcer {
     }
 }
 
-pub(super) fn of_preferred_elections(
-    image: &MetadataImage,
-    partitions: &[TopicPartition],
-) -> Leaders {
-    let replaced = partitions.iter().filter_map(|it| {
-        let topic = image.topic(&it.topic)?;
-        image.better_leader(topic, it.partition)?;
-        topic.partition(it.partition)?.leader
+/// The leaders that `records` replace although they work, and that may have relayed records. A
+/// replica that leaves the ISR and keeps its place has failed.
+pub(super) fn replaced_leaders(image: &MetadataImage, records: &[Record]) -> Leaders {
+    let replaced = records.iter().filter_map(|record| {
+        let Record::Partition(next) = record else {
+            return None;
+        };
+        let id = image
+            .topic_by_id(next.topic_id)?
+            .partition(next.partition)?
+            .leader?;
+        let is_planned = next.isr.contains(&id.0) || !next.replicas.contains(&id.0);
+        let broker = image
+            .brokers
+            .get(&id)
+            .filter(|_| next.leader != id.0 && is_planned)?;
+        (broker.is_active() && relay::may_relay(broker)).then_some(id)
     });
-    replaced.collect()
-}
-
-/// A cancellation can remove the leader too.
-pub(super) fn of_reassignments(image: &MetadataImage, wanted: &[Reassignment]) -> Leaders {
-    let replaced = wanted.iter().filter_map(|it| {
-        let partition = image.topic(&it.topic)?.partition(it.partition)?;
-        let origin = partition.moving.as_ref().map(|it| &it.from);
-        let target = it.replicas.as_ref().or(origin)?;
-        partition.leader.filter(|it| !target.contains(it))
-    });
-    replaced.collect()
-}
-
-pub(super) fn of_drains(alterations: &[Alteration]) -> Leaders {
-    let drains = |key: &String| key == DRAINED || key == LEAVING;
-    let of_brokers = alterations
-        .iter()
-        .filter(|it| it.resource.kind == ResourceKind::Broker);
-    let drained = of_brokers.filter(|it| match &it.changes {
-        Changes::Replace(all) => all.iter().any(|it| drains(&it.0)),
-        Changes::Each(each) => each
-            .iter()
-            .any(|it| drains(&it.0) && it.1 != Operation::Delete),
-    });
-    drained
-        .filter_map(|it| it.resource.name.parse().ok().map(BrokerId))
+    replaced
+        .filter(|_| ZONES <= image.metadata_version())
         .collect()
 }

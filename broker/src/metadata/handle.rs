@@ -19,7 +19,7 @@ use odradek_metadata::{
         create_partitions::Growth,
         create_topics::{CreatedTopic, NewTopic},
         delete_topics::{DeletedTopic, TopicReference},
-        elect_leaders::{Election, Restored, to_restore},
+        elect_leaders::{Election, Restored},
         producer_ids::lowest_usable,
         quotas::QuotaAlteration,
         reassign_partitions::Reassignment,
@@ -39,7 +39,7 @@ use tokio::sync::oneshot;
 
 use super::{
     Images,
-    hand_over::{self, Announcer, Leaders},
+    hand_over::{Announcer, Leaders},
     producer_ids::ProducerIds,
     publisher::ActedIndex,
     queue,
@@ -60,7 +60,6 @@ pub(crate) struct MetadataHandle {
     local: Option<LocalController>,
     /// Sends requests to the controller when it is another broker.
     remote: Arc<RemoteController>,
-    /// Set only on a node with a store for the relay.
     announcer: Arc<OnceLock<Announcer>>,
 }
 
@@ -95,13 +94,6 @@ impl MetadataHandle {
     /// Lets this node announce planned elections from now on.
     pub(crate) fn announce_elections(&self, announcer: Announcer) {
         let _ = self.announcer.set(announcer);
-    }
-
-    async fn announce(&self, leaders: impl FnOnce(&MetadataImage) -> Leaders) {
-        if let Some(announcer) = self.announcer.get().filter(|_| self.is_active_controller()) {
-            let image = self.image();
-            Box::pin(announcer.tell(&image, leaders(&image))).await;
-        }
     }
 
     /// The latest image.
@@ -210,15 +202,12 @@ impl MetadataHandle {
         validate_only: bool,
         timeout: Duration,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
-        if !validate_only {
-            self.announce(|_| hand_over::of_drains(&alterations)).await;
-        }
         let request = |reply| Request::AlterConfigs {
-            alterations,
+            alterations: alterations.clone(),
             validate_only,
             reply,
         };
-        let (outcome, index) = self.ask(request).await?;
+        let (outcome, index) = self.ask_with_notice(request).await?;
         self.wait_until_acted(index, timeout).await;
         Ok(outcome)
     }
@@ -294,7 +283,7 @@ impl MetadataHandle {
             change,
             reply,
         };
-        let (changed, _) = self.ask(request).await?;
+        let (changed, _) = self.ask_with_notice(request).await?;
         Ok(changed?)
     }
 
@@ -303,8 +292,11 @@ impl MetadataHandle {
         &self,
         request: AlterPartitionRequest,
     ) -> Result<AlterPartitionResponse, ChangeError> {
-        let request = |reply| Request::AlterPartitions { request, reply };
-        let (response, _) = self.ask(request).await?;
+        let request = |reply| Request::AlterPartitions {
+            request: request.clone(),
+            reply,
+        };
+        let (response, _) = self.ask_with_notice(request).await?;
         Ok(response)
     }
 
@@ -315,16 +307,12 @@ impl MetadataHandle {
         partitions: Vec<TopicPartition>,
         election: Election,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
-        if election == Election::Preferred {
-            self.announce(|it| hand_over::of_preferred_elections(it, &partitions))
-                .await;
-        }
         let request = |reply| Request::ElectLeaders {
-            partitions,
+            partitions: partitions.clone(),
             election,
             reply,
         };
-        let (outcome, _) = self.ask(request).await?;
+        let (outcome, _) = self.ask_with_notice(request).await?;
         Ok(outcome)
     }
 
@@ -335,14 +323,12 @@ impl MetadataHandle {
         partitions: Vec<Reassignment>,
         may_change_factor: bool,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
-        self.announce(|it| hand_over::of_reassignments(it, &partitions))
-            .await;
         let request = |reply| Request::ReassignPartitions {
-            partitions,
+            partitions: partitions.clone(),
             may_change_factor,
             reply,
         };
-        let (outcome, _) = self.ask(request).await?;
+        let (outcome, _) = self.ask_with_notice(request).await?;
         Ok(outcome)
     }
 
@@ -353,21 +339,15 @@ impl MetadataHandle {
         candidates: Vec<BrokerId>,
         topics: Restored,
     ) -> Result<(bool, u64), ChangeError> {
-        self.announce(|image| {
-            to_restore(image, &candidates, topics)
-                .filter_map(|it| it.2.leader)
-                .collect()
-        })
-        .await;
-        let request = |reply| Request::RestorePreferredLeaders(candidates, topics, reply);
-        self.ask(request).await
+        let request = |reply| Request::RestorePreferredLeaders(candidates.clone(), topics, reply);
+        self.ask_with_notice(request).await
     }
 
     /// Updates the partitions' state to match this broker's configuration, if this broker is the
     /// active controller.
     pub(crate) async fn review_partitions(&self) -> Result<(), ChangeError> {
         let request = |reply| Request::ReviewPartitions { reply };
-        self.ask(request).await.map(|_| ())
+        self.ask_with_notice(request).await.map(|_| ())
     }
 
     /// Changes the levels of features, all or none, if this broker is the active controller. With
@@ -401,11 +381,11 @@ impl MetadataHandle {
         survey: Option<Arc<Survey>>,
     ) -> Result<(), ChangeError> {
         let request = |reply| Request::CarryOnRemovals {
-            members,
-            survey,
+            members: members.clone(),
+            survey: survey.clone(),
             reply,
         };
-        self.ask(request).await.map(|_| ())
+        self.ask_with_notice(request).await.map(|_| ())
     }
 
     /// Changes SCRAM credentials, if this broker is the active controller. Each user has its own
@@ -500,6 +480,25 @@ impl MetadataHandle {
         let (reply, answer) = oneshot::channel();
         local.requests.send(request(reply)).await?;
         answer.await.map_err(|_| ChangeError::Stopped)?
+    }
+
+    /// Like [`ask`](Self::ask), for a request that can replace working leaders. It is decided again
+    /// after they have been told. Each round tells all of them, because a notice expires.
+    async fn ask_with_notice<T>(
+        &self,
+        request: impl Fn(oneshot::Sender<Committed<T>>) -> Request,
+    ) -> Committed<T> {
+        let mut told = Leaders::new();
+        loop {
+            let announced = |reply| Request::Announced(told.clone(), Box::new(request(reply)));
+            match self.ask(announced).await {
+                Err(ChangeError::Unannounced(leaders)) => told.extend(leaders),
+                outcome => return outcome,
+            }
+            if let Some(announcer) = self.announcer.get() {
+                Box::pin(announcer.tell(&self.image(), &told)).await;
+            }
+        }
     }
 
     /// Waits until this broker knows topics that another broker has created, so that the client can

@@ -51,7 +51,10 @@ pub(super) fn channel() -> (Sender, Receiver) {
     )
 }
 
-const fn is_urgent(request: &Request) -> bool {
+fn is_urgent(request: &Request) -> bool {
+    if let Request::Announced(_, request) = request {
+        return is_urgent(request);
+    }
     matches!(
         request,
         Request::RegisterBroker { .. }

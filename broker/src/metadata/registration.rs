@@ -2,9 +2,11 @@
 
 use odradek_config::{Config, listeners::Address};
 use odradek_metadata::{
+    ConfigMap,
     decide::registration::{Predecessor, Registration},
     features,
     records::{BrokerEndpoint, RegisterBrokerRecord},
+    relay,
 };
 
 use crate::peer::identity::PeerIdentity;
@@ -27,6 +29,9 @@ pub(crate) fn of_this_broker<'a>(
             port: address.port,
             security_protocol: protocol_of(config, listener),
         });
+    let mut features = features::of_this_program();
+    let is_default = config.topic_defaults.is_relayed(&ConfigMap::new());
+    features.extend(relay::features(config.relay.store.is_some(), is_default));
     Registration {
         cluster_id: me.cluster_id.to_string(),
         broker: RegisterBrokerRecord {
@@ -35,7 +40,7 @@ pub(crate) fn of_this_broker<'a>(
             endpoints: endpoints.collect(),
             directories: vec![me.directory_id],
             rack: config.rack.clone(),
-            features: features::of_this_program(),
+            features,
             ..RegisterBrokerRecord::default()
         },
         previous_broker_epoch,

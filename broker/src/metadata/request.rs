@@ -166,6 +166,30 @@ pub(super) enum Request {
         reply: Reply<()>,
     },
     Tier(TierRequest),
+    /// A request whose elections these leaders have been [told of](super::hand_over).
+    Announced(BTreeSet<BrokerId>, Box<Self>),
+}
+
+impl Request {
+    /// The request itself, and the leaders that expect its elections. `None` if it reacts to a
+    /// failure or a stop, for which nothing may wait.
+    pub(super) fn with_told_leaders(self) -> (Self, Option<BTreeSet<BrokerId>>) {
+        match self {
+            Self::Announced(told, request) => {
+                let (request, waits) = request.with_told_leaders();
+                (request, waits.and(Some(told)))
+            }
+            Self::RegisterBroker { .. }
+            | Self::FailOver { .. }
+            | Self::Fence { .. }
+            | Self::ReplaceUnreachableLeader { .. }
+            | Self::ChangeLife {
+                change: LifeChange::BeFenced | LifeChange::HandOver,
+                ..
+            } => (self, None),
+            _ => (self, Some(BTreeSet::new())),
+        }
+    }
 }
 
 /// A change of the metadata about the bucket.
@@ -228,6 +252,9 @@ pub(crate) enum ChangeError {
     /// The controller has stopped. Whether the change was made is unknown.
     #[error("the controller has stopped")]
     Stopped,
+    /// The change would replace these leaders, which must be told first.
+    #[error("the controller has not announced an election")]
+    Unannounced(BTreeSet<BrokerId>),
     /// The controller refuses the request.
     #[error(transparent)]
     Refused(#[from] Refusal),

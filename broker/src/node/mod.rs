@@ -296,12 +296,10 @@ impl Node {
         let observing = Arc::clone(&self.services.observer).run(stop.clone());
         tracker.spawn_on(observing, runtime);
         let listener = self.services.config.listeners.inter_broker.clone();
-        if self.services.config.relay.store.is_some() {
-            self.services.metadata.announce_elections(Announcer {
-                dialler: self.dialler.patient(),
-                listener: listener.clone(),
-            });
-        }
+        self.services.metadata.announce_elections(Announcer {
+            dialler: self.dialler.patient(),
+            listener: listener.clone(),
+        });
         let disks = removals::disks::Disks::new(self.dialler.clone(), listener);
         let removing = removals::run(self.services.metadata.clone(), disks, stop.clone());
         tracker.spawn_on(removing, runtime);

@@ -356,6 +356,7 @@ impl Observed {
             metadata_log_failure: self.quorum.failure().map(|it| self.shown(it)),
             deletion_by_age_suspended: self.services.clock.doubt().map(|it| it.to_string()),
             tier: self.services.tier.status(),
+            relay: Some(zones::relay_status(self)).filter(|it| it.url.is_some()),
             stalls: Some(self.watchdog.stalls()),
         }
     }

@@ -10,12 +10,11 @@ use axum::{Json, Router, routing::get};
 use odradek_admin_api::zones::{
     CauseRates, RackRates, RelayRates, RelayStatus, TopicZones, ZonesStatus,
 };
-use odradek_metadata::topic_name;
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder},
-    metrics::{MetricType, counter::ConstCounter},
+    metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
 use super::{Observed, traffic};
@@ -57,9 +56,7 @@ pub(crate) fn document(observed: &Observed) -> ZonesStatus {
     let mut topics = costliest(services);
     topics.retain(|it| has_rack && it.recent != Counts::default());
     let shown = topics.iter().take(DOCUMENT_TOPICS_MAX);
-    let mut relay = services.relay.status();
-    relay.url = relay.url.map(|it| observed.shown(&it));
-    relay.problem = relay.problem.map(|it| observed.shown(&it));
+    let relay = relay_status(observed);
     ZonesStatus {
         node_id: services.config.node_id.0,
         rack: services.config.rack.clone(),
@@ -72,6 +69,15 @@ pub(crate) fn document(observed: &Observed) -> ZonesStatus {
     }
 }
 
+pub(super) fn relay_status(observed: &Observed) -> RelayStatus {
+    let mut relay = observed.services.relay.status();
+    let messages = relay.problems.iter_mut().map(|it| &mut it.message);
+    for text in messages.chain(&mut relay.url).chain(&mut relay.problem) {
+        *text = observed.shown(text);
+    }
+    relay
+}
+
 /// The existing topics, by their recent bytes between racks. Among equals, the busiest is first.
 fn costliest(services: &Services) -> Vec<Usage<TopicKey>> {
     let mut topics = traffic::topics(services);
@@ -81,9 +87,9 @@ fn costliest(services: &Services) -> Vec<Usage<TopicKey>> {
 
 fn describe(services: &Services, usage: &Usage<TopicKey>, seconds: f64) -> TopicZones {
     let name = &*usage.key.0;
-    let configs = services.metadata.image().configs.of_topic(name);
-    let defaults = &services.replicas.live_config().now().topic_defaults;
-    let is_relayed = defaults.is_relayed(&configs) && !topic_name::is_internal(name);
+    let image = services.metadata.image();
+    let configs = image.configs.of_topic(name);
+    let is_relayed = services.replicas.is_relayed(&image, name);
     let racks = configs.get("leader.racks").map_or("", |it| &**it);
     let racks = racks.split(',').map(str::trim).filter(|it| !it.is_empty());
     TopicZones {
@@ -133,6 +139,16 @@ impl Collector for ZoneMetrics {
         let services = &self.0;
         if services.config.rack.is_none() {
             return Ok(());
+        }
+        let mut family = encoder.encode_descriptor(
+            "odradek_relay_saturated_producer",
+            "1 for up to 20 producers whose partitions go directly, with the setting to raise",
+            None,
+            MetricType::Gauge,
+        )?;
+        for it in &services.relay.status().saturated_producers {
+            let labels = [("client_id", &*it.client_id), ("setting", &*it.setting)];
+            ConstGauge::new(1_i64).encode(family.encode_family(&labels)?)?;
         }
         let mut topics = costliest(services);
         topics.truncate(services.config.monitoring.topics_max);

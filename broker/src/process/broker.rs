@@ -19,7 +19,7 @@ use std::{
 
 use futures_util::{FutureExt, future::join_all};
 use odradek_config::{Config, quorum::QuorumRole};
-use odradek_metadata::decide::internal_topics;
+use odradek_metadata::{MetadataImage, decide::internal_topics, relay};
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
 use parking_lot::Mutex;
@@ -375,7 +375,8 @@ fn warn_of_hazards(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     warn_of_strangers(&node.services.config);
     warn_of_unreplicated_topics(&node.services.config);
     warn_of_unnamed_voters(node, tasks, runtime);
-    warn_of_unreplicated_state(node, tasks, runtime);
+    warn_once(node, tasks, runtime, unreplicated_state);
+    warn_once(node, tasks, runtime, relay::disagreement);
 }
 
 /// Warns if the inter-broker listener has no authentication. Brokers trust every peer on such a
@@ -428,16 +429,24 @@ fn warn_of_unnamed_voters(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     tasks.tracker.spawn_on(warning, runtime.handle());
 }
 
-/// Warns once if an internal topic has a single replica although there are other brokers.
-fn warn_of_unreplicated_state(node: &Node, tasks: &Tasks, runtime: &Runtime) {
+fn unreplicated_state(image: &MetadataImage) -> Option<String> {
+    let warning = "an internal topic such as __consumer_offsets has only one replica, so the loss \
+        of one disk loses committed offsets or transactions: raise its replication factor";
+    (0 < internal_topics::unreplicated(image)).then(|| warning.to_owned())
+}
+
+/// Logs the first warning that `find` has for an image.
+fn warn_once(
+    node: &Node,
+    tasks: &Tasks,
+    runtime: &Runtime,
+    find: fn(&MetadataImage) -> Option<String>,
+) {
     let mut images = node.services.metadata.watch();
     let warning = async move {
-        let found = images.wait_for(|it| 0 < internal_topics::unreplicated(it));
-        if found.await.is_ok() {
-            tracing::warn!(
-                "an internal topic such as __consumer_offsets has only one replica, so the loss of \
-                 one disk loses committed offsets or transactions: raise its replication factor"
-            );
+        let found = images.wait_for(|it| find(it).is_some()).await;
+        if let Some(warning) = found.ok().and_then(|it| find(&it)) {
+            tracing::warn!("{warning}");
         }
     };
     let warning = tasks.stop.clone().run_until_cancelled_owned(warning);

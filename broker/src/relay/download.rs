@@ -3,7 +3,7 @@
 //! After a failure, the response stays without those records, and the next fetch asks for them
 //! directly. Each leader has its own breaker, because one of them may write to another bucket.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
@@ -67,6 +67,25 @@ impl Downloader {
         }
     }
 
+    /// Lets the fetcher move the partitions that the leader sends directly to another connection.
+    fn leave_relay(&self, response: &RelayFetchResponse) {
+        let topics = response.responses.iter();
+        let all = topics.flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, it)));
+        let mut direct = response.direct.iter().peekable();
+        for (place, (topic_id, data)) in (0..).zip(all) {
+            if let Some(direct) = direct.next_if(|it| it.place == place)
+                && let Ok(partition) = self
+                    .relay
+                    .replicas
+                    .replica_by_id(topic_id, data.partition_index)
+            {
+                partition.go_directly_for(Duration::from_millis(
+                    direct.duration_ms.unsigned_abs().into(),
+                ));
+            }
+        }
+    }
+
     async fn download(&self, leader: BrokerId, objects: Vec<RelayObject>) -> Downloaded {
         let (wait, (reply, answer)) = (self.relay.config.relay.wait, oneshot::channel());
         let began = Instant::now();
@@ -98,7 +117,7 @@ impl RelayEndpoint for Downloader {
         }
         self.relay.store()?;
         if let Some(source) = self.sources.lock().get_mut(&leader)
-            && (std::mem::take(&mut source.has_failed)
+            && (mem::take(&mut source.has_failed)
                 || source.breaker.open_until(Instant::now()).is_some())
         {
             return Err(Bypass::Download);
@@ -106,9 +125,15 @@ impl RelayEndpoint for Downloader {
         self.relay.config.rack.clone().ok_or(Bypass::NoRack)
     }
 
-    fn fill(&self, leader: BrokerId, response: RelayFetchResponse) -> BoxFuture<'_, FetchResponse> {
+    fn fill(
+        &self,
+        leader: BrokerId,
+        mut response: RelayFetchResponse,
+    ) -> BoxFuture<'_, FetchResponse> {
         Box::pin(async move {
-            let (mut response, objects) = response.into_parts();
+            self.leave_relay(&response);
+            let objects = mem::take(&mut response.objects);
+            let mut response = response.into_plain();
             if objects.is_empty() {
                 return response;
             }

@@ -23,6 +23,7 @@ use std::{sync::Arc, time::Duration};
 use odradek_admin_api::RelayStatus;
 use odradek_config::Config;
 use odradek_connection::budget::ResponseBudget;
+use odradek_metadata::relay::disagreement;
 use odradek_replication::relay::Bypass;
 use odradek_tier::{relay::garbage::Garbage, store::Store};
 use parking_lot::Mutex;
@@ -38,7 +39,6 @@ use crate::{
     machine::{Machine, tasks::Tasks},
     metadata::{MetadataHandle, hand_over::NOTICE_TIME_MAX},
     replica::{RelayEndpoint, Replicas},
-    telemetry::log_limiter::LogLimiter,
 };
 
 /// In units of `replication.bucket.wait.ms`: the life of an object, and the time between two
@@ -61,7 +61,6 @@ pub(crate) struct Relay {
     replicas: Arc<Replicas>,
     disk: Arc<DiskPool>,
     pub(crate) report: Report,
-    pub(crate) slow_producers: LogLimiter,
 }
 
 /// The state of the thread.
@@ -87,7 +86,6 @@ impl Relay {
             metadata: metadata.clone(),
             replicas: Arc::clone(replicas),
             disk: Arc::clone(disk),
-            slow_producers: LogLimiter::default(),
             report: Report::new(Arc::clone(config), registry),
         })
     }
@@ -183,8 +181,8 @@ impl Relay {
         }
     }
 
-    /// The totals since the start, and the present problem.
+    /// The totals since the start, and the present problems.
     pub(crate) fn status(&self) -> RelayStatus {
-        self.report.status()
+        self.report.status(disagreement(&self.metadata.image()))
     }
 }

@@ -5,7 +5,10 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
-use odradek_admin_api::RelayStatus;
+use odradek_admin_api::{
+    RelayStatus,
+    zones::{RelayProblem, SaturatedProducer},
+};
 use odradek_config::Config;
 use odradek_replication::relay::Bypass;
 use odradek_tier::store::StoreError;
@@ -17,8 +20,13 @@ use prometheus_client::{
 };
 use tokio::time::{Instant, timeout};
 
+use crate::telemetry::traffic::ClientKey;
+
 /// A problem is shown for this long after its last sign, and is logged once in this time.
 const PROBLEM_LASTS: Duration = Duration::from_mins(1);
+
+/// The status names at most this many saturated producers.
+const SATURATED_MAX: usize = 20;
 
 /// A kind of request to the store.
 #[derive(Debug, Clone, Copy)]
@@ -40,10 +48,7 @@ const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
         Bypass::HandOver => ("hand_over", None),
         Bypass::Upload => ("upload", Some("uploads fail or are late")),
         Bypass::Download => ("download", Some("downloads fail or are late")),
-        Bypass::Backlog => (
-            "backlog",
-            Some("a producer cannot keep up with the store's latency: the broker's log names it"),
-        ),
+        Bypass::Saturation => ("backlog", Some("a producer waits too long for the bucket")),
         Bypass::Deletion => (
             "deletion",
             Some("relay objects cannot be listed or deleted"),
@@ -92,6 +97,8 @@ pub(crate) struct Report {
     direct: Family<ReasonLabels, Counter>,
     objects: Gauge,
     signs: Mutex<BTreeMap<Bypass, Signs>>,
+    /// By client id: the setting that would help, and the end of the direct path.
+    saturated: Mutex<BTreeMap<Arc<str>, (&'static str, Instant)>>,
 }
 
 /// The last events with one reason.
@@ -107,15 +114,22 @@ fn is_recent(at: Instant) -> bool {
 }
 
 impl Signs {
-    fn problem(&self, reason: Bypass) -> Option<String> {
-        let what = describe(reason).1?;
+    fn problem(&self, reason: Bypass) -> Option<RelayProblem> {
+        let (name, Some(what)) = describe(reason) else {
+            return None;
+        };
         let cause = self.cause.as_ref().filter(|it| is_recent(it.0));
-        let explained = cause.map(|it| format!("{what}: {}", it.1));
-        if !self.went_directly.is_some_and(is_recent) {
-            return explained;
-        }
-        let why = explained.as_deref().unwrap_or(what);
-        Some(format!("records go directly between racks, because {why}"))
+        let why = cause.map_or_else(|| what.to_owned(), |it| format!("{what}: {}", it.1));
+        let falls_back = self.went_directly.is_some_and(is_recent);
+        (falls_back || cause.is_some()).then(|| RelayProblem {
+            reason: name.to_owned(),
+            falls_back,
+            message: if falls_back {
+                format!("records go directly between racks, because {why}")
+            } else {
+                why
+            },
+        })
     }
 }
 
@@ -137,6 +151,7 @@ impl Report {
             direct: Family::default(),
             objects: Gauge::default(),
             signs: Mutex::default(),
+            saturated: Mutex::default(),
         };
         registry.register(
             "odradek_relay_bytes",
@@ -178,7 +193,10 @@ impl Report {
     }
 
     pub(super) fn count_uploaded(&self, bytes: usize) {
-        self.relayed.get_or_create(&UPLOAD).inc_by(bytes as u64);
+        let before = self.relayed.get_or_create(&UPLOAD).inc_by(bytes as u64);
+        if before == 0 && self.config.relay.uses_backup_bucket {
+            tracing::warn!("{}", odradek_admin_api::zones::BACKUP_BUCKET_WARNING);
+        }
     }
 
     pub(super) fn count_downloaded(&self, bytes: usize) {
@@ -202,6 +220,19 @@ impl Report {
         }
     }
 
+    /// Names a producer whose partitions go directly until that time.
+    pub(crate) fn note_saturated(&self, client_id: &str, setting: &'static str, until: Instant) {
+        let client_id = ClientKey::new("", client_id).client_id;
+        let mut saturated = self.saturated.lock();
+        saturated.retain(|_, it| Instant::now() < it.1);
+        if saturated.len() < SATURATED_MAX && !saturated.contains_key(&client_id) {
+            tracing::warn!(%client_id, "a saturated producer bypasses the relay: raise {setting}");
+            saturated.insert(client_id, (setting, until));
+        } else if let Some(known) = saturated.get_mut(&client_id) {
+            known.1 = known.1.max(until);
+        }
+    }
+
     /// Notes the error behind a reason.
     pub(super) fn explain(&self, reason: Bypass, cause: &dyn fmt::Display) {
         let cause = self.masked(&cause.to_string());
@@ -217,7 +248,7 @@ impl Report {
         {
             signs.logged = Some(Instant::now());
             drop(all);
-            tracing::warn!("the relay has a problem: {problem}");
+            tracing::warn!("the relay has a problem: {}", problem.message);
         }
     }
 
@@ -244,7 +275,7 @@ impl Report {
             .sum()
     }
 
-    pub(super) fn status(&self) -> RelayStatus {
+    pub(super) fn status(&self, disagreement: Option<String>) -> RelayStatus {
         let bytes = |labels| self.relayed.get(labels).map_or(0, |it| it.get());
         let requests = |results| {
             OPERATIONS
@@ -259,6 +290,20 @@ impl Report {
                 self.direct.get(&ReasonLabels { reason })?.get(),
             ))
         });
+        let problems = signs.iter().filter_map(|(reason, it)| it.problem(*reason));
+        let of_defaults = disagreement.map(|message| RelayProblem {
+            reason: "default_path".to_owned(),
+            falls_back: false,
+            message,
+        });
+        let problems: Vec<_> = problems.chain(of_defaults).collect();
+        let messages = problems.iter().map(|it| it.message.clone());
+        let saturated = self.saturated.lock();
+        let saturated = saturated.iter().filter(|(_, it)| Instant::now() < it.1);
+        let saturated = saturated.map(|(client_id, it)| SaturatedProducer {
+            client_id: client_id.to_string(),
+            setting: it.0.to_owned(),
+        });
         RelayStatus {
             url: self
                 .config
@@ -272,10 +317,10 @@ impl Report {
             failed_requests: requests(&["failed"]),
             direct_bytes: direct.collect(),
             objects: self.objects.get() as u64,
-            problem: signs
-                .iter()
-                .filter_map(|(reason, it)| it.problem(*reason))
-                .reduce(|all, it| format!("{all}; {it}")),
+            problem: messages.reduce(|all, it| format!("{all}; {it}")),
+            problems,
+            saturated_producers: saturated.collect(),
+            uses_backup_bucket: self.config.relay.uses_backup_bucket,
         }
     }
 }

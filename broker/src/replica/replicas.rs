@@ -14,6 +14,7 @@ use std::{
 
 use odradek_admin_api::broker::DiskSpeed;
 use odradek_config::{Config, dynamic::LiveConfig};
+use odradek_metadata::{MetadataImage, topic_name::is_internal};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, health::LogHealth, resignation::ResigningLog};
 use odradek_storage::{
@@ -259,6 +260,12 @@ impl Replicas {
     /// The records that wait for the relay.
     pub(crate) fn outbox(&self) -> &Outbox {
         &self.services.outbox
+    }
+
+    /// Whether the topic has `replication.path=bucket`, by this broker's defaults.
+    pub(crate) fn is_relayed(&self, image: &MetadataImage, topic: &str) -> bool {
+        let defaults = &self.live_config.now().topic_defaults;
+        defaults.is_relayed(&image.configs.of_topic(topic)) && !is_internal(topic)
     }
 
     /// Tiered records in memory.

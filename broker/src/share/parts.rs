@@ -25,7 +25,10 @@ use crate::{
 /// A pause must not wait behind the write of a dead letter, so each has its own connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
-    DeadLetters,
+    /// The commit of a relayed topic would delay the letters to other topics.
+    DeadLetters {
+        is_relayed: bool,
+    },
     Pauses,
 }
 

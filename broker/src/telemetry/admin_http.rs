@@ -244,6 +244,7 @@ mod tests {
             uptime_ms: 5,
             listeners: Vec::new(),
             console: None,
+            relay: None,
             partitions: 3,
             offline_partitions: Vec::new(),
             uncleanable_partitions: Vec::new(),

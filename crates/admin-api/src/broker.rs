@@ -45,6 +45,9 @@ pub struct BrokerStatus {
     pub deletion_by_age_suspended: Option<String>,
     /// The bucket, if there is one.
     pub tier: Option<TierStatus>,
+    /// The relay, if the broker has a bucket for it.
+    #[serde(default)]
+    pub relay: Option<crate::RelayStatus>,
     /// Why requests make no progress. The most likely cause comes first. `None` from a broker that
     /// does not detect stalls.
     pub stalls: Option<Vec<Stall>>,

@@ -82,8 +82,41 @@ pub struct RelayStatus {
     pub direct_bytes: BTreeMap<String, u64>,
     /// Objects that the broker has written and not yet deleted.
     pub objects: u64,
-    /// A sentence for people, if a fault has sent records directly in about the last minute.
+    /// The messages of all `problems`, joined.
     pub problem: Option<String>,
+    /// The faults of about the last minute.
+    pub problems: Vec<RelayProblem>,
+    /// Up to 20 producers whose partitions go directly, because the bucket is too slow for them.
+    pub saturated_producers: Vec<SaturatedProducer>,
+    /// Whether the bucket is that of the backup, because `tier.relay.url` is not set.
+    pub uses_backup_bucket: bool,
+}
+
+/// The warning for [`RelayStatus::uses_backup_bucket`].
+pub const BACKUP_BUCKET_WARNING: &str = "the relay writes to the backup's bucket. With versioning \
+    or soft delete, that bucket keeps and bills each relayed byte for days, which is 60 TB a week \
+    at 100 MB/s: set tier.relay.url to a bucket without them";
+
+/// One fault of the relay.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RelayProblem {
+    /// A key of [`RelayStatus::direct_bytes`], or `default_path`.
+    pub reason: String,
+    /// Whether it has sent records directly.
+    pub falls_back: bool,
+    /// A sentence for people.
+    pub message: String,
+}
+
+/// A producer that needs other settings to use the relay.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SaturatedProducer {
+    /// Its `client.id`.
+    pub client_id: String,
+    /// The setting that it should raise first: `linger.ms` or `batch.size`.
+    pub setting: String,
 }
 
 /// The growth of the counters of [`RelayStatus`], per second.

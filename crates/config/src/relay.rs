@@ -22,8 +22,10 @@ pub struct RelayConfig {
     pub wait: Duration,
     /// `replication.bucket.min.bytes`.
     pub bytes_min: u64,
-    /// `replication.bucket.backlog.ms`; zero turns the rule off.
-    pub backlog: Duration,
+    /// Whether `replication.bucket.backlog.ms` is not 0.
+    pub watches_saturation: bool,
+    /// Whether the store is that of `tier.url`.
+    pub uses_backup_bucket: bool,
 }
 
 impl RelayConfig {
@@ -54,10 +56,13 @@ impl RelayConfig {
         let interval = settings.milliseconds("replication.bucket.interval.ms");
         let wait = settings.milliseconds("replication.bucket.wait.ms");
         Self {
+            uses_backup_bucket: own.is_none() && tier.store.is_some() && !is_rehearsal,
             store: own.or_else(|| tier.store.clone().filter(|_| !is_rehearsal)),
             interval: interval.min(lag_max / 12),
             wait: wait.min(lag_max / 6),
-            backlog: settings.milliseconds("replication.bucket.backlog.ms"),
+            watches_saturation: !settings
+                .milliseconds("replication.bucket.backlog.ms")
+                .is_zero(),
             bytes_min: settings.number("replication.bucket.min.bytes"),
         }
     }

@@ -38,6 +38,7 @@ pub mod mirror;
 pub mod origin;
 mod preferred_leaders;
 pub mod records;
+pub mod relay;
 pub mod tier_records;
 pub mod topic_name;
 mod wire_enum;

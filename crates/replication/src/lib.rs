@@ -7,13 +7,12 @@
 //! - [`health`]: records that the disk may have changed or lost.
 //! - [`log`]: the facts that the rules read from a log; [`confirmed`]: those of fetched batches.
 //! - [`mirrored`]: the batches of a mirror's source; [`batches`]: those that a leader adds.
-//! - [`relay`]: the records that reach other racks through the bucket; [`backlog`]: the producers
-//!   for which that is too slow.
+//! - [`relay`]: the records that reach other racks through the bucket; [`saturation`]: the
+//!   producers for which that is too slow.
 //! - [`resignation`]: the request with which a replica leaves the ISR.
 
 pub mod access;
 pub mod assignment;
-pub mod backlog;
 pub mod batches;
 pub mod bucket;
 pub mod confirmed;
@@ -24,6 +23,7 @@ pub mod log;
 pub mod mirrored;
 pub mod relay;
 pub mod resignation;
+pub mod saturation;
 pub mod state;
 pub mod trust;
 

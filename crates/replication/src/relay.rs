@@ -29,8 +29,6 @@ pub enum Path {
     Direct,
     /// Through the bucket.
     Bucket,
-    /// Directly for now, because the next leader should have all records.
-    HandOver,
 }
 
 /// Why records of a relayed topic go directly.
@@ -40,14 +38,14 @@ pub enum Bypass {
     LowTraffic,
     /// The records are committed, or no follower has asked for their upload.
     CatchingUp,
-    /// See [`Path::HandOver`].
+    /// The leader is about to be replaced, and the next one should have all records.
     HandOver,
     /// Uploads fail, or are late.
     Upload,
     /// Downloads fail, or are late.
     Download,
-    /// The queue of a producer [grows](crate::backlog).
-    Backlog,
+    /// A producer is [saturated](crate::saturation).
+    Saturation,
     /// Too many objects wait for their deletion.
     Deletion,
     /// This broker has no store.

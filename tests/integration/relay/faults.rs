@@ -2,13 +2,22 @@
 
 use std::time::{Duration, Instant};
 
+use odradek_harness::{http, wait};
+use rdkafka::producer::{FutureRecord, Producer as _};
+use serde_json::Value;
+
 use super::{
-    load::{IDEMPOTENT, LEADER_ONLY, Load},
+    load::{IDEMPOTENT, LEADER_ONLY, Load, committed},
     store::{
         Fault,
         Operation::{Delete, Get, List, Put},
     },
     zones::{SHORT_WAIT, Setting, Zones, eventually},
+};
+use crate::{
+    broker::{admin_port::metric, traffic::series},
+    librdkafka::client::producer,
+    raw::config,
 };
 
 #[test]
@@ -147,15 +156,98 @@ fn only_broker_3_replicates_directly(mistake: Setting, reason: &str) {
 }
 
 #[test]
-fn a_producer_whose_batches_are_too_small_for_the_latency_gets_the_direct_path() {
-    let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1000")]);
-    zones
-        .store
-        .inject(&[Put, Get], Fault::Delay(Duration::from_millis(400)));
+fn only_the_partitions_of_a_saturated_producer_go_directly() {
+    let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1")]);
     zones.create("beside", "1:2:3", &[]);
-    let neighbour = Load::start(&zones, "beside", LEADER_ONLY);
-    let load = Load::with(&zones, "t", &[IDEMPOTENT, ("batch.num.messages", "1")]);
+    zones.write_until_relayed("beside", &[2, 3]);
+    let delay = Fault::Delay(Duration::from_millis(200));
+    zones.store.inject(&[Put, Get], delay);
+    let settings = [
+        IDEMPOTENT,
+        ("batch.num.messages", "1"),
+        ("client.id", "shop"),
+    ];
+    let load = Load::with(&zones, "t", &settings);
+    eventually("the producer is named", || {
+        let named = series(zones.broker(1), "odradek_relay_saturated_producer");
+        named
+            .keys()
+            .any(|it| it.contains("shop") && it.contains("linger.ms"))
+    });
     zones.write_until_fallback("t", "backlog");
+    assert!(zones.relays("beside", "relayed", &[2, 3]));
+
+    // The commits of `t` no longer wait for the downloads of its neighbour.
+    zones.store.repair();
+    zones.store.inject(&[Get], Fault::Hang);
+    let faults = zones.store.count(Get).faults;
+    zones.write_with_acks("beside", "waits", 1);
+    eventually("both downloads hang", || {
+        faults + 2 <= zones.store.count(Get).faults
+    });
+    (0..5).for_each(|_| zones.write("t", "probe"));
+    assert!(zones.log(2, "beside", 0).len() < zones.log(1, "beside", 0).len());
+    zones.store.repair();
     load.finish(&zones);
-    neighbour.finish(&zones);
+}
+
+#[test]
+fn a_transaction_on_a_direct_topic_ends_while_the_markers_of_a_relayed_one_wait() {
+    let zones = Zones::relaying(&[("transaction.state.log.num.partitions", "1")]);
+    let begin = |id, topic| {
+        let producer = producer(zones.broker(1), &[("transactional.id", id)]);
+        producer.init_transactions(wait::PATIENCE).unwrap();
+        producer.begin_transaction().unwrap();
+        drop(producer.send_result(FutureRecord::<(), _>::to(topic).payload("v")));
+        producer.flush(wait::PATIENCE).unwrap();
+        producer
+    };
+    drop(begin("first", "t"));
+    let remote = if zones.leader("__transaction_state") == 1 {
+        "3:1:2"
+    } else {
+        "1:2:3"
+    };
+    zones.create("relayed", remote, &[]);
+    zones.create("direct", remote, &[("replication.path", "direct")]);
+    zones.write_until_relayed("relayed", &[2]);
+    let [slow, quick] = [("slow", "relayed"), ("quick", "direct")].map(|it| begin(it.0, it.1));
+    zones.store.inject(&[Put], Fault::Hang);
+    slow.commit_transaction(wait::PATIENCE).unwrap();
+    eventually("the upload hangs", || 0 < zones.store.count(Put).faults);
+    quick.commit_transaction(wait::PATIENCE).unwrap();
+    let coordinator = zones.broker(zones.leader("__transaction_state"));
+    eventually("the direct topic has its marker", || {
+        committed(&zones, "direct") == ["v"]
+            && metric(coordinator, "odradek_transactions_ending") as u64 == 1
+    });
+}
+
+#[test]
+fn a_refused_listing_is_a_problem_and_no_fallback() {
+    let zones = Zones::relaying(&[SHORT_WAIT]);
+    zones.store.inject(&[Delete, List], Fault::Throttle);
+    let problem = wait::until("a problem", || {
+        zones.write("t", "probe");
+        problems(&zones)
+            .into_iter()
+            .find(|it| it["reason"] == "deletion")
+    });
+    assert_eq!(problem["falls_back"], false, "{problem}");
+}
+
+#[test]
+fn brokers_with_different_default_paths_warn() {
+    const KEY: &str = "default.replication.path";
+    let zones = Zones::start(&[], &[(KEY, "direct")]);
+    zones.broker(1).wait_for_line("and direct on broker 3");
+    assert_eq!(problems(&zones)[0]["reason"], "default_path");
+    config::set(zones.broker(1), config::BROKER, "", KEY, "bucket");
+    eventually("the problem ends", || problems(&zones).is_empty());
+}
+
+fn problems(zones: &Zones) -> Vec<Value> {
+    let (_, body) = http::get(zones.broker(1).admin_port(), "/v1/zones").unwrap();
+    let document: Value = serde_json::from_str(&body).unwrap();
+    document["relay"]["problems"].as_array().unwrap().clone()
 }

@@ -125,3 +125,34 @@ fn a_reassignment_that_ends_at_once_loses_no_record() {
         );
     });
 }
+
+#[test]
+fn the_end_of_a_reassignment_loses_no_record() {
+    let mut zones = Zones::relaying(&[("min.insync.replicas", "1")]);
+    let plan = tempfile::NamedTempFile::new().unwrap();
+    let reassign = |zones: &Zones, replicas: &str| {
+        let partition = format!(r#"{{"topic":"t","partition":0,"replicas":[{replicas}]}}"#);
+        std::fs::write(
+            &plan,
+            format!(r#"{{"version":1,"partitions":[{partition}]}}"#),
+        )
+        .unwrap();
+        let path = plan.path().display();
+        run(
+            zones,
+            &format!("reassign-partitions --execute --reassignment-json-file {path}"),
+        );
+    };
+    reassign(&zones, "1,2");
+    assert!(zones.broker_mut(3).stop().success());
+    reassign(&zones, "2,3");
+    zones.write_until_relayed("t", &[2]);
+    zones.store.inject(&[Put], Fault::Hang);
+    zones.write_with_acks("t", "kept", 1);
+    eventually("the upload hangs", || 0 < zones.store.count(Put).faults);
+    zones.broker_mut(3).start_again();
+    eventually("broker 2 leads", || zones.leader("t") == 2);
+    zones.store.repair();
+    zones.write("t", "probe");
+    assert_eq!(committed(&zones, "t"), ["kept"]);
+}

@@ -41,6 +41,7 @@ const SETTINGS: &[Setting] = &[
     ("replication.bucket.interval.ms", "50"),
     ("replication.bucket.wait.ms", "20000"),
     ("replication.bucket.min.bytes", "0"),
+    ("replication.bucket.backlog.ms", "0"),
     ("replica.lag.time.max.ms", "120000"),
     ("auto.leader.rebalance.enable", "false"),
     ("tier.relay.url", URL),

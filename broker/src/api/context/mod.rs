@@ -280,7 +280,7 @@ pub(crate) struct ConnectionInfo {
     /// The connection's batches that are in flight, or that were refused and will be retried.
     pub(super) sequence_gaps: SequenceGaps,
     /// Set by the first produce to a relayed topic.
-    pub(super) backlog: OnceLock<Box<parking_lot::Mutex<odradek_replication::backlog::Backlog>>>,
+    pub(super) saturation: OnceLock<Box<Mutex<odradek_replication::saturation::Saturation>>>,
     /// Whether a request is queued behind the requests in flight. Only the connection writes this
     /// flag.
     pub(crate) has_waiting_request: AtomicBool,
@@ -322,7 +322,7 @@ impl ConnectionInfo {
             inbound: OnceLock::new(),
             transactional_produces: Turns::default(),
             sequence_gaps: SequenceGaps::default(),
-            backlog: OnceLock::new(),
+            saturation: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),
             end_poll: Notify::new(),
             mute: Arc::default(),

@@ -14,7 +14,7 @@ use odradek_protocol::{
             AbortedTransaction, Compacted, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
             FetchableTopicResponse, PartitionData,
         },
-        relay_fetch::RelayObject,
+        relay_fetch::RelayFetchResponse,
     },
 };
 use odradek_replication::relay::Offer;
@@ -66,7 +66,11 @@ pub(crate) struct FetchParts<'a> {
 }
 
 /// A response, the slices that fill its gaps in order, and the references for a relayed follower.
-pub(crate) type Fetched = (FetchResponse, Vec<LogSlice>, Vec<RelayObject>);
+pub(crate) type Fetched = (
+    FetchResponse,
+    Vec<LogSlice>,
+    Option<Box<RelayFetchResponse>>,
+);
 
 /// Handles a fetch.
 ///
@@ -103,12 +107,12 @@ pub(crate) async fn handle(
         end_poll: &ctx.connection.end_poll,
     };
     let by_topic_id = TOPIC_IDS_FROM <= ctx.api_version;
-    let (mut response, slices, objects) = answer(parts, by_topic_id, reader, request).await;
+    let (mut response, slices, relayed) = answer(parts, by_topic_id, reader, request).await;
     if LEADER_HINTS_FROM <= ctx.api_version {
         add_leader_hints(ctx, &mut response);
     }
     count(ctx, reader, &response, &slices);
-    (response, slices, objects)
+    (response, slices, relayed)
 }
 
 /// Returns the kind of reader. Fails if the peer claims to be a follower but has not identified
@@ -239,7 +243,7 @@ fn refused(error_code: ErrorCode) -> Fetched {
         error_code,
         ..Default::default()
     };
-    (response, Vec::new(), Vec::new())
+    (response, Vec::new(), None)
 }
 
 /// Applies the request's added, changed and forgotten partitions to the session. Returns the number
@@ -356,7 +360,8 @@ fn respond(
     looked: Drain<'_, Looked>,
     reader: Reader,
 ) -> Fetched {
-    let (mut slices, objects) = (Vec::new(), relayed::objects(looked.as_slice()));
+    let mut slices = Vec::new();
+    let relayed = relayed::fields(looked.as_slice()).map(Box::new);
     // Only followers are throttled here. Our followers apply this time only to the throttled
     // partitions.
     let held_back = looked
@@ -393,7 +398,7 @@ fn respond(
             ..Default::default()
         },
         slices,
-        objects,
+        relayed,
     )
 }
 

@@ -28,12 +28,12 @@ use odradek_storage::{
     append::{Admission, AppendRequest, Appended},
     error::AppendError as LogAppendError,
 };
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
 use super::{
     leader_hint::LeaderHints,
-    relayed_produce::watch_backlog,
+    relayed_produce::{note_answer, note_batch, note_request},
     transactional_produce::{Admissions, admissions, unconfirmed},
 };
 use crate::{
@@ -66,6 +66,7 @@ pub(in crate::api) fn start(
     let acks = check_request(&request);
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let deadline = Instant::now() + timeout;
+    note_request(&ctx, &request);
     let started = Started::new(&ctx, request, acks);
     async move {
         let in_flight = ctx.services.metrics.produces.start();
@@ -81,18 +82,20 @@ pub(in crate::api) fn start(
             in_flight.succeed();
         }
         attend_to_errors(&ctx, &mut response);
-        match acks {
-            Ok(RequiredAcks::None) => match first_error(&response) {
-                None => Ok(None),
-                Some(failed) => {
-                    // Count the error here, because no response is sent.
-                    let metrics = &ctx.services.metrics;
-                    metrics.error(ApiKey::Produce, failed.error_code);
-                    Err(unacknowledged(failed))
-                }
-            },
-            _ => Ok(Some(response)),
+        if matches!(acks, Ok(RequiredAcks::None)) {
+            let Some(failed) = first_error(&response) else {
+                return Ok(None);
+            };
+            // Count the error here, because no response is sent.
+            let metrics = &ctx.services.metrics;
+            metrics.error(ApiKey::Produce, failed.error_code);
+            return Err(unacknowledged(failed));
         }
+        let delay = note_answer(&ctx);
+        if !delay.is_zero() {
+            Box::pin(sleep(delay)).await;
+        }
+        Ok(Some(response))
     }
 }
 
@@ -277,10 +280,8 @@ impl StartedTopic {
                     };
                     let records = records.unwrap_or_default();
                     let header = BatchHeader::parse(&records).ok();
-                    if let (Ok(partition), Some(header), Ok(RequiredAcks::All)) =
-                        (&partition, &header, acks)
-                    {
-                        watch_backlog(ctx, partition, header);
+                    if let (Ok(partition), Ok(RequiredAcks::All)) = (&partition, acks) {
+                        note_batch(ctx, partition);
                     }
                     let span = header.and_then(|it| Span::of((&name, topic_id, index), &it));
                     let request = AppendRequest {

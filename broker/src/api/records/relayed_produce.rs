@@ -1,64 +1,59 @@
-//! Sends records directly while a producer has a [backlog](odradek_replication::backlog).
-//!
-//! That applies to all partitions of this broker. A follower appends a response only after its
-//! downloads, so one direct partition beside relayed ones would hardly be faster.
+//! Sends the partitions of a [saturated](odradek_replication::saturation) connection directly.
 
-use odradek_protocol::{quota::QuotaKind, records::BatchHeader};
-use odradek_replication::{backlog::Arrival, relay::Bypass};
+use std::time::Duration;
+
+use odradek_protocol::{messages::produce::ProduceRequest, quota::QuotaKind};
 use tokio::time::Instant;
 
 use crate::{api::context::RequestContext, replica::Partition};
 
-/// Call this before a batch with `acks=all` is enqueued.
-pub(super) fn watch_backlog(ctx: &RequestContext, partition: &Partition, header: &BatchHeader) {
-    let (is_relayed, backlog) = (partition.is_relayed(), &ctx.connection.backlog);
-    if !is_relayed && backlog.get().is_none() {
+/// With smaller batches, a longer `linger.ms` helps more than a larger `batch.size`.
+const SMALL_BATCH_BYTES: usize = 8 << 10;
+
+/// Call this first for each request.
+pub(super) fn note_request(ctx: &RequestContext, request: &ProduceRequest) {
+    let Some(saturation) = ctx
+        .connection
+        .saturation
+        .get()
+        .filter(|_| request.acks != 0)
+    else {
         return;
-    }
-    // The direct path would not help a producer that waits for its quota.
-    if ctx
-        .meter
-        .as_ref()
-        .is_some_and(|it| it.is_exceeded(QuotaKind::Produce))
+    };
+    let (relay, now) = (&ctx.services.relay, Instant::now());
+    let mut saturation = saturation.lock();
+    if saturation.requested(2 * ctx.services.config.relay.pause(), now)
+        && let Some(until) = saturation.direct_until(now)
     {
+        let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
+        let mut batches = partitions.filter_map(|it| it.records.as_ref());
+        let is_small = batches.all(|it| it.len() < SMALL_BATCH_BYTES);
+        let setting = if is_small { "linger.ms" } else { "batch.size" };
+        let client_id = ctx.client_id.as_deref().unwrap_or_default();
+        relay.report.note_saturated(client_id, setting, until);
+    }
+}
+
+/// Call this before a batch with `acks=all` is enqueued.
+pub(super) fn note_batch(ctx: &RequestContext, partition: &Partition) {
+    let config = &ctx.services.config.relay;
+    if !partition.is_relayed() || !config.watches_saturation {
         return;
     }
-    let services = &ctx.services;
-    let Some(limits) = services.replicas.outbox().backlog else {
-        return;
-    };
-    let (timestamp_ms, now_ms, now) = (
-        header.max_timestamp,
-        services.clock.now_ms(),
-        Instant::now(),
-    );
-    let (has_begun, is_too_long) = {
-        let mut backlog = backlog.get_or_init(Box::default).lock();
-        (
-            backlog.note(
-                Arrival {
-                    timestamp_ms,
-                    now_ms,
-                    is_relayed,
-                },
-                limits,
-                now,
-            ),
-            backlog.is_too_long(now),
-        )
-    };
-    if has_begun && let Some(left_out) = services.relay.slow_producers.permit() {
-        tracing::warn!(
-            peer = %ctx.connection.peer,
-            client_id = ctx.client_id,
-            topic = %partition.topic(),
-            "a producer cannot keep up with the relay, so all records go directly{left_out}"
-        );
+    let now = Instant::now();
+    let saturation = ctx.connection.saturation.get_or_init(Box::default);
+    let direct_until = saturation.lock().direct_until(now);
+    let mut meters = ctx.meter.iter();
+    if let Some(until) = direct_until {
+        // The partition returns to the relay soon after this producer has left.
+        partition.go_directly_for(config.pause().min(until - now));
+    } else if partition.uses_bucket() && !meters.any(|it| it.is_exceeded(QuotaKind::Produce)) {
+        saturation.lock().relayed(now);
     }
-    if is_too_long && is_relayed {
-        services
-            .replicas
-            .outbox()
-            .pause(Bypass::Backlog, now + services.config.relay.wait);
-    }
+}
+
+/// Call this last for each request that gets an answer. Returns how long the answer must wait.
+pub(super) fn note_answer(ctx: &RequestContext) -> Duration {
+    let saturation = ctx.connection.saturation.get();
+    saturation.map_or(Duration::ZERO, |it| it.lock().answering(Instant::now()))
 }

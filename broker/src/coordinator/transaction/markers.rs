@@ -54,6 +54,8 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) enum Lane {
     /// From a coordinator: write a marker.
     Markers(i32),
+    /// The same for relayed topics, whose commits would delay the others.
+    RelayedMarkers(i32),
     /// From a leader: does this partition belong to the transaction?
     Partitions(i32),
     /// From a leader: does any coordinator know these open transactions?
@@ -252,24 +254,37 @@ impl Decided {
 
     /// Sends each partition its marker. Returns the partitions that still need one.
     async fn mark_once(&self, mut left: BTreeSet<TopicPartition>) -> BTreeSet<TopicPartition> {
-        let lane = Lane::Markers(self.shard.partition());
+        let shard = self.shard.partition();
         let image = self.markers.metadata.image();
         // This image is at least as new as the image in which the partition was added to the
         // transaction. So a missing partition was deleted since then.
         let leader_of =
             |it: &TopicPartition| Some(image.topic(&it.topic)?.partition(it.partition)?.leader);
-        let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<(BrokerId, Lane), Vec<TopicPartition>> = BTreeMap::new();
         left.retain(|partition| match leader_of(partition) {
             None => false,
             Some(leader) => {
                 if let Some(leader) = leader {
-                    by_leader.entry(leader).or_default().push(partition.clone());
+                    let lane = if self
+                        .markers
+                        .writer
+                        .replicas
+                        .is_relayed(&image, &partition.topic)
+                    {
+                        Lane::RelayedMarkers(shard)
+                    } else {
+                        Lane::Markers(shard)
+                    };
+                    by_leader
+                        .entry((leader, lane))
+                        .or_default()
+                        .push(partition.clone());
                 }
                 true
             }
         });
         let mut asking = JoinSet::new();
-        for (leader, partitions) in by_leader {
+        for ((leader, lane), partitions) in by_leader {
             let markers = Arc::clone(&self.markers);
             asking.spawn(markers.mark_at(leader, lane, partitions, self.end.clone()));
         }

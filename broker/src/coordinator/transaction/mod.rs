@@ -271,6 +271,7 @@ impl Transactions {
     ) -> Result<(), TransactionError> {
         let patience = match version {
             TransactionVersion::Older => PATIENCE,
+            TransactionVersion::Newer if self.ends_in_bucket(transactional_id) => Duration::ZERO,
             TransactionVersion::Newer => LEADER_PATIENCE,
         };
         let deadline = Instant::now() + patience;
@@ -279,6 +280,23 @@ impl Transactions {
             known.add(producer, partitions, version, now_ms)
         });
         added.await
+    }
+
+    /// Whether markers of the last transaction are on their way through the relay, which takes much
+    /// longer than a leader may wait.
+    fn ends_in_bucket(&self, transactional_id: &str) -> bool {
+        let is_slow = |known: &Transaction| {
+            let image = self.metadata.image();
+            let mut partitions = known.partitions.iter();
+            partitions.any(|it| self.replicas.is_relayed(&image, &it.topic))
+        };
+        let is_ending = |known: &&Transaction| known.decision().is_some();
+        let found = self.shard_of(transactional_id).and_then(|shard| {
+            shard.look(transactional_id, |known| {
+                known.filter(is_ending).is_some_and(is_slow)
+            })
+        });
+        found.unwrap_or(false)
     }
 
     /// Whether each of these partitions belongs to the transaction of that producer.

@@ -25,13 +25,9 @@ fn if_relayed(image: &MetadataImage, place: &Place, config: &Config) -> Option<P
     if partition.leader != Some(me) {
         return is_far(partition.leader.as_ref()?).then_some(Path::Bucket);
     }
-    // The end of a reassignment replaces the leader without a notice.
-    let target = partition.moving.as_ref().map(|it| &it.to);
-    let can_end = |target: &&Vec<_>| target.iter().all(|it| image.is_active(*it));
-    let path = if target.filter(can_end).is_some_and(|it| !it.contains(&me)) {
-        Path::HandOver
-    } else {
-        Path::Bucket
-    };
-    partition.replicas.iter().any(is_far).then_some(path)
+    partition
+        .replicas
+        .iter()
+        .any(is_far)
+        .then_some(Path::Bucket)
 }

@@ -225,6 +225,8 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     is_relayed: AtomicBool,
+    /// See [`direct_for`](Self::direct_for).
+    direct_until_ms: AtomicI64,
     recent: Recent,
     rereads: Mutex<Rereads>,
     purge_hold: Mutex<PurgeHold>,
@@ -277,6 +279,7 @@ impl Partition {
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
             is_relayed: AtomicBool::new(false),
+            direct_until_ms: AtomicI64::new(i64::MIN),
             recent: Recent::default(),
             rereads: Mutex::default(),
             purge_hold: Mutex::default(),

@@ -4,10 +4,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use odradek_config::relay::RelayConfig;
-use odradek_replication::{
-    backlog::BacklogLimits,
-    relay::{Bypass, Deadlines},
-};
+use odradek_replication::relay::{Bypass, Deadlines};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
@@ -22,7 +19,6 @@ pub(crate) struct Outbox {
     /// The partitions with waiting records.
     pub(crate) due: Worklist<Partition>,
     pub(crate) deadlines: Deadlines,
-    pub(crate) backlog: Option<BacklogLimits>,
     interval: Duration,
     window_bytes_min: u64,
     state: Mutex<State>,
@@ -49,11 +45,6 @@ impl Outbox {
                 upload: config.interval + config.wait,
                 offer: config.interval + 2 * config.wait,
             },
-            backlog: (!config.backlog.is_zero()).then(|| BacklogLimits {
-                growth: config.backlog,
-                silence: config.interval + 3 * config.wait,
-                pause: config.pause(),
-            }),
             interval: config.interval,
             window_bytes_min: config.bytes_min.saturating_mul(WINDOW.into()),
             state: Mutex::default(),
@@ -150,7 +141,8 @@ mod tests {
             interval,
             wait: interval,
             bytes_min: 100,
-            backlog: Duration::ZERO,
+            watches_saturation: true,
+            uses_backup_bucket: false,
         });
         outbox.appended(799, now);
         assert_eq!(outbox.bypass(now), Some(Bypass::LowTraffic));

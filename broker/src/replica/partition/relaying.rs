@@ -1,9 +1,15 @@
 //! A partition whose records reach other racks through the bucket. Nothing here blocks.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use odradek_protocol::{BrokerId, LeaderEpoch};
-use odradek_replication::relay::{Bypass, Offer, Path};
+use odradek_replication::{
+    ReplicaState,
+    relay::{Bypass, Offer, Path},
+};
 use tokio::time::Instant;
 
 use super::Partition;
@@ -19,6 +25,25 @@ impl Partition {
     /// Whether the topic is relayed. It is not for a follower in its leader's rack.
     pub(crate) fn is_relayed(&self) -> bool {
         self.is_relayed.load(Ordering::Acquire)
+    }
+
+    /// Takes this partition out of the relay, because one of its producers is saturated.
+    pub(crate) fn go_directly_for(&self, duration: Duration) {
+        let until_ms = self.services.clock.monotonic_ms() + duration.as_millis() as i64;
+        self.direct_until_ms.fetch_max(until_ms, Ordering::Relaxed);
+    }
+
+    /// The rest of the time of [`go_directly_for`](Self::go_directly_for).
+    pub(crate) fn direct_for(&self) -> Option<Duration> {
+        let until_ms = self.direct_until_ms.load(Ordering::Relaxed);
+        let left_ms = until_ms.saturating_sub(self.services.clock.monotonic_ms());
+        u64::try_from(left_ms).ok().map(Duration::from_millis)
+    }
+
+    /// Whether the commit of a new record would wait for the bucket.
+    pub(crate) fn uses_bucket(&self) -> bool {
+        self.state(ReplicaState::has_takers)
+            && self.services.outbox.bypass(Instant::now()).is_none()
     }
 
     /// Answers a follower that has fetched from `offset` in `epoch`, and asks for chunks.

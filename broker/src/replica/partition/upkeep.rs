@@ -106,7 +106,7 @@ impl Partition {
             let partition = (self.identity.topic_id, self.identity.index);
             self.services.busy.note(partition, now_ms);
         }
-        if self.is_relayed() && self.is_leader() {
+        if self.is_relayed() && self.is_leader() && self.direct_for().is_none() {
             self.services.outbox.appended(bytes, Instant::now());
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.

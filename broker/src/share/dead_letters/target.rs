@@ -122,7 +122,11 @@ impl Target {
             }],
         };
         let leader = self.topic.partition(self.index)?.leader?;
-        let connection = parts.peers.to(leader, Lane::DeadLetters).await.ok()?;
+        let is_relayed = parts
+            .replicas
+            .is_relayed(&parts.metadata.image(), &self.topic.name);
+        let lane = Lane::DeadLetters { is_relayed };
+        let connection = parts.peers.to(leader, lane).await.ok()?;
         let response = connection.call_within(&request, TIMEOUT).await.ok()?;
         Some(
             response

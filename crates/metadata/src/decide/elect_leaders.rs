@@ -93,7 +93,7 @@ pub fn restore_preferred_leaders(
 }
 
 /// The partitions of [`restore_preferred_leaders`], each with its next leader.
-pub fn to_restore<'a>(
+fn to_restore<'a>(
     image: &'a MetadataImage,
     candidates: &'a [BrokerId],
     restored: Restored,

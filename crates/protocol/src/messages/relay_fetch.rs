@@ -1,6 +1,6 @@
 //! The Fetch of a follower that downloads its records from the relay's bucket.
 //!
-//! A follower asks for that by naming its rack. The response has one more tagged field than the
+//! A follower asks for that by naming its rack. The response has more tagged fields than the
 //! released [`FetchResponse`], so both messages have a second type.
 
 use uuid::Uuid;
@@ -27,6 +27,16 @@ message! {
         pub responses: Vec<FetchableTopicResponse>;
         /// The oldest first, so the chunks of each partition are in the order of their offsets.
         pub objects: Vec<RelayObject>, tag 10000 in 12..;
+        /// The partitions whose commits must not wait for the downloads of others.
+        pub direct: Vec<DirectPartition>, tag 10001 in 12..;
+    }
+
+    /// A partition that the follower should fetch like one of a direct topic.
+    pub struct DirectPartition {
+        /// As in [`RelayChunk`].
+        pub place: i32;
+        /// For how long.
+        pub duration_ms: i32;
     }
 
     /// The parts of one object that the follower needs.
@@ -53,27 +63,27 @@ message! {
 }
 
 impl RelayFetchResponse {
-    /// Adds references to a response. A follower needs no addresses of leaders.
-    pub fn new(response: FetchResponse, objects: Vec<RelayObject>) -> Self {
+    /// Takes the other fields from `response`. A follower needs no addresses of leaders.
+    #[must_use]
+    pub fn around(self, response: FetchResponse) -> Self {
         Self {
             throttle_time_ms: response.throttle_time_ms,
             error_code: response.error_code,
             session_id: response.session_id,
             responses: response.responses,
-            objects,
+            ..self
         }
     }
 
-    /// The reverse of [`new`](Self::new).
-    pub fn into_parts(self) -> (FetchResponse, Vec<RelayObject>) {
-        let response = FetchResponse {
+    /// The fields that a [`FetchResponse`] has too.
+    pub fn into_plain(self) -> FetchResponse {
+        FetchResponse {
             throttle_time_ms: self.throttle_time_ms,
             error_code: self.error_code,
             session_id: self.session_id,
             responses: self.responses,
             node_endpoints: Vec::new(),
-        };
-        (response, self.objects)
+        }
     }
 }
 

@@ -51,6 +51,11 @@ impl ReplicaState {
         offer
     }
 
+    /// Whether the last fetch of some follower has asked for chunks.
+    pub fn has_takers(&self) -> bool {
+        self.relay.as_ref().is_some_and(|it| !it.takers.is_empty())
+    }
+
     /// A follower has asked for the records themselves, so it needs no upload.
     pub fn takes_records(&mut self, follower: BrokerId) {
         if let Some(relay) = &mut self.relay {

@@ -198,6 +198,8 @@ impl Settings {
             format!("replication.bucket.interval.ms={}", relay.interval_ms),
             format!("replication.bucket.wait.ms={}", relay.wait_ms),
             format!("replication.bucket.min.bytes={}", relay.bytes_min),
+            // The simulated producers are all saturated, so most brokers must ignore that.
+            format!("replication.bucket.backlog.ms={}", u8::from(host == 0)),
         ];
         if self.first_voter == 0 || host < self.first_voter {
             lines.push(format!("broker.rack={}", RACKS[host % relay.racks]));

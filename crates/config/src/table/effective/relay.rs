@@ -50,8 +50,8 @@ pub(super) const KEYS: &[Key] = &[
         "replication.bucket.backlog.ms",
         COUNT,
         Some("10000"),
-        "Odradek only: a leader sends all records directly for a while when the timestamps of one of \
-         its producers have fallen behind by this time, so that the producer's records do not \
-         expire. `0` turns this off.",
+        "Odradek only: a leader sends the partitions of a producer directly while the latency of \
+         the bucket limits that producer's throughput. `0` turns this off, so that records can \
+         expire. All other values mean the same.",
     ),
 ];

@@ -1,0 +1,59 @@
+//! The relay's settings in each broker's registration. They are entries in its list of features,
+//! which no cluster finalizes, so they need no new record.
+
+use odradek_protocol::BrokerId;
+
+use crate::{
+    BrokerImage, ConfigResource, MetadataImage,
+    decide::zone_configs::{BUCKET, DEFAULT_REPLICATION_PATH},
+    records::BrokerFeature,
+};
+
+const HAS_STORE: &str = "odradek.relay.store";
+const IS_DEFAULT: &str = "odradek.relay.default";
+
+/// The entries for a broker. `is_default` says whether its file has the path `bucket`.
+pub fn features(has_store: bool, is_default: bool) -> [BrokerFeature; 2] {
+    [(HAS_STORE, has_store), (IS_DEFAULT, is_default)].map(|(name, holds)| BrokerFeature {
+        name: name.to_owned(),
+        min_level: 0,
+        max_level: holds.into(),
+    })
+}
+
+/// `None` for a broker of an earlier version.
+fn fact(broker: &BrokerImage, name: &str) -> Option<bool> {
+    let entry = broker.features.iter().find(|it| it.name == name)?;
+    Some(0 < entry.max_level)
+}
+
+/// Whether records that this broker has acknowledged may be on their way through a bucket.
+pub fn may_relay(broker: &BrokerImage) -> bool {
+    broker.rack.is_some() && fact(broker, HAS_STORE) != Some(false)
+}
+
+/// A warning, if the running brokers have different values of `default.replication.path`.
+pub fn disagreement(image: &MetadataImage) -> Option<String> {
+    let dynamic = |resource| {
+        let value = image
+            .configs
+            .of(&resource)
+            .get(DEFAULT_REPLICATION_PATH)
+            .cloned();
+        value.map(|it| &*it == BUCKET)
+    };
+    let of_cluster = dynamic(ConfigResource::all_brokers());
+    let first_with = |is_bucket| -> Option<BrokerId> {
+        let mut running = image.brokers.values().filter(|it| !it.fenced);
+        let found = running.find(|it| {
+            let own = dynamic(ConfigResource::broker(it.id));
+            own.or(of_cluster).or_else(|| fact(it, IS_DEFAULT)) == Some(is_bucket)
+        });
+        Some(found?.id)
+    };
+    let (bucket, direct) = (first_with(true)?, first_with(false)?);
+    Some(format!(
+        "{DEFAULT_REPLICATION_PATH} is bucket on broker {bucket}, and direct on broker {direct}, \
+         so records go directly between them: give all brokers the same value"
+    ))
+}
