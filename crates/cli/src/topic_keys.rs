@@ -1,13 +1,36 @@
-//! The topic keys that Odradek's brokers accept and ignore. Pure.
+//! The topic keys that Odradek's brokers accept, although they have no effect or a hidden cost.
 //!
 //! Kafka's protocol has no place for a warning, so the tools know these keys themselves.
 
-use odradek_client::admin::configs::is_ignored_topic_config;
+use odradek_admin_api::zones::BACKUP_BUCKET_WARNING;
+use odradek_client::{
+    Admin,
+    admin::configs::{ConfigDetail, ConfigResource, is_ignored_topic_config},
+};
 
 /// A warning, if this key and value of a topic have no effect.
 pub(crate) fn warning(key: &str, value: &str) -> Option<String> {
     is_ignored_topic_config(key, value)
         .then(|| format!("WARNING: {key} has no effect on Odradek's brokers."))
+}
+
+/// A warning, if this key and value send records through the bucket of the backup. A user who may
+/// not read the brokers' configs gets none.
+pub(crate) async fn relay_warning(admin: &Admin, key: &str, value: &str) -> Option<String> {
+    let is_path = ["replication.path", "default.replication.path"].contains(&key);
+    if !is_path || !value.eq_ignore_ascii_case("bucket") {
+        return None;
+    }
+    let id = *admin.describe_cluster().await.ok()?.brokers.keys().next()?;
+    let broker = [ConfigResource::Broker(id)];
+    let described = admin.describe_configs(&broker, ConfigDetail::default());
+    let configs = described.await.into_values().next()?.ok()?;
+    let has = |key| {
+        let mut values = configs.iter().filter(|it| it.name == key);
+        values.any(|it| it.value.as_deref().is_some_and(|it| !it.is_empty()))
+    };
+    (has("tier.url") && !has("tier.relay.url"))
+        .then(|| format!("WARNING: {BACKUP_BUCKET_WARNING}."))
 }
 
 #[cfg(test)]

@@ -9,14 +9,43 @@ use crate::show::{
     units::{bytes, count},
 };
 
-/// States the constants of this file.
-pub(super) const PRICES: &str = "Rates are averages of the last 30 to 60 s, and a month is 30 days \
-    at these rates. Costs are estimates at AWS's list prices of 2026 (us-east-1): 0.02 USD per GB \
-    between zones, 0.005 USD per 1,000 PUT or LIST requests, and 0.0004 USD per 1,000 GET \
-    requests. Your prices may differ.";
-
 const MONTH_SECONDS: f64 = 30.0 * 86_400.0;
-const USD_PER_GB: f64 = 0.02;
+
+/// The list prices of 2026 for traffic between zones. Requests cost about the same in all clouds.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Prices {
+    cloud: &'static str,
+    /// Both sides together.
+    usd_per_gb: f64,
+}
+
+impl Prices {
+    /// The prices of the cloud that has the relay's bucket. Without one, those of AWS.
+    pub(super) fn of(url: Option<&str>) -> Self {
+        let scheme = url.and_then(|it| it.split_once(':'));
+        let (cloud, usd_per_gb) = match scheme.map(|it| it.0.to_ascii_lowercase()).as_deref() {
+            Some("gs") => ("Google Cloud", 0.01),
+            Some("az") => ("Azure", 0.0),
+            _ => ("AWS", 0.02),
+        };
+        Self { cloud, usd_per_gb }
+    }
+
+    /// The monthly cost of this rate between zones.
+    pub(super) fn traffic_usd(self, bytes_per_second: f64) -> f64 {
+        bytes_per_second * MONTH_SECONDS / 1e9 * self.usd_per_gb
+    }
+
+    pub(super) fn note(self) -> String {
+        let Self { cloud, usd_per_gb } = self;
+        format!(
+            "Rates are averages of the last 30 to 60 s, and a month is 30 days at these rates. \
+             Costs are estimates at {cloud}'s list prices of 2026: {usd_per_gb} USD per GB between \
+             zones, 0.005 USD per 1,000 PUT or LIST requests, and 0.0004 USD per 1,000 GET \
+             requests. Your prices may differ."
+        )
+    }
+}
 
 /// Bytes per second.
 #[derive(Debug, Clone, Copy, Default)]
@@ -40,8 +69,8 @@ impl Flow {
         self.figure(&amount(self.month_gb(), "GB"))
     }
 
-    pub(super) fn cost(self) -> Cell {
-        self.figure(&amount(traffic_usd(self.crossing), "USD"))
+    pub(super) fn cost(self, prices: Prices) -> Cell {
+        self.figure(&amount(prices.traffic_usd(self.crossing), "USD"))
     }
 
     fn figure(self, text: &str) -> Cell {
@@ -93,11 +122,6 @@ pub(super) fn amount(number: f64, unit: &str) -> String {
     }
 }
 
-/// The monthly cost of this rate between zones.
-pub(super) fn traffic_usd(bytes_per_second: f64) -> f64 {
-    bytes_per_second * MONTH_SECONDS / 1e9 * USD_PER_GB
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -109,10 +133,17 @@ mod tests {
         rates.unknown_rack.producer = 50e6;
         bill.include(&rates);
         bill.include(&rates);
-        let costs = bill.0.map(|it| it.cost().text);
+        let costs = bill.0.map(|it| it.cost(Prices::of(None)).text);
         assert_eq!(costs, ["10,368 USD", "unknown", "0 USD"]);
         assert_eq!(bill.total().volume().text, "≥ 518,400 GB");
         assert_eq!(bill.total().rate().notes, ["100 MB/s with unknown rack"]);
+    }
+
+    #[test]
+    fn traffic_has_the_price_of_the_buckets_cloud() {
+        let cost = |url| amount(Prices::of(Some(url)).traffic_usd(200e6), "USD");
+        let costs = ["s3://b", "gs://b", "az://b"].map(cost);
+        assert_eq!(costs, ["10,368 USD", "5,184 USD", "0 USD"]);
     }
 
     #[test]

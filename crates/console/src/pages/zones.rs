@@ -3,15 +3,15 @@
 //! **Invariant:** a topic needs Describe on it, and its configs need DescribeConfigs. The totals
 //! include all topics, as the charts of the overview do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use odradek_admin_api::zones::{RelayRates, TopicZones, ZonesStatus};
+use odradek_admin_api::zones::{BACKUP_BUCKET_WARNING, RelayRates, TopicZones, ZonesStatus};
 use odradek_protocol::acl::{Operation, ResourceType};
 
 use super::{
     listing::Listing,
-    zone_bill::{Bill, PRICES, amount, requests_usd, traffic_usd},
+    zone_bill::{Bill, Prices, amount, requests_usd},
 };
 use crate::{
     broker::Document,
@@ -48,24 +48,18 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let Some(bill) = bill_of(&reports) else {
         return Ok(view);
     };
-    let (total, requests) = (bill.total(), sums(&reports, |it| &it.requests));
-    let costs = requests.iter().map(|(name, sum)| requests_usd(name, *sum));
-    let relay_cost = Cell::text(amount(costs.sum(), "USD"));
-    let saved = traffic_usd(
-        reports
-            .iter()
-            .map(|it| it.relay_rates.downloaded_bytes)
-            .sum(),
-    );
+    let (total, prices) = (bill.total(), prices_of(&reports));
+    let (cost, saved) = relay_balance(&reports);
+    let relay_cost = Cell::text(amount(cost, "USD"));
     let saving = (0.0 < saved).then(|| format!("saves {} of traffic", amount(saved, "USD")));
     view.add(Block::Facts(vec![
         ("Between zones", total.rate()),
         ("Traffic per month", total.volume()),
-        ("Traffic cost per month", total.cost()),
+        ("Traffic cost per month", total.cost(prices)),
         ("Relay cost per month", relay_cost.notes(saving)),
     ]));
-    view.add(Block::Note(PRICES.to_owned()));
-    view.add(Block::Table(cause_table(&bill)));
+    view.add(Block::Note(prices.note()));
+    view.add(Block::Table(cause_table(&bill, prices)));
     view.add(Block::Table(topic_table(visit, &reports)?));
     view.add(Block::Table(request_table(&reports)));
     let direct = direct_table(&reports);
@@ -85,14 +79,66 @@ fn bill_of(reports: &[ZonesStatus]) -> Option<Bill> {
     bill
 }
 
-fn findings(reports: &[ZonesStatus], silent: &Silent) -> Vec<Finding> {
+fn prices_of(reports: &[ZonesStatus]) -> Prices {
+    Prices::of(reports.iter().find_map(|it| it.relay.url.as_deref()))
+}
+
+/// The monthly cost of the relay's requests, and that of the traffic which it avoids.
+fn relay_balance(reports: &[ZonesStatus]) -> (f64, f64) {
+    let requests = sums(reports, |it| &it.requests);
+    let costs = requests.iter().map(|(name, sum)| requests_usd(name, *sum));
+    let relayed = reports.iter().map(|it| it.relay_rates.downloaded_bytes);
+    (costs.sum(), prices_of(reports).traffic_usd(relayed.sum()))
+}
+
+fn falls_back(report: &ZonesStatus) -> bool {
+    report.relay.problems.iter().any(|it| it.falls_back)
+}
+
+fn relay_findings(reports: &[ZonesStatus]) -> Vec<Finding> {
     let mut found = Vec::new();
     for report in reports {
-        if let Some(problem) = &report.relay.problem {
-            let title = format!("Broker {} falls back to direct replication", report.node_id);
-            found.push(Finding::new(Tone::Warning, title).detail(problem));
-        }
+        let Some(problem) = &report.relay.problem else {
+            continue;
+        };
+        let id = report.node_id;
+        let title = if falls_back(report) {
+            format!("Broker {id} falls back to direct replication")
+        } else {
+            format!("Broker {id} reports a problem of the relay")
+        };
+        found.push(Finding::new(Tone::Warning, title).detail(problem));
     }
+    let saturated = reports.iter().flat_map(|it| &it.relay.saturated_producers);
+    let advice = saturated.map(|it| format!("Client “{}”: raise {}.", it.client_id, it.setting));
+    let advice: BTreeSet<_> = advice.collect();
+    if !advice.is_empty() {
+        let title = "The partitions of some producers go directly, because the bucket slows them";
+        found.push(Finding::new(Tone::Warning, title).details(advice));
+    }
+    let is_used = |it: &&ZonesStatus| 0.0 < it.relay_rates.downloaded_bytes;
+    let (cost, saved) = relay_balance(reports);
+    if reports.iter().any(|it| is_used(&it)) && saved <= cost {
+        found.push(
+            Finding::new(Tone::Warning, "The relay saves nothing").detail(
+                "Its requests cost more than the traffic between zones that it avoids. Set \
+             replication.path=direct, which also has the lower latency.",
+            ),
+        );
+    }
+    if reports
+        .iter()
+        .filter(is_used)
+        .any(|it| it.relay.uses_backup_bucket)
+    {
+        let finding = Finding::new(Tone::Warning, "The relay has no bucket of its own");
+        found.push(finding.detail(format!("Warning: {BACKUP_BUCKET_WARNING}.")));
+    }
+    found
+}
+
+fn findings(reports: &[ZonesStatus], silent: &Silent) -> Vec<Finding> {
+    let mut found = relay_findings(reports);
     if !silent.is_empty() {
         let title = format!("The figures lack broker {}", list(silent.keys()));
         let reasons = silent.values().map(|it| format!("Reason: {it}"));
@@ -122,7 +168,7 @@ fn findings(reports: &[ZonesStatus], silent: &Silent) -> Vec<Finding> {
     found
 }
 
-fn cause_table(bill: &Bill) -> Table {
+fn cause_table(bill: &Bill, prices: Prices) -> Table {
     let causes = [
         ("Replication", "Set replication.path=bucket on the topic."),
         ("Producers", "Set leader.racks to the producers' zone."),
@@ -133,7 +179,7 @@ fn cause_table(bill: &Bill) -> Table {
         .zip(bill.0)
         .map(|((name, advice), flow)| {
             let [name, advice] = [name, advice].map(Cell::text);
-            vec![name, advice, flow.rate(), flow.volume(), flow.cost()]
+            vec![name, advice, flow.rate(), flow.volume(), flow.cost(prices)]
         });
     let columns = [
         "Cause",
@@ -174,10 +220,11 @@ fn topic_table(visit: &Visit<'_>, reports: &[ZonesStatus]) -> Result<Table, Prob
     if reports.iter().any(|it| 0 < it.topics_omitted) {
         table.footer += " (Brokers report only their costliest topics. The totals include all.)";
     }
-    Ok(table.rows(page.iter().map(|it| topic_row(visit, it.0, &it.1))))
+    let prices = prices_of(reports);
+    Ok(table.rows(page.iter().map(|it| topic_row(visit, it.0, &it.1, prices))))
 }
 
-fn topic_row(visit: &Visit<'_>, topic: &TopicZones, bill: &Bill) -> Vec<Cell> {
+fn topic_row(visit: &Visit<'_>, topic: &TopicZones, bill: &Bill, prices: Prices) -> Vec<Cell> {
     let name = topic.topic.as_str();
     let sees_configs = visit.may(Operation::DescribeConfigs, ResourceType::Topic, name);
     let racks = if topic.leader_racks.is_empty() {
@@ -193,7 +240,7 @@ fn topic_row(visit: &Visit<'_>, topic: &TopicZones, bill: &Bill) -> Vec<Cell> {
         replication.rate(),
         producers.rate(),
         consumers.rate(),
-        bill.total().cost(),
+        bill.total().cost(prices),
     ]
 }
 
@@ -269,7 +316,8 @@ fn explain(reason: &str) -> (Tone, &'static str) {
 fn broker_table(reports: &[ZonesStatus]) -> Table {
     let rows = reports.iter().map(|report| {
         let state = match (&report.relay.problem, &report.relay.url) {
-            (Some(_), _) => Cell::badge(Tone::Warning, "Falls back"),
+            _ if falls_back(report) => Cell::badge(Tone::Warning, "Falls back"),
+            (Some(_), _) => Cell::badge(Tone::Warning, "Has a problem"),
             (None, None) => Cell::badge(Tone::Neutral, "No bucket"),
             _ if 0.0 < report.relay_rates.uploaded_bytes + report.relay_rates.downloaded_bytes => {
                 Cell::badge(Tone::Good, "In use")
@@ -315,11 +363,34 @@ mod tests {
         let found = findings(&[report], &silent);
         let titles: Vec<_> = found.into_iter().map(|it| it.title).collect();
         let expected = [
-            "Broker 0 falls back to direct replication",
+            "Broker 0 reports a problem of the relay",
             "The figures lack broker 2",
             "No rack is set on broker 0",
         ];
         assert_eq!(titles, expected);
+    }
+
+    #[test]
+    fn a_fallback_a_slow_producer_and_a_useless_relay_are_named() {
+        let report = serde_json::json!({
+            "relay": {
+                "url": "az://b",
+                "problem": "late",
+                "problems": [{ "falls_back": true }],
+                "saturated_producers": [{ "client_id": "shop", "setting": "linger.ms" }],
+                "uses_backup_bucket": true,
+            },
+            "relay_rates": { "downloaded_bytes": 1e8 },
+        });
+        let found = relay_findings(&[serde_json::from_value(report).unwrap()]);
+        let titles: Vec<_> = found.iter().map(|it| &*it.title).collect();
+        assert_eq!(titles[0], "Broker 0 falls back to direct replication");
+        assert_eq!(found[1].details, ["Client “shop”: raise linger.ms."]);
+        let expected = [
+            "The relay saves nothing",
+            "The relay has no bucket of its own",
+        ];
+        assert_eq!(titles[2..], expected);
     }
 
     #[test]

@@ -28,6 +28,11 @@ pub(super) async fn run(options: &Options) -> Result<(), Failure> {
         {
             output::error(&warning);
         }
+        if let ConfigChange::Set(value) = change
+            && let Some(warning) = topic_keys::relay_warning(&admin, key, value).await
+        {
+            output::error(&warning);
+        }
     }
     let wanted = [(resource.clone(), changes)].into();
     for result in admin.alter_configs(&wanted).await.into_values() {

@@ -218,6 +218,9 @@ async fn create(admin: &Admin, options: &Options) -> Result<(), Failure> {
         if let Some(warning) = topic_keys::warning(key, value) {
             output::error(&warning);
         }
+        if let Some(warning) = topic_keys::relay_warning(admin, key, value).await {
+            output::error(&warning);
+        }
     }
     let topic = NewTopic {
         partitions: options.partitions,
