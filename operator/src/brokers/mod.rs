@@ -123,6 +123,8 @@ pub struct Holdups {
     pub stalls: Option<Vec<Stall>>,
     /// Whether its disk keeps up.
     pub disk: Option<DiskSpeed>,
+    /// Its relay, if it has a bucket for that.
+    pub relay: Option<odradek_admin_api::RelayStatus>,
 }
 
 /// The requests that restore single topics.

@@ -53,6 +53,8 @@ pub struct Existing {
     pub restores: Vec<TopicRestore>,
     /// The topics that a mirror copies or may copy, each with the message for its KafkaTopic.
     pub mirrored: BTreeMap<String, String>,
+    /// Whether the KafkaCluster has a `bucket`, and no `relayBucket`.
+    pub relays_through_backup: bool,
 }
 
 impl Existing {

@@ -22,6 +22,7 @@ use crate::{
     cluster::{
         Context,
         model::names::{ADMIN_PORT, Names},
+        status::relay::is_fault,
     },
     crd::cluster::KafkaCluster,
 };
@@ -121,6 +122,8 @@ struct BrokerHealth {
     stalls: Option<Vec<String>>,
     is_disk_slow: Option<bool>,
     bucket: Option<BucketHealth>,
+    /// Whether the relay was used, and whether it has a fault.
+    relay: Option<[bool; 2]>,
 }
 
 /// Yields an item whenever a broker reports another state of its requests, disk, bucket or backup.
@@ -161,6 +164,9 @@ async fn ask_all<B: Brokers>(
         let stalls = holdups
             .stalls
             .map(|all| all.into_iter().map(|it| it.reason).collect());
+        let relay = holdups
+            .relay
+            .map(|it| [0 < it.downloaded_bytes, it.problems.iter().any(is_fault)]);
         let tier = match cluster.spec.bucket {
             Some(_) => brokers.tier(&address).await.ok().flatten(),
             None => None,
@@ -172,6 +178,7 @@ async fn ask_all<B: Brokers>(
                 stalls,
                 is_disk_slow,
                 bucket,
+                relay,
             },
         )
     });

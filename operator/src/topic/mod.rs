@@ -212,6 +212,7 @@ impl<B: Brokers> Sync<'_, B> {
         } else {
             record.owners.set_creating(&BTreeMap::new());
         }
+        existing.relays_through_backup = self.relays_through_backup();
         let pending = self
             .planned(&plan)
             .filter(|(_, it)| it.step == Step::Restore);
@@ -254,6 +255,10 @@ impl<B: Brokers> Sync<'_, B> {
             due_in: reported?.into_iter().chain(missing).min(),
             is_waiting,
         })
+    }
+
+    const fn relays_through_backup(&self) -> bool {
+        self.cluster.spec.bucket.is_some() && self.cluster.spec.relay_bucket.is_none()
     }
 
     /// The topics of namespaces that the operator cannot see.

@@ -59,7 +59,8 @@ pub fn status(
     let losses = losses.map(|it| Warning::new("RestoreIncomplete", it));
     let recreated = recreated_at.as_deref().map(recreation::warning);
     let rack = topic.and_then(|topic| zones::missing_rack(topic, existing));
-    let all: Vec<_> = [recreated, losses, warning, rack]
+    let bucket = topic.and_then(|topic| zones::backup_bucket(topic, existing));
+    let all: Vec<_> = [recreated, losses, warning, rack, bucket]
         .into_iter()
         .flatten()
         .collect();

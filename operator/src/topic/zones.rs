@@ -64,6 +64,16 @@ pub(super) fn missing_rack(topic: &Topic, existing: &Existing) -> Option<Warning
     })
 }
 
+/// Warns of a topic whose records go through the bucket of the backup.
+pub(super) fn backup_bucket(topic: &Topic, existing: &Existing) -> Option<Warning> {
+    let path = existing.configs.get(&*topic.name)?.get(REPLICATION_PATH)?;
+    let message = "the relay writes to the backup's bucket. With versioning or soft delete, that \
+        bucket keeps and bills each relayed byte for days: set spec.relayBucket in the \
+        KafkaCluster";
+    (path == "bucket" && existing.relays_through_backup)
+        .then(|| Warning::new("RelayInBackupBucket", message))
+}
+
 /// Whether two values of a topic config are equal for the brokers. Only racks have an order.
 pub(super) fn is_same(key: &str, one: &str, other: &str) -> bool {
     if key == LEADER_RACKS {

@@ -114,6 +114,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) stalls: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The field `storage.speed` of a broker's document, if it is not an empty object.
     pub(crate) disks: Arc<Mutex<BTreeMap<usize, Value>>>,
+    /// The same for the relay.
+    pub(crate) relays: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The field `tier` of each broker's document, by its id, in a cluster without zones.
     pub(crate) tiers: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// By the address of the admin port.
@@ -146,7 +148,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors lack_relay disks
+            nodes mirrors lack_relay disks relays
         }
     }
 
@@ -299,6 +301,8 @@ impl Brokers for MemoryBrokers {
         let disk = field(&self.disks, serde_json::json!({}));
         Ok(Holdups {
             stalls: serde_json::from_value(stalls).map_err(kube::Error::SerdeError)?,
+            relay: serde_json::from_value(field(&self.relays, Value::Null))
+                .map_err(kube::Error::SerdeError)?,
             disk: serde_json::from_value(disk).map_err(kube::Error::SerdeError)?,
         })
     }
@@ -583,7 +587,7 @@ impl Brokers for MemoryBrokers {
 
     async fn replication_factor(&self, _: &str, topic: &str) -> Result<Option<usize>, Error> {
         let existing = self.existing.lock();
-        let partitions = existing.partitions().filter(|(at, _)| at.topic == topic);
+        let partitions = existing.partitions().filter(|(at, _)| *at.topic == *topic);
         Ok(partitions.map(|(_, it)| it.replicas.len()).min())
     }
 

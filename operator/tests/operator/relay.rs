@@ -85,6 +85,29 @@ async fn an_older_image_gets_the_relay_bucket_only_after_its_upgrade() {
 }
 
 #[tokio::test]
+async fn the_condition_of_the_relay_bucket_is_true_only_after_it_has_worked() {
+    const CONDITION: &str = "RelayBucketUsable";
+    let world = World::new(json!({})).await;
+    assert_eq!(world.shown(CONDITION), "");
+    world.put_keys("right");
+    world.change(json!({ "relayBucket": relay() }));
+    let problem = |reason| json!({ "downloaded_bytes": 5, "problems": [{ "reason": reason }] });
+    for (report, reason) in [
+        (json!({}), "RelayUnused"),
+        (problem("upload"), "RelayFailed"),
+        (problem("backlog"), "RelayUsed"),
+    ] {
+        world.brokers.relays.lock().insert(1, report);
+        world.settle().await;
+        assert_eq!(world.reason(CONDITION), reason);
+    }
+    world.brokers.relays.lock().clear();
+    world.change(json!({ "relayBucket": null }));
+    world.settle().await;
+    assert_eq!(world.shown(CONDITION), "");
+}
+
+#[tokio::test]
 async fn rack_aware_reads_are_off_by_default_and_config_wins() {
     let world = World::new(json!({})).await;
     let class = "org.apache.kafka.common.replica.RackAwareReplicaSelector";

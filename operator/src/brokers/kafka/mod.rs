@@ -224,6 +224,7 @@ impl Brokers for KafkaBrokers {
         Ok(Holdups {
             stalls: broker.stalls,
             disk: broker.storage.speed,
+            relay: broker.relay,
         })
     }
 

@@ -6,6 +6,7 @@
 //! - [`losses`]: the records that the brokers report as lost
 //! - [`stalls`]: why requests make no progress, or wait for a slow disk
 //! - `tiering`, with [`bucket`] and [`restore`]: the bucket, the age of the backup, and a restore
+//! - [`relay`]: the bucket of the relay
 //! - `failures`: the obstacle for each error
 //! - [`patience`]: when a wait has lasted too long
 //! - `pools`: the pools, zones and node ids
@@ -21,6 +22,7 @@ pub mod outcome;
 pub mod patience;
 mod pools;
 pub(crate) mod publish;
+pub mod relay;
 pub mod restore;
 pub mod stalls;
 mod tiering;

@@ -10,7 +10,9 @@ use super::{
     conditions::{self, StatusInput},
     elections, failures, losses,
     outcome::Outcome,
-    patience, stalls,
+    patience,
+    relay::{self, RELAY_BUCKET_USABLE},
+    stalls,
     tiering::Tiering,
     unready,
 };
@@ -46,7 +48,7 @@ pub(crate) async fn paused<B: Brokers>(
     security: &Security,
 ) -> Result<Action, ReconcileError> {
     let tiering = Tiering::enquire(context, input, &Outcome::default()).await;
-    let stalls = stalls::enquire(context, input.observed).await;
+    let stalls = stalls::findings(&stalls::enquire(context, input.observed).await);
     let status = tiering.describe(input, conditions::paused(input, stalls));
     let status = security.describe(input.names, status);
     write_status(context, input.cluster, status).await?;
@@ -70,7 +72,7 @@ pub(crate) async fn outcome<B: Brokers>(
         .status
         .as_ref()
         .map_or(&[][..], |it| &it.conditions);
-    let (leaderless, stalls, lost) = tokio::join!(
+    let (leaderless, holdups, lost) = tokio::join!(
         elections::leaderless(context, input.observed),
         stalls::enquire(context, input.observed),
         losses::enquire(context, input.observed, earlier)
@@ -78,15 +80,21 @@ pub(crate) async fn outcome<B: Brokers>(
     let partitions = leaderless.as_deref().unwrap_or_default();
     outcome.obstacles.extend(elections::obstacle(partitions));
     let leaders = leaderless.as_deref().map(elections::finding);
-    let reported = leaders.into_iter().chain(stalls).chain(lost);
+    let relay = relay::finding(input.cluster, &holdups);
+    let has_relay = relay.is_some();
+    let reported = leaders.into_iter().chain(stalls::findings(&holdups));
+    let reported = reported.chain(lost).chain(relay);
     let waiting = outcome.quorum.waiting.as_ref();
     let tiering = Tiering::enquire(context, input, &outcome).await;
     let mut reasons = Vec::from_iter(tiering.obstacle());
     reasons.extend(unready::enquire(context, input, waiting).await);
-    let status = tiering.describe(
+    let mut status = tiering.describe(
         input,
         conditions::status(input, &outcome, &reasons, reported),
     );
+    status
+        .conditions
+        .retain(|it| has_relay || it.type_ != RELAY_BUCKET_USABLE);
     let deadline = patience::next_deadline(&status.waits, input.now);
     let status = security.describe(input.names, status);
     write_status(context, input.cluster, status).await?;

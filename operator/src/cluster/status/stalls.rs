@@ -24,14 +24,20 @@ pub const REQUESTS_PROGRESSING: &str = "RequestsProgressing";
 pub const DISKS_KEEPING_UP: &str = "DisksKeepingUp";
 
 /// The name of a pod, and its answer if it gave one.
-type Answer<'a> = (&'a str, Option<Holdups>);
+pub(super) type Answer<'a> = (&'a str, Option<Holdups>);
 
 /// Also asks the brokers that are not ready, because a stall can get a broker fenced.
-pub(super) async fn enquire<B: Brokers>(context: &Context<B>, observed: &Observed) -> [Finding; 2] {
+pub(super) async fn enquire<'a, B: Brokers>(
+    context: &Context<B>,
+    observed: &'a Observed,
+) -> Vec<Answer<'a>> {
     let pods = observed.pods.iter();
     let answers = pods.map(|pod| async move { (pod.name.as_str(), ask(context, pod).await) });
-    let answers = join_all(answers).await;
-    [of_requests(&answers), of_disks(&answers)]
+    join_all(answers).await
+}
+
+pub(super) fn findings(answers: &[Answer<'_>]) -> [Finding; 2] {
+    [of_requests(answers), of_disks(answers)]
 }
 
 async fn ask<B: Brokers>(context: &Context<B>, pod: &BrokerPod) -> Option<Holdups> {
