@@ -23,11 +23,17 @@ need_go() { from_conda go go-nocgo 1.26 || skip "install Go or micromamba"; }
 step_go() {
   need_go
   # `go vet` would have to compile the client libraries of Kubernetes for this one file.
-  diff /dev/null <(gofmt -l tests/e2e 2>&1)
+  diff /dev/null <(gofmt -l tests/e2e xtask/clients/defaults 2>&1)
+  (cd xtask/clients/defaults && go vet)
   cd xtask/clients/franz-go || return
   diff /dev/null <(gofmt -l stress)
   go vet ./stress
   go test ./stress
+}
+
+step_python() {
+  from_conda ruff ruff 0.16.9 || skip "install ruff or micromamba"
+  ruff check --no-cache xtask/clients/defaults
 }
 
 step_workflows() {

@@ -123,7 +123,7 @@ enum Command {
     /// Fills a 64 MiB ext4 file system on a loop device under load. Needs root.
     FullDisk(full_disk::Arguments),
     /// Measures Odradek, and also Apache Kafka if Java and Maven are installed.
-    Bench(bench::Arguments),
+    Bench(Box<bench::Arguments>),
     /// Kills brokers of a cluster under load and checks that nothing was lost.
     Chaos(chaos::Arguments),
     /// Injects faults under 1 000 clients, and fails on a lost record, a stall or an OOM kill.

@@ -15,10 +15,11 @@ use crate::{
 
 const PREFIX: &str = "zones";
 
-/// With these lines, brokers relay even a single record, and soon.
+/// With these lines, brokers relay even a single record, soon, and for any producer.
 pub(crate) const EAGER: &[&str] = &[
     "replication.bucket.min.bytes=0",
     "replication.bucket.interval.ms=25",
+    "replication.bucket.backlog.ms=0",
 ];
 
 /// Every topic is relayed, and a busy machine causes no fallback.

@@ -4,7 +4,9 @@
 //! - [`subject`]: one cluster, and a round of load on it
 //! - [`sockets`]: the bytes between its brokers
 //! - [`report`]: the figures, and the targets
+//! - [`clients`]: unmodified producers
 
+mod clients;
 mod report;
 mod sockets;
 mod subject;
@@ -26,7 +28,7 @@ const MB: u64 = 1_000_000;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
     /// The numbers of partitions, separated by commas. Each gets a new cluster.
-    #[arg(long, value_delimiter = ',', default_value = "6,300")]
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "6,300")]
     #[arg(value_parser = clap::value_parser!(i32).range(3..=10_000))]
     partitions: Vec<i32>,
     /// The rounds of each path. The backfill gets one.
@@ -44,6 +46,8 @@ pub(crate) struct Arguments {
     /// The history that the backfill reads again and again. 0 leaves the backfill out.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(..=5000))]
     backfill_mb: u64,
+    #[command(flatten)]
+    clients: clients::Arguments,
 }
 
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -68,6 +72,8 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut comparisons = Vec::new();
     let measured = measure(&setup, arguments, &mut comparisons);
     println!("\n{}", report::tables(&comparisons));
+    let of_clients = measured.and_then(|()| clients::measure(&setup, &arguments.clients));
+    let measured = of_clients.map(|table| println!("{table}"));
     measured.with_context(|| format!("the logs are in {}", setup.folder.display()))
 }
 

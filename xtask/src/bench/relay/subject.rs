@@ -38,6 +38,7 @@ pub(super) const BUCKET: &str = "bucket";
 
 const BYSTANDER: &str = "bystander";
 const HISTORY: &str = "history";
+const TUNED: &str = "tuned";
 
 /// The partitions of the bystander and of the history.
 const OTHER_PARTITIONS: i32 = 6;
@@ -73,7 +74,7 @@ pub(super) struct Setup {
 pub(super) struct Subject<'a> {
     setup: &'a Setup,
     cluster: Cluster,
-    partitions: i32,
+    pub(super) partitions: i32,
     has_backfill: bool,
 }
 
@@ -126,6 +127,61 @@ impl<'a> Subject<'a> {
             tiering::wait_for_eviction(cluster, HISTORY, OTHER_PARTITIONS, Evicted::All)?;
         }
         Ok(subject)
+    }
+
+    pub(super) fn bootstrap_servers(&self) -> String {
+        self.cluster.bootstrap_servers()
+    }
+
+    pub(super) fn create_relayed(&self, topic: &str, partitions: i32) -> anyhow::Result<()> {
+        let configs = ["replication.path=bucket"];
+        self.setup
+            .load
+            .create(&self.cluster, topic, partitions, &configs)
+    }
+
+    /// Runs `work` while a tuned producer writes 3 MB/s to a relayed topic. Also returns the bytes
+    /// of that topic between racks, in percent of the produced ones.
+    pub(super) fn beside_tuned_producer<T>(
+        &self,
+        work: impl FnOnce() -> anyhow::Result<T>,
+    ) -> anyhow::Result<(T, f64)> {
+        self.create_relayed(TUNED, OTHER_PARTITIONS)?;
+        let mut command = self.job("stream", TUNED, OTHER_PARTITIONS);
+        command.args([format!("-pace={}", 3 * MB), "-patience=1h".to_owned()]);
+        let mut producer = Dialogue::start(&mut command)?;
+        producer.ask::<Value>()?;
+        let mut count = || {
+            let produced = number(&producer.ask::<Value>()?, "bytes")?;
+            anyhow::Ok([self.bytes_between_racks(TUNED), produced])
+        };
+        let before = count()?;
+        let result = work()?;
+        let after = count()?;
+        producer.finish::<Value>()?;
+        Ok((
+            result,
+            100.0 * (after[0] - before[0]) / (after[1] - before[1]),
+        ))
+    }
+
+    /// The bytes that leaders have sent directly to their followers.
+    pub(super) fn bytes_between_racks(&self, topic: &str) -> f64 {
+        self.sum(&format!(
+            r#"odradek_cross_rack_bytes_total{{topic="{topic}",cause="replication"}}"#
+        ))
+    }
+
+    /// The records that leaders have appended.
+    pub(super) fn records_in(&self, topic: &str) -> f64 {
+        self.sum(&format!(
+            r#"kafka_server_brokertopicmetrics_messagesin_total{{topic="{topic}"}}"#
+        ))
+    }
+
+    fn sum(&self, series: &str) -> f64 {
+        let ids = self.cluster.ids().into_iter();
+        ids.filter_map(|id| self.cluster.metric(id, series)).sum()
     }
 
     /// Runs only the lead-in of a load, which opens all files and connections.
