@@ -388,12 +388,14 @@ impl Disk for MemoryDisk {
         {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
         }
+        let kind = state.live.node(node).ok_or(io::ErrorKind::NotFound)?.kind();
         state.operation()?;
         state.change(Change::Rename {
             dir,
             from,
             to,
             node,
+            kind,
         });
         Ok(())
     }

@@ -63,6 +63,7 @@ pub(super) enum Change {
         from: String,
         to: String,
         node: NodeId,
+        kind: EntryKind,
     },
     Remove {
         dir: NodeId,
@@ -247,28 +248,34 @@ impl Image {
                 node,
                 kind,
             } => {
-                self.nodes.entry(*node).or_insert_with(|| match kind {
-                    EntryKind::File => Node::File(Arc::default()),
-                    EntryKind::Directory => Node::Directory(BTreeMap::new()),
-                });
-                self.entries(*dir).insert(name.clone(), *node);
+                self.link(*dir, name, *node, *kind);
             }
             Change::Rename {
                 dir,
                 from,
                 to,
                 node,
+                kind,
             } => {
                 let entries = self.entries(*dir);
                 if entries.get(from) == Some(node) {
                     entries.remove(from);
                 }
-                entries.insert(to.clone(), *node);
+                self.link(*dir, to, *node, *kind);
             }
             Change::Remove { dir, name } => {
                 self.entries(*dir).remove(name);
             }
         }
+    }
+
+    /// A name always has a node, even if a power loss keeps a rename and drops the creation.
+    fn link(&mut self, dir: NodeId, name: &str, node: NodeId, kind: EntryKind) {
+        self.nodes.entry(node).or_insert_with(|| match kind {
+            EntryKind::File => Node::File(Arc::default()),
+            EntryKind::Directory => Node::Directory(BTreeMap::new()),
+        });
+        self.entries(dir).insert(name.to_owned(), node);
     }
 
     pub(super) fn write(&mut self, file: NodeId, position: u64, data: &[u8]) {
