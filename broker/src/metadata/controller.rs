@@ -130,12 +130,11 @@ impl Controller {
         } else {
             self.commit(payloads, epoch).await
         };
-        match &index {
-            Err(error) => self.note_failure(error).await,
-            Ok(_) => {
-                tell_of_shortage(&short);
-                unclean.iter().for_each(tell_of_unclean_election);
-            }
+        if let Err(error) = &index {
+            self.note_failure(error).await;
+        } else {
+            tell_of_shortage(&short);
+            unclean.iter().for_each(tell_of_unclean_election);
         }
         for answer in answers {
             answer(index.clone().map_err(ChangeError::from));

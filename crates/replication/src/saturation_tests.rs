@@ -1,11 +1,13 @@
 use super::*;
 
-/// A producer that sends a request every `period_ms`, as far as its window allows.
+/// A producer that sends a request every `period_ms`, as far as its window allows. It gets a byte
+/// each millisecond, and a request takes up to `batch_bytes` of them.
 #[derive(Debug, Clone, Copy)]
 struct Producer {
     window: usize,
     period_ms: u64,
     round_trip_ms: u64,
+    batch_bytes: u64,
 }
 
 const fn producer(window: usize, period_ms: u64, round_trip_ms: u64) -> Producer {
@@ -13,6 +15,7 @@ const fn producer(window: usize, period_ms: u64, round_trip_ms: u64) -> Producer
         window,
         period_ms,
         round_trip_ms,
+        batch_bytes: if period_ms == 0 { 1 } else { 2000 },
     }
 }
 
@@ -24,6 +27,7 @@ fn verdicts(producer: Producer, transfer_ms: u64, phase_ms: u64, is_relayed: boo
     let (mut commits, mut releases) = (VecDeque::new(), VecDeque::new());
     let (mut next_request_ms, mut next_answer_ms) = (phase_ms, 0);
     let mut found = Vec::new();
+    let mut sent_bytes = 0;
     for ms in 0..400_000 {
         let now = began + Duration::from_millis(ms);
         while next_answer_ms <= ms && commits.front().is_some_and(|it| *it <= ms) {
@@ -34,7 +38,9 @@ fn verdicts(producer: Producer, transfer_ms: u64, phase_ms: u64, is_relayed: boo
         releases.retain(|it| ms < *it);
         if next_request_ms <= ms && commits.len() + releases.len() < producer.window {
             next_request_ms = ms + producer.period_ms;
-            let is_found = saturation.requested(Duration::from_mins(1), now);
+            let bytes = producer.batch_bytes.min(ms + 1 - sent_bytes);
+            sent_bytes += bytes;
+            let is_found = saturation.requested(bytes as usize, Duration::from_mins(1), now);
             found.extend(is_found.then_some(ms / 1000));
             if is_relayed && saturation.direct_until(now).is_none() {
                 saturation.relayed(now);
@@ -66,6 +72,27 @@ fn a_producer_that_lingers_or_has_a_timer_is_not_saturated() {
                 assert_eq!(found, [0; 0], "{period_ms} {transfer_ms} {phase_ms}");
             }
         }
+    }
+}
+
+/// With idempotence, librdkafka has one request of a partition in flight.
+#[test]
+fn a_full_window_is_saturated_only_if_its_batches_cannot_grow() {
+    for transfer_ms in [100, 200, 300, 400, 900] {
+        let tuned = producer(1, 100, 1);
+        assert_eq!(
+            verdicts(tuned, transfer_ms, 0, true),
+            [0; 0],
+            "{transfer_ms}"
+        );
+        let untuned = Producer {
+            batch_bytes: 100,
+            ..tuned
+        };
+        assert!(
+            verdicts(untuned, transfer_ms, 0, true)[0] <= 3,
+            "{transfer_ms}"
+        );
     }
 }
 

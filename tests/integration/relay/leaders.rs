@@ -2,6 +2,12 @@
 
 use std::time::Duration;
 
+use odradek_protocol::messages::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
+    ReassignableTopic,
+};
+use rustix::process::Signal;
+
 use super::{
     load::committed,
     store::{
@@ -10,7 +16,11 @@ use super::{
     },
     zones::{Setting, Zones, eventually},
 };
-use crate::{bucket::numbers, cli::said, raw::config};
+use crate::{
+    bucket::numbers,
+    cli::said,
+    raw::{config, wire::Wire},
+};
 
 #[test]
 fn the_upload_of_a_dead_leader_does_not_replace_the_records_of_its_successor() {
@@ -128,29 +138,34 @@ fn a_reassignment_that_ends_at_once_loses_no_record() {
 
 #[test]
 fn the_end_of_a_reassignment_loses_no_record() {
-    let mut zones = Zones::relaying(&[("min.insync.replicas", "1")]);
-    let plan = tempfile::NamedTempFile::new().unwrap();
-    let reassign = |zones: &Zones, replicas: &str| {
-        let partition = format!(r#"{{"topic":"t","partition":0,"replicas":[{replicas}]}}"#);
-        std::fs::write(
-            &plan,
-            format!(r#"{{"version":1,"partitions":[{partition}]}}"#),
-        )
-        .unwrap();
-        let path = plan.path().display();
-        run(
-            zones,
-            &format!("reassign-partitions --execute --reassignment-json-file {path}"),
-        );
+    let zones = Zones::relaying(&[("broker.session.timeout.ms", "60000")]);
+    // The tool would wait for the broker that hangs.
+    let reassign = |zones: &Zones, replicas: [i32; 2]| {
+        let partitions = vec![ReassignablePartition {
+            partition_index: 0,
+            replicas: Some(replicas.into()),
+        }];
+        let name = "t".to_owned();
+        let request = AlterPartitionReassignmentsRequest {
+            topics: vec![ReassignableTopic { name, partitions }],
+            ..Default::default()
+        };
+        eventually("a controller accepts the move", || {
+            let response: AlterPartitionReassignmentsResponse =
+                Wire::connect(zones.broker(1)).call(0, &request);
+            let mut results = response.responses.iter().flat_map(|it| &it.partitions);
+            results.any(|it| !it.error_code.is_error())
+        });
     };
-    reassign(&zones, "1,2");
-    assert!(zones.broker_mut(3).stop().success());
-    reassign(&zones, "2,3");
+    reassign(&zones, [1, 2]);
+    // The move ends when broker 3 has caught up.
+    zones.broker(3).signal(Signal::STOP);
+    reassign(&zones, [2, 3]);
     zones.write_until_relayed("t", &[2]);
     zones.store.inject(&[Put], Fault::Hang);
     zones.write_with_acks("t", "kept", 1);
     eventually("the upload hangs", || 0 < zones.store.count(Put).faults);
-    zones.broker_mut(3).start_again();
+    zones.broker(3).signal(Signal::CONT);
     eventually("broker 2 leads", || zones.leader("t") == 2);
     zones.store.repair();
     zones.write("t", "probe");

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use odradek_protocol::{messages::produce::ProduceRequest, quota::QuotaKind};
 use tokio::time::Instant;
 
@@ -21,12 +22,13 @@ pub(super) fn note_request(ctx: &RequestContext, request: &ProduceRequest) {
         return;
     };
     let (relay, now) = (&ctx.services.relay, Instant::now());
+    let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
+    let mut batches = partitions.filter_map(|it| it.records.as_ref());
+    let bytes = batches.clone().map(Bytes::len).sum();
     let mut saturation = saturation.lock();
-    if saturation.requested(2 * ctx.services.config.relay.pause(), now)
+    if saturation.requested(bytes, 2 * ctx.services.config.relay.pause(), now)
         && let Some(until) = saturation.direct_until(now)
     {
-        let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
-        let mut batches = partitions.filter_map(|it| it.records.as_ref());
         let is_small = batches.all(|it| it.len() < SMALL_BATCH_BYTES);
         let setting = if is_small { "linger.ms" } else { "batch.size" };
         let client_id = ctx.client_id.as_deref().unwrap_or_default();
