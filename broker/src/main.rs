@@ -16,6 +16,7 @@ use odradek_broker::{
     start_error::StartError,
     telemetry::{logging, probe},
 };
+use odradek_log_queue::{FlushAtExit, write_last_words};
 
 /// A Kafka-compatible broker. Without arguments it listens on 127.0.0.1:9092 and keeps its data in
 /// your home folder.
@@ -96,16 +97,11 @@ const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const LAST_PAUSE: Duration = Duration::from_mins(30);
 
 fn main() -> ExitCode {
+    let _flush = FlushAtExit;
     match run(Instant::now(), Flags::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            #[expect(
-                clippy::print_stderr,
-                reason = "the last words, wherever the log may go"
-            )]
-            {
-                eprintln!("{error:#}");
-            }
+            write_last_words(&format!("{error:#}"));
             ExitCode::FAILURE
         }
     }
@@ -153,6 +149,9 @@ fn run_loaded(
         tracing::warn!("{warning}");
     }
     if flags.check {
+        for warning in loaded.config.ineffective_keys(None) {
+            tracing::warn!("{warning}");
+        }
         return Ok(());
     }
     announce_build();

@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use clap::{Parser, Subcommand};
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{Api, Client, Config, runtime::events::Recorder};
+use odradek_log_queue::{FlushAtExit, write_last_words};
 use odradek_operator::{
     brokers::kafka::KafkaBrokers,
     cluster::{Context, model::validate::OperatorEnvironment},
@@ -81,6 +82,7 @@ impl Run {
 }
 
 fn main() -> ExitCode {
+    let _flush = FlushAtExit;
     let flags = Flags::parse();
     let result = match flags.command {
         Command::Crds { folder } => write_manifests(&folder),
@@ -89,13 +91,7 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            #[expect(
-                clippy::print_stderr,
-                reason = "the last words, wherever the log may go"
-            )]
-            {
-                eprintln!("{error:#}");
-            }
+            write_last_words(&format!("{error:#}"));
             ExitCode::FAILURE
         }
     }
@@ -129,6 +125,8 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
         signal(SignalKind::terminate())?,
         signal(SignalKind::interrupt())?,
     );
+    // The handler outlasts the stream, so the signal of a log rotation is ignored.
+    drop(signal(SignalKind::hangup())?);
     let stop = async {
         tokio::select! {
             _ = terminate.recv() => {}

@@ -76,6 +76,12 @@ impl TokenKeys {
         self.config.rules.verify(token, &keys, now_ms)
     }
 
+    /// The user of a refused token, if its signature is correct.
+    pub(crate) fn signed_user(&self, token: &str) -> Option<String> {
+        let keys = Arc::clone(&self.keys.borrow());
+        self.config.rules.signed_user(token, &keys)
+    }
+
     /// Waits for the next fetch if the key of this token is unknown. Cancellation safe.
     pub(crate) async fn wait_for_key_of(&self, token: &str) {
         let mut keys = self.keys.subscribe();

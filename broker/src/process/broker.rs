@@ -118,6 +118,7 @@ impl Broker {
         let (own, log) = (controller_address.clone(), audit.log.clone());
         let opened = Node::open(&config, &machine, own, files_max, &mut registry, log);
         let node = runtime.block_on(opened)?;
+        audit.count_start();
         let (services, connections) = (&node.services, Tasks::default());
         let (threads, stop) = (replication.handle().clone(), connections.stop.clone());
         let network = Network::new(services, connections_max, Some(threads), stop);
@@ -230,6 +231,7 @@ impl Broker {
         runtime.spawn(async move {
             let signal = signals.next().await;
             tracing::warn!("ended by a second {signal}; the next start will recover");
+            odradek_log_queue::flush();
             #[expect(
                 clippy::disallowed_methods,
                 reason = "to end without the rest is the point"
@@ -377,6 +379,9 @@ fn warn_of_hazards(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     warn_of_unnamed_voters(node, tasks, runtime);
     warn_once(node, tasks, runtime, unreplicated_state);
     warn_once(node, tasks, runtime, relay::disagreement);
+    let of_config = crate::observation::config_warnings::log_new(Arc::clone(&node.services));
+    let of_config = tasks.stop.clone().run_until_cancelled_owned(of_config);
+    tasks.tracker.spawn_on(of_config, runtime.handle());
 }
 
 /// Warns if the inter-broker listener has no authentication. Brokers trust every peer on such a

@@ -14,6 +14,8 @@ pub(crate) struct StopSignals {
 impl StopSignals {
     /// Begins to listen. Must be called inside a tokio runtime.
     pub(crate) fn listen() -> io::Result<Self> {
+        // The handler outlasts the stream, so the signal of a log rotation is ignored.
+        drop(signal(SignalKind::hangup())?);
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,

@@ -26,35 +26,11 @@ pub(crate) const LEVEL_CHANGE: &str = "log_level";
 /// request. The broker itself reports everything that an operator must know.
 const LIBRARIES: [&str; 2] = ["openraft", "object_store"];
 
-/// Our loggers. `--log-filter` can name more.
-const LOGGERS: &[&str] = &[
-    ROOT,
-    "odradek_broker",
-    "odradek_broker.api",
-    "odradek_broker.api.authorize",
-    "odradek_broker.api.sasl",
-    "odradek_broker.process.console",
-    "odradek_broker.coordinator",
-    "odradek_broker.coordinator.transaction",
-    "odradek_broker.disk",
-    "odradek_broker.fetch",
-    "odradek_broker.liveness",
-    "odradek_broker.metadata",
-    "odradek_broker.network",
-    "odradek_broker.observation",
-    "odradek_broker.peer",
-    "odradek_broker.quota",
-    "odradek_broker.replica",
-    "odradek_broker.replica.replication",
-    "odradek_broker.share",
-    "odradek_broker.telemetry",
-    "odradek_broker.tier",
-    "odradek_client",
-    "odradek_connection",
-    "odradek_console",
-    "odradek_quorum",
-    "odradek_storage",
-];
+/// Our crates and the folders of the broker, with commas. `--log-filter` can name more.
+const LOGGERS: &str = concat!(
+    "root,odradek_broker,odradek_broker.api.sasl,",
+    env!("ODRADEK_LOGGERS")
+);
 
 /// A global, as the subscriber of `tracing` is.
 static LEVELS: LazyLock<RwLock<Levels>> = LazyLock::new(RwLock::default);
@@ -80,7 +56,7 @@ pub(crate) struct Levels(BTreeMap<String, Option<LevelFilter>>);
 impl Default for Levels {
     fn default() -> Self {
         let mut levels = Self(BTreeMap::new());
-        for logger in LOGGERS.iter().chain(&LIBRARIES) {
+        for logger in LOGGERS.split(',').chain(LIBRARIES) {
             levels.set(logger, None);
         }
         levels
@@ -115,7 +91,7 @@ impl Levels {
     }
 
     fn of_target(&self, target: &str) -> LevelFilter {
-        if [PANIC, LEVEL_CHANGE].contains(&target) {
+        if [PANIC, LEVEL_CHANGE, odradek_log_queue::TARGET].contains(&target) {
             return LevelFilter::INFO;
         }
         // The longest prefix sorts last.
@@ -155,8 +131,6 @@ impl<S> Filter<S> for CurrentLevels {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use std::path::Path;
-
     use super::*;
 
     fn levels(filter: &str) -> Levels {
@@ -183,15 +157,15 @@ mod tests {
     }
 
     #[test]
-    fn each_logger_of_the_broker_is_a_module() {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-        let loggers = LOGGERS.iter();
-        for module in loggers.filter_map(|it| it.strip_prefix("odradek_broker.")) {
-            let path = source.join(module.replace('.', "/"));
-            assert!(
-                path.exists() || path.with_extension("rs").exists(),
-                "{module}"
-            );
+    fn the_folders_of_the_broker_and_the_released_names_are_loggers() {
+        let loggers = levels("info").loggers();
+        let of_broker = "api api.authorize api.sasl audit coordinator coordinator.transaction disk \
+                         fetch liveness metadata mirror network observation peer process.console \
+                         quota relay replica replica.replication share telemetry tier";
+        let of_broker = of_broker.split(' ').map(|it| format!("broker.{it}"));
+        let crates = ["client", "connection", "console", "quorum", "storage"];
+        for name in of_broker.chain(crates.map(String::from)) {
+            assert!(loggers.contains_key(&format!("odradek_{name}")), "{name}");
         }
     }
 }

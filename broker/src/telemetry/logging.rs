@@ -1,7 +1,7 @@
 //! Log lines: one readable line per event for people, one JSON object per line for machines.
 //!
-//! Lines go to standard error. The filter is a level, or a list of `target=level`, such as
-//! `info,odradek_storage=debug`. CONTRIBUTING.md explains the levels.
+//! Lines go to standard error, through a bounded queue. The filter is a level, or a list of
+//! `target=level`, such as `info,odradek_storage=debug`. CONTRIBUTING.md explains the levels.
 //!
 //! **Invariant:** an event is one line, whatever text of a client it contains.
 
@@ -15,13 +15,14 @@ use std::{
 };
 
 use odradek_config::mask::Mask;
-use tracing::level_filters::LevelFilter;
+use odradek_log_queue::LogQueue;
+use tracing::{Metadata, level_filters::LevelFilter};
 use tracing_subscriber::{
     Layer, Registry,
     field::RecordFields,
     filter::Targets,
     fmt::{
-        FormatFields,
+        FormatFields, MakeWriter,
         format::{DefaultFields, Writer},
     },
     layer::SubscriberExt,
@@ -46,8 +47,7 @@ pub type Filter = Targets;
 /// Starts the log of the whole process, with its panics. Fails if there is one already.
 pub fn begin(format: Format, filter: &Filter, mask: Mask) -> Result<(), TryInitError> {
     log_levels::update(|levels| *levels = Levels::new(filter));
-    let mask = Arc::new(mask);
-    let writer = move || Masked(Arc::clone(&mask), io::stderr());
+    let writer = Masked(Arc::new(mask), LogQueue::default());
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
     let layer: Box<dyn Layer<Registry> + Send + Sync> = match format {
         Format::Json => lines.json().flatten_event(true).boxed(),
@@ -84,9 +84,21 @@ fn log_panic(info: &str) {
 }
 
 /// Writes lines without the addresses and paths from config providers. Each call has a whole line.
-struct Masked<W>(Arc<Mask>, W);
+struct Masked(Arc<Mask>, LogQueue);
 
-impl<W: io::Write> io::Write for Masked<W> {
+impl MakeWriter<'_> for Masked {
+    type Writer = Self;
+
+    fn make_writer(&self) -> Self {
+        Self(Arc::clone(&self.0), self.1)
+    }
+
+    fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self {
+        Self(Arc::clone(&self.0), self.1.make_writer_for(metadata))
+    }
+}
+
+impl io::Write for Masked {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
         self.1.write_all(self.0.apply(&text).as_bytes())?;

@@ -43,6 +43,15 @@ impl Stat {
 
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let dropped = ConstCounter::new(odradek_log_queue::dropped());
+        let help = "Log lines that were dropped, because the reader of standard error was too slow";
+        let family = encoder.encode_descriptor(
+            "odradek_log_lines_dropped",
+            help,
+            None,
+            dropped.metric_type(),
+        )?;
+        dropped.encode(family)?;
         if let Some(stat) = fs::read_to_string("/proc/self/stat")
             .ok()
             .and_then(|t| Stat::parse(&t))

@@ -35,8 +35,7 @@ pub(crate) struct StallCause {
 
 const NETWORK_THREADS: StallCause = StallCause {
     reason: "NetworkThreadsBlocked",
-    message: "all network threads are blocked. Check the disk and the reader of the broker's \
-              standard error, and restart the broker",
+    message: "all network threads are blocked. Check the disk and the CPU, and restart the broker",
 };
 
 /// See the module's documentation.

@@ -160,7 +160,12 @@ impl Endpoint {
 
     async fn send(&self, request: Builder, body: Bytes) -> Result<Bytes, FetchError> {
         let (server, uri) = match &self.target {
-            Target::File(path) => return Ok(read_document(path)?),
+            Target::File(path) => {
+                let path = path.clone();
+                #[expect(clippy::disallowed_methods, reason = "a client has no disk pool")]
+                let read = tokio::task::spawn_blocking(move || read_document(&path));
+                return Ok(read.await.map_err(io::Error::other)??);
+            }
             Target::Fixed(token) => return Ok(token.reveal().to_owned().into()),
             Target::Signer(signer) => {
                 let token = signer.sign().await.map_err(io::Error::other)?;

@@ -11,6 +11,7 @@
 //!         cleaner-offset-checkpoint           how far logs are compacted
 //!         unrecovered-logs                    logs for which an earlier stop still counts
 //!         journal                             copies of acknowledged records that are not flushed
+//!         audit-starts                        the number of starts, for the audit log
 //!         TOPIC-PARTITION/                    one log
 //!         TOPIC-PARTITION.UNIQUE-delete/      a deleted log, being removed
 //!         TOPIC-PARTITION.UNIQUE-stray/       a log the cluster does not know

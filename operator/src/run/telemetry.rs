@@ -12,6 +12,7 @@ use std::{
 
 use axum::{Router, extract::State, http::header, routing::get};
 use kube::ResourceExt;
+use odradek_log_queue::LogQueue;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text::encode},
@@ -26,14 +27,17 @@ use tracing_subscriber::{
 
 use crate::crd::{cluster::KafkaCluster, conditions::ConditionStatus};
 
-/// Starts the log, as JSON on standard error.
+/// Starts the log, as JSON on standard error. A stuck reader does not stall the operator.
 pub fn log() {
     let lines = tracing_subscriber::fmt::layer()
         .json()
-        .with_writer(std::io::stderr);
+        .with_writer(LogQueue::default());
     tracing_subscriber::registry()
         .with(lines.with_filter(logged()))
         .init();
+    std::panic::set_hook(Box::new(|info| {
+        tracing::error!(target: "panic", parent: None, "{info}");
+    }));
 }
 
 /// The filter of the log. The client library logs every HTTP status of 500 or above as an error,

@@ -245,6 +245,7 @@ impl Broker {
 
     /// Everything that the broker has printed so far, over all its starts.
     pub fn printed(&self) -> String {
+        self.process.wait_until_asleep("log");
         fs::read_to_string(self.directory.path().join(LOG)).unwrap_or_default()
     }
 

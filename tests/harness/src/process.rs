@@ -125,6 +125,22 @@ impl Running {
         })
     }
 
+    /// Waits up to a second until the threads of this name have no work.
+    pub fn wait_until_asleep(&self, name: &str) {
+        let busy = [format!("({name}) R"), format!("({name}) D")];
+        let is_busy = || {
+            let threads = fs::read_dir(format!("/proc/{}/task", self.pid()));
+            let threads = threads.into_iter().flatten().flatten();
+            let mut states =
+                threads.filter_map(|it| fs::read_to_string(it.path().join("stat")).ok());
+            states.any(|state| busy.iter().any(|it| state.contains(it)))
+        };
+        let began = Instant::now();
+        while is_busy() && began.elapsed() < Duration::from_secs(1) {
+            sleep(Duration::from_millis(1));
+        }
+    }
+
     /// The number of open file descriptors, including sockets.
     pub fn open_files(&self) -> anyhow::Result<usize> {
         Ok(fs::read_dir(format!("/proc/{}/fd", self.pid()))?.count())

@@ -6,6 +6,7 @@ pub(crate) mod bad_input;
 mod connection;
 pub(crate) mod later_versions;
 mod limits;
+mod log_reader;
 pub(crate) mod quotas;
 pub(crate) mod traffic;
 mod versions;

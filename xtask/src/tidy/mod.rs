@@ -5,6 +5,7 @@
 //! - [`functions`]: functions that are too long.
 //! - [`words`]: each text file: leftovers and paths of one machine.
 //! - [`templates`]: output of the console that would not be escaped.
+//! - [`blocking`]: calls that could stall the threads that serve clients.
 //! - [`arrows`]: which package may use which.
 //! - [`layers`]: which module may use which, and modules that use each other.
 //! - [`features`]: dependencies that cargo would compile twice.
@@ -23,6 +24,7 @@
 )]
 
 mod arrows;
+mod blocking;
 mod commits;
 mod config_keys;
 mod features;
@@ -97,6 +99,7 @@ fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
         templates::check(file, findings);
         if file.is_rust() {
             source::check(file, findings);
+            blocking::check(file, findings);
             match syntax::read(&file.text) {
                 Ok(syntax) => sources.push((file, syntax)),
                 Err(error) => findings.add(file, 0, format!("this is not Rust: {error}")),

@@ -2,11 +2,13 @@
 //! folder.
 //!
 //! - `client`: builds the client of a store
+//! - `folder`: the file calls that a folder needs besides
 //! - `http`: time limits and TLS
 //! - [`identity`]: the same AWS credentials for other services
 //! - `keys`: reads keys from files
 
 mod client;
+mod folder;
 mod http;
 pub mod identity;
 mod keys;
@@ -15,7 +17,6 @@ use std::{
     error::Error,
     fmt, io,
     ops::Range,
-    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -26,7 +27,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 
-use self::keys::Keys;
+use self::{folder::Folder, keys::Keys};
 use crate::{
     names::CHECKPOINTS,
     settings::{Credentials, Provider, SettingError, StoreSettings},
@@ -41,9 +42,6 @@ const PARTS_IN_FLIGHT: usize = 2;
 
 /// How often the files with the keys are read, while the store is used.
 const KEYS_INTERVAL: Duration = Duration::from_secs(2);
-
-/// In a directory, `object_store` first writes a new object under its name with this suffix.
-const STAGING_SUFFIX: &str = "#1";
 
 /// A message has at most this many characters of a server's answer.
 const ANSWER_CHARS_MAX: usize = 300;
@@ -114,40 +112,45 @@ impl CloudStore {
         })
     }
 
-    /// The client with the newest keys. While new keys are incomplete, the old ones stay.
     fn client(&self) -> Arc<dyn ObjectStore> {
-        let client = &mut *self.client.lock();
-        if KEYS_INTERVAL <= client.keys_read.elapsed() {
+        Arc::clone(&self.client.lock().store)
+    }
+
+    /// The client with the newest keys. While new keys are incomplete, the old ones stay.
+    async fn renewed_client(&self) -> Arc<dyn ObjectStore> {
+        let old = {
+            let mut client = self.client.lock();
+            if client.keys_read.elapsed() < KEYS_INTERVAL {
+                return Arc::clone(&client.store);
+            }
             client.keys_read = Instant::now();
-            let renewed = read_keys(&self.settings).and_then(|keys| {
-                if keys != client.keys {
-                    (client.store, client.keys) =
-                        (client::build(&self.settings, keys.clone())?, keys);
-                }
-                Ok(())
-            });
-            client.keys_error = renewed.err();
+            client.keys.clone()
+        };
+        let settings = self.settings.clone();
+        let renewed = unblocked(move || {
+            let keys = read_keys(&settings)?;
+            let store = (keys != old).then(|| client::build(&settings, keys.clone()));
+            Ok(store.transpose()?.map(|store| (store, keys)))
+        });
+        let renewed = renewed.await.unwrap_or(Ok(None));
+        let client = &mut *self.client.lock();
+        client.keys_error = renewed.as_ref().err().cloned();
+        if let Ok(Some(new)) = renewed {
+            (client.store, client.keys) = new;
         }
         Arc::clone(&client.store)
     }
 
-    /// A claim creates only the last part of a folder's path. More would hide a missing mount.
-    fn check_mounted(&self) -> Result<(), StoreError> {
-        match std::path::Path::new(&self.settings.bucket).parent() {
-            Some(parent) if self.settings.provider == Provider::Folder && !parent.is_dir() => {
-                Err(StoreError::Failed(format!(
-                    "{} is no directory: mount or create it",
-                    parent.display()
-                )))
-            }
-            _ => Ok(()),
+    /// Runs `work` if the store is a folder.
+    async fn in_folder<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(Folder) -> T + Send + 'static,
+    ) -> Option<T> {
+        if self.settings.provider != Provider::Folder {
+            return None;
         }
-    }
-
-    /// The directory, if this store is one and `folder` is that of the relay.
-    fn relay_folder(&self, folder: &str) -> Option<PathBuf> {
-        let is_meant = self.settings.provider == Provider::Folder && folder == crate::relay::FOLDER;
-        is_meant.then(|| PathBuf::from(&self.settings.bucket).join(folder))
+        let folder = Folder(self.settings.bucket.clone().into());
+        unblocked(move || work(folder)).await
     }
 
     fn path(&self, key: &str) -> Path {
@@ -156,6 +159,15 @@ impl CloudStore {
             .chain(key.split('/').map(Into::into))
             .collect()
     }
+}
+
+/// Runs file calls where no client waits for them. `None` if the runtime is shutting down.
+async fn unblocked<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "object_store uses this pool too; a share that hangs must take no disk thread"
+    )]
+    tokio::task::spawn_blocking(work).await.ok()
 }
 
 /// Limits a whole call: also the body of an answer, and a share that hangs.
@@ -195,8 +207,9 @@ impl Store for CloudStore {
 
     fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> Call<'a, ()> {
         limited(bytes.len() as u64, async move {
-            self.check_mounted()?;
-            let (client, path) = (self.client(), self.path(key));
+            let mounted = self.in_folder(|it| it.check_mounted());
+            mounted.await.transpose()?;
+            let (client, path) = (self.renewed_client().await, self.path(key));
             let created = client
                 .put_opts(&path, bytes.into(), PutMode::Create.into())
                 .await;
@@ -233,7 +246,7 @@ impl Store for CloudStore {
         limited(
             range.as_ref().map_or(whole, |it| it.end - it.start),
             async move {
-                let (client, path) = (self.client(), self.path(key));
+                let (client, path) = (self.renewed_client().await, self.path(key));
                 let options = GetOptions::new().with_range(range.clone());
                 let end = range.map_or(0, |range| range.end);
                 let read = match client.get_opts(&path, options).await {
@@ -258,11 +271,13 @@ impl Store for CloudStore {
 
     fn list<'a>(&'a self, folder: &'a str) -> Call<'a, Listing> {
         Box::pin(async move {
-            let listed = self
-                .client()
-                .list_with_delimiter(Some(&self.path(folder)))
-                .await;
+            let client = self.renewed_client().await;
+            let listed = client.list_with_delimiter(Some(&self.path(folder))).await;
             let listed = listed.map_err(|error| of_failure(&error))?;
+            let mut unfinished = None;
+            if folder == crate::relay::FOLDER {
+                unfinished = self.in_folder(|it| it.unfinished()).await;
+            }
             let name = |path: &Path| path.filename().unwrap_or_default().to_owned();
             let objects = listed.objects.iter().map(|object| Listed {
                 name: name(&object.location),
@@ -271,57 +286,21 @@ impl Store for CloudStore {
             });
             Ok(Listing {
                 folders: listed.common_prefixes.iter().map(name).collect(),
-                objects: objects
-                    .chain(self.relay_folder(folder).into_iter().flat_map(unfinished))
-                    .collect(),
+                objects: objects.chain(unfinished.into_iter().flatten()).collect(),
             })
         })
     }
 
     fn delete<'a>(&'a self, key: &'a str) -> Call<'a, ()> {
         limited(0, async move {
-            if let Some((folder, name)) = key.split_once('/')
-                && let Some(folder) = self.relay_folder(folder)
-            {
-                // Usually there is none. A file that stays is listed again.
-                let _ = std::fs::remove_file(folder.join(format!("{name}{STAGING_SUFFIX}")));
-            }
-            let deleted = self.client().delete(&self.path(key)).await;
-            if self.settings.provider == Provider::Folder {
-                remove_empty_folders(&self.settings.bucket, key);
-            }
+            let deleted = self.renewed_client().await.delete(&self.path(key)).await;
+            let key = key.to_owned();
+            self.in_folder(move |it| it.clean_up_after(&key)).await;
             match deleted {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
                 Err(error) => Err(of_failure(&error)),
             }
         })
-    }
-}
-
-/// The objects whose write a crash has interrupted. No listing of `object_store` has them.
-fn unfinished(folder: PathBuf) -> impl Iterator<Item = Listed> {
-    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    files.filter_map(|it| {
-        let name = it
-            .file_name()
-            .to_str()?
-            .strip_suffix(STAGING_SUFFIX)?
-            .to_owned();
-        Some(Listed {
-            name,
-            size: 0,
-            modified_ms: 0,
-        })
-    })
-}
-
-/// A bucket has no empty folders, so the folders of a deleted topic go too.
-fn remove_empty_folders(root: &str, key: &str) {
-    let folders = std::path::Path::new(key).ancestors().skip(1);
-    for folder in folders.take_while(|it| 1 < it.components().count()) {
-        if std::fs::remove_dir(std::path::Path::new(root).join(folder)).is_err() {
-            return;
-        }
     }
 }
 
