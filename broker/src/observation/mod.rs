@@ -6,6 +6,7 @@
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
+//! - [`config_warnings`]: the settings that do not work as they are written.
 //! - [`losses`]: the document of `/v1/lost-records`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
 //! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
@@ -15,10 +16,11 @@
 
 pub(crate) mod brokers;
 mod cluster;
+pub(crate) mod config_warnings;
 mod duties;
 mod elections;
 mod gauges;
-mod losses;
+pub(crate) mod losses;
 pub(crate) mod monitor;
 mod recovery;
 mod restart_safety;
@@ -239,24 +241,14 @@ impl Observed {
         (!is_registered).then_some("fenced: catching up with the metadata quorum")
     }
 
-    fn misses_controller(&self) -> bool {
-        match self.services.metadata.voter() {
-            Some(voter) => !voter
-                .view()
-                .is_in_touch(self.services.config.liveness.session_timeout),
-            None => self.heartbeats.has_session_expired() && self.exclusion().is_none(),
-        }
-    }
-
     pub(crate) fn cluster(&self) -> ClusterStatus {
         let metadata = &self.services.metadata;
         let image = metadata.image();
         let defaults = &self.services.replicas.live_config().now().topic_defaults;
         let mut quorum = metadata.quorum().status();
-        // No broker's state shows the loss of a quorum of controller-only nodes.
         quorum
             .leader
-            .take_if(|_| !image.controllers.is_empty() && self.misses_controller());
+            .take_if(|_| self.services.staleness.lacks_quorum());
         cluster::status(&image, &quorum, |topic| {
             defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
         })
@@ -266,9 +258,14 @@ impl Observed {
         let metadata = &self.services.metadata;
         let image = metadata.image();
         let defaults = &self.services.replicas.live_config().now().topic_defaults;
-        restart_safety::of(brokers, &image, &metadata.quorum().status(), |topic| {
-            defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
-        })
+        let mut safety =
+            restart_safety::of(brokers, &image, &metadata.quorum().status(), |topic| {
+                defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
+            });
+        let mut between_nodes = self.services.config.listeners_between_nodes();
+        safety.lockout = between_nodes.find_map(|it| self.services.metrics.crls.lockout(it));
+        safety.is_safe &= safety.lockout.is_none();
+        safety
     }
 
     fn recovery(&self) -> Option<RecoveryReport> {
@@ -358,6 +355,7 @@ impl Observed {
             tier: self.services.tier.status(),
             relay: Some(zones::relay_status(self)).filter(|it| it.url.is_some()),
             stalls: Some(self.watchdog.stalls()),
+            config_warnings: config_warnings::all(&self.services),
         }
     }
 }

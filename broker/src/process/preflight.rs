@@ -128,6 +128,17 @@ pub(crate) fn open_listener(
 ) -> Result<Listener, Problem> {
     let gate = Gate::open(&config.security[&listener.name]);
     let gate = Arc::new(gate.map_err(|error| gate_problem(config, &listener.name, &error))?);
+    if config
+        .listeners_between_nodes()
+        .any(|it| it == listener.name)
+        && let Some(refused) = gate.refusal_of_own_certificate()
+    {
+        let name = &listener.name;
+        let what = format!("the listener {name} would lock the other nodes out: {refused}");
+        let remedy = "add a current CRL of the brokers' CA, or give the brokers a listener \
+                      without CRLs";
+        return Err(config.settings.problem(crl::KEY, what, remedy));
+    }
     let bind = |address| Listener::bind(&listener.name, &gate, address, &config.network);
     bind_any(&listener.bind, bind)
         .map_err(|error| port_problem(config, "listeners", &listener.bind, &error))

@@ -245,6 +245,7 @@ mod tests {
             listeners: Vec::new(),
             console: None,
             relay: None,
+            config_warnings: Vec::new(),
             partitions: 3,
             offline_partitions: Vec::new(),
             uncleanable_partitions: Vec::new(),

@@ -25,6 +25,7 @@ use hyper::{
     service::{Service as _, service_fn},
 };
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use odradek_admin_api::CLUSTER_ID_HEADER;
 use odradek_security::tls::server::ServerTls;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::{
@@ -160,10 +161,11 @@ impl AdminPort {
             let (refusal, routes) = (self.refusal(&request, is_encrypted, site), routes.clone());
             let event = (site.audit.is_on() && !OPEN_PATHS.contains(&request.uri().path()))
                 .then(|| admin_audit::event(&request, peer, &self.permission, refusal.is_some()));
+            let cluster_id = [(CLUSTER_ID_HEADER, site.cluster_id.clone())];
             let answer = async move {
                 match refusal {
                     Some(refusal) => refusal,
-                    None => routes.call(request).await.into_response(),
+                    None => (cluster_id, routes.call(request).await).into_response(),
                 }
             };
             let log = site.audit.clone();

@@ -1,5 +1,7 @@
 //! The document of `/v1/broker`: the identity and the state of this broker.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use crate::bucket::TierStatus;
@@ -51,6 +53,24 @@ pub struct BrokerStatus {
     /// Why requests make no progress. The most likely cause comes first. `None` from a broker that
     /// does not detect stalls.
     pub stalls: Option<Vec<Stall>>,
+    /// The settings that do not work as they are written.
+    pub config_warnings: Vec<ConfigWarning>,
+}
+
+/// A key that has no effect, or a CRL file that locks clients out or is not loaded.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ConfigWarning {
+    /// The broker config.
+    pub key: String,
+    /// The consequence and its cause.
+    pub message: String,
+}
+
+impl fmt::Display for ConfigWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.key, self.message)
+    }
 }
 
 /// A queue in which requests wait without progress.

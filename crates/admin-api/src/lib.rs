@@ -7,6 +7,7 @@
 //! - [`lost_records`]: the document of `/v1/lost-records`.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
 //! - [`zones`]: the document of `/v1/zones`.
+//! - [`Figure`]: a number that is put together from several answers.
 //!
 //! **Invariants:**
 //! - A field is never removed, renamed or retyped.
@@ -42,6 +43,7 @@ pub mod broker;
 pub mod bucket;
 pub mod cluster;
 pub mod duty;
+mod figure;
 pub mod lost_records;
 pub mod restart_safety;
 #[cfg(test)]
@@ -49,3 +51,9 @@ mod tests;
 pub mod zones;
 
 pub use zones::RelayStatus;
+
+pub use figure::Figure;
+
+/// The response header with the cluster id. A tool reads it from `/livez`, which needs no token, so
+/// that it sends the token only to the right cluster.
+pub const CLUSTER_ID_HEADER: &str = "odradek-cluster-id";

@@ -59,7 +59,10 @@ impl AuditConfig {
 /// Whether a value is certainly no secret. An unknown key may be a password's key with a typo.
 pub fn is_public(key: &str, value: &str) -> bool {
     let of_broker = Key::find(key).or_else(|| Some(ListenerKey::parse(key)?.general));
-    let has_credentials = value.contains("://") && value.contains(['@', '?']);
+    let has_credentials = value.contains("://") && value.contains(['@', '?'])
+        || ["PRIVATE KEY", "password="]
+            .iter()
+            .any(|it| value.contains(it));
     !has_credentials
         && match of_broker {
             Some(key) => key.kind != Kind::Password,
@@ -67,9 +70,30 @@ pub fn is_public(key: &str, value: &str) -> bool {
         }
 }
 
+/// Whether the name of a config is certainly no secret. Each line of a private key that is pasted
+/// without backslashes becomes such a name.
+pub fn is_public_name(name: &str) -> bool {
+    let is_plain = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "._-".contains(it);
+    is_public(name, "") || name.chars().all(is_plain) && name.contains(['.', '_'])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_of_a_pasted_key_is_no_public_name() {
+        for name in ["listeners", "ssl.keystore.key", "ssl.keystore.pasword"] {
+            assert!(is_public_name(name), "{name}");
+        }
+        for name in [
+            "MIGHAgEAMBMGByqGSM49+/AgEG",
+            "abcd",
+            "eyJhbGci.eyJzdWIi.c2ln",
+        ] {
+            assert!(!is_public_name(name), "{name}");
+        }
+    }
 
     #[test]
     fn passwords_and_the_values_of_unknown_keys_are_not_public() {
@@ -81,6 +105,11 @@ mod tests {
             ("listener.name.a.ssl.keystore.key", "x", false),
             ("listener.name.a.plain.sasl.jaas.config", "x", false),
             ("ssl.keystore.pasword", "x", false),
+            (
+                "ssl.keystore.location",
+                "-----BEGIN PRIVATE KEY-----",
+                false,
+            ),
             ("sasl.oauthbearer.jwks.endpoint.url", "http://a:b@c", false),
         ] {
             assert_eq!(is_public(key, value), expected, "{key}");

@@ -153,7 +153,13 @@ impl Checked {
         let key = rest.split_once('.').map_or("", |(_, key)| key);
         let key = security::without_mechanism(key);
         let unknown = UnknownKey::judge(key);
-        if Key::find(key).is_none() && (unknown.is_risky || self.is_strict) {
+        if security::general_key(rest).is_some() {
+            self.problems.push(Problem {
+                place,
+                what: "the name of the listener is missing".to_owned(),
+                remedy: format!("write listener.name.NAME.{rest}"),
+            });
+        } else if Key::find(key).is_none() && (unknown.is_risky || self.is_strict) {
             self.refuse(unknown, place);
         } else {
             let what = "no effect. Only TLS and SASL keys can be set for a single listener.";

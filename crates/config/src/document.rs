@@ -32,6 +32,10 @@ as in Kafka. Sizes are in bytes. For times, the end of the key's name gives the 
 - An unknown key is ignored with a warning. It is an error with `--check`, and if it looks like a
   mistyped key for security or durability.
 - A Kafka key that has no effect in Odradek is accepted with one warning.
+- A key that lacks what the table says it *needs* has no effect. The broker warns in its log, in the
+  console and in `/v1/broker`. It refuses to start only if a protection would be missing: with
+  `audit.failure=refuse-changes` and no `audit.output`, or with CRLs for an unknown listener while
+  a listener with mTLS has none.
 - An unsupported key is refused if it would be dangerous to ignore it.
 
 Without a file, the broker reads [environment variables](../operations/containers.md).
@@ -180,9 +184,14 @@ fn effective_row(out: &mut String, key: &Key) -> fmt::Result {
         Update::WhileRunning => "; *running*",
         Update::AtStart => "",
     };
+    let needs: Vec<_> = key.needs().iter().map(ToString::to_string).collect();
+    let needs = match needs.join("; ").as_str() {
+        "" => String::new(),
+        list => format!(" *Needs:* {list}."),
+    };
     writeln!(
         out,
-        "| `{}` | {kind}{separator}{range} | {default}{running} | {} |",
+        "| `{}` | {kind}{separator}{range} | {default}{running} | {}{needs} |",
         key.name, key.doc
     )
 }

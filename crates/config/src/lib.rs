@@ -12,6 +12,7 @@
 //! - [`settings`]: the value of every key, and where it came from.
 //! - `sizing`: the defaults that depend on cores and memory; `machine_size` reads these.
 //! - [`load`]: reads the file, applies the rules between keys, and fills [`Config`].
+//! - `ineffective`: finds the keys that lack another key, a listener or a feature level.
 //! - `sections`: the parts of [`Config`] that need no rules.
 //! - [`listeners`]: the rules that tie the listener keys together.
 //! - [`security`]: the TLS and SASL settings of each listener.
@@ -43,6 +44,7 @@ pub mod deletion;
 pub mod document;
 pub mod dynamic;
 pub mod group;
+mod ineffective;
 pub mod listeners;
 mod load;
 mod machine_size;
@@ -398,6 +400,16 @@ impl Config {
     /// Whether this node has `process.roles=controller`: no partitions and no clients.
     pub const fn is_controller_only(&self) -> bool {
         self.listeners.open.is_empty()
+    }
+
+    /// The names of the listeners to which other nodes connect. A single broker has none.
+    pub fn listeners_between_nodes(&self) -> impl Iterator<Item = &str> {
+        let names = [
+            &self.listeners.inter_broker,
+            &self.listeners.of_controllers.0,
+        ];
+        let names = names.into_iter().map(String::as_str);
+        names.filter(|_| self.quorum != QuorumRole::Alone)
     }
 
     /// Builds a configuration from the properties in `text`, with `directory` as the data folder.

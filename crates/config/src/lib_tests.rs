@@ -466,3 +466,26 @@ fn the_times_of_the_relay_stay_far_below_the_lag_limit() {
         );
     }
 }
+
+#[test]
+fn a_near_miss_of_a_key_that_protects_something_prevents_the_start() {
+    for (line, remedy) in [
+        ("listener.name.ssl.crl.location=/a", "NAME.ssl.crl.location"),
+        ("listener.name.a.crl.location=/a", "ssl.crl.location?"),
+        ("listener.name.a.client.auth=required", "ssl.client.auth?"),
+        ("ssl.crl.file=/a", "there is no such key"),
+        ("audit.ouput=stdout", "audit.output?"),
+        ("audit.enable=true", "there is no such key"),
+        ("console.readonly=true", "console.read.only?"),
+        ("console.ssl.enabled=true", "console.ssl.enable?"),
+        ("sasl.oauthbearer.group.claim.name=a", "groups.claim.name?"),
+    ] {
+        check_refused(line, &[remedy]);
+    }
+}
+
+#[test]
+fn a_pasted_private_key_is_in_no_warning() {
+    let warnings = load_text("MIGHAgEAMBMGByqGSM49AgEG").unwrap().warnings;
+    assert!(warnings[0].place.ends_with("[hidden]"), "{warnings:?}");
+}

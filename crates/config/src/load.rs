@@ -217,7 +217,15 @@ pub(super) fn build(
         relay,
         directory,
     };
-    let config = Config::assemble(node, settings);
+    protected(Config::assemble(node, settings), warnings)
+}
+
+/// Refuses a configuration whose protection has no effect.
+fn protected(config: Config, warnings: Vec<Warning>) -> Result<Loaded, Problems> {
+    let problems = config.missing_protections();
+    if !problems.is_empty() {
+        return Err(Problems(problems));
+    }
     Ok(Loaded {
         config,
         warnings,

@@ -116,8 +116,17 @@ impl fmt::Display for Warning {
 pub(super) fn place(origin: &Origin, key: &str) -> String {
     match origin {
         Origin::Default => key.to_owned(),
+        written if looks_encoded(key) => format!("{written}: {HIDDEN}"),
         written => format!("{written}: {}", Excerpt(key)),
     }
+}
+
+/// Each line of a private key that is pasted without backslashes becomes the name of a config.
+fn looks_encoded(key: &str) -> bool {
+    let is_base64 = key
+        .chars()
+        .all(|it| it.is_ascii_alphanumeric() || "+/".contains(it));
+    is_base64 && key.chars().skip(1).any(char::is_uppercase) && key.contains(char::is_lowercase)
 }
 
 #[cfg(test)]

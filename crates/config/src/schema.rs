@@ -105,6 +105,13 @@ fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
             return refuse(format!("{name} is not supported: {reason}."));
         }
     }
+    let has_range = ["a-z", "A-Z", "0-9"].iter().any(|it| value.contains(it));
+    if key.kind == Kind::NamePattern && has_range && !value.contains('[') {
+        return refuse(format!(
+            "The value of {name} has a range such as a-z without brackets. Kafka's \
+             kafka-configs.sh removes them from --add-config: use --add-config-file."
+        ));
+    }
     canonical(key, name, value)
 }
 

@@ -161,6 +161,35 @@ impl Settings {
         self.by_listener.get(&place).map(Secret::reveal)
     }
 
+    /// The general value of a key, and its values for single listeners.
+    pub(super) fn all_values(&self, name: &str) -> Vec<&str> {
+        let all = self.by_listener.iter();
+        let own = all.filter(|((_, key), _)| key.ends_with(name));
+        let own = own.map(|(_, value)| value.reveal());
+        own.chain(self.text(name)).collect()
+    }
+
+    /// NAME, in capitals, and KEY of each `listener.name.NAME.KEY` that has a value.
+    pub(super) fn listener_keys(&self) -> impl Iterator<Item = (&str, &str)> {
+        let filled = self
+            .by_listener
+            .iter()
+            .filter(|it| !it.1.reveal().is_empty());
+        filled.map(|((name, key), _)| (name.as_str(), key.as_str()))
+    }
+
+    /// The keys that are set to something else than their default or the empty text.
+    pub(super) fn changed_keys(&self) -> impl Iterator<Item = &'static Key> {
+        let changed = self.by_name.values().filter(|it| {
+            let value = it.value.as_deref().unwrap_or_default();
+            let default = it.default_value().unwrap_or_default();
+            it.origin != Origin::Default
+                && !value.is_empty()
+                && !value.eq_ignore_ascii_case(default)
+        });
+        changed.map(|it| it.key)
+    }
+
     /// Whether both have the same `listener.name.NAME.*` keys and values for this listener.
     pub fn is_same_for_listener(&self, other: &Self, listener: &str) -> bool {
         let [own, other] = [self, other].map(|settings| {

@@ -7,11 +7,13 @@
 //! The module `unknown` judges any other key.
 //!
 //! - [`effective`]: keys the broker obeys.
+//! - [`needs`]: the conditions without which some of those have no effect.
 //! - [`accepted`]: keys of Kafka that are understood and change nothing here, each with the reason.
 //! - [`refused`]: keys that would be dangerous to ignore silently, above all for security.
 
 pub mod accepted;
 pub mod effective;
+pub mod needs;
 pub mod refused;
 
 use std::{collections::BTreeMap, fmt, sync::LazyLock};

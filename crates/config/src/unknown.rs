@@ -14,9 +14,15 @@ const GUARDED: &[&str] = &[
     "admin.ssl.",
     "admin.token.",
     "allow.everyone.",
+    "audit.",
     "authorizer.",
     "config.providers",
     "connections.max.reauth.",
+    "console.hosts",
+    "console.kafka.listener",
+    "console.listener",
+    "console.read.only",
+    "console.ssl.",
     "controller.listener.",
     "controller.quorum.bootstrap.",
     "controller.quorum.voters",
@@ -27,6 +33,7 @@ const GUARDED: &[&str] = &[
     "log.cleanup.policy",
     "log.dirs",
     "log.flush.interval.",
+    "log.read.verify.",
     "log.retention.bytes",
     "log.retention.hours",
     "log.retention.m",
@@ -44,6 +51,9 @@ const GUARDED: &[&str] = &[
     "transaction.state.log.replication.",
     "unclean.",
 ];
+
+/// Kafka has no other keys with these beginnings than we do, so each unknown one is a mistake.
+const COMPLETE: &[&str] = &["audit.", "ssl.crl", "topic.policy."];
 
 /// The beginnings of the keys of other programs. Some of them resemble ours.
 const FOREIGN: &[&str] = &["confluent.", "consumer.", "producer.", "zookeeper."];
@@ -73,7 +83,7 @@ impl UnknownKey {
         if FOREIGN.iter().any(|start| name.starts_with(start)) {
             return harmless(None);
         }
-        if let Some(meant) = mistyped_prefix(&name).or_else(|| without_last_word(&name)) {
+        if let Some(meant) = mistyped_prefix(&name).or_else(|| without_one_word(&name)) {
             return Self {
                 meant: Some(meant),
                 is_risky: true,
@@ -85,7 +95,7 @@ impl UnknownKey {
             let is_risky = meant.is_some();
             return Self { meant, is_risky };
         }
-        let is_risky = name.starts_with("topic.policy.")
+        let is_risky = COMPLETE.iter().any(|start| name.starts_with(start))
             || meant.is_some_and(|meant| {
                 let is_guarded = is_guarded(meant) || meant == "log.dir";
                 is_guarded && strsim::damerau_levenshtein(&name, meant) <= EDITS_MAX
@@ -130,12 +140,15 @@ fn tier_key_with_words_of(name: &str) -> Option<&'static str> {
         .max_by_key(|key| shared(key))
 }
 
-/// Finds `authorizer.class` and the like.
-fn without_last_word(name: &str) -> Option<&'static str> {
+/// Finds `authorizer.class`, and `crl.location` for `listener.name.ssl.crl.location`.
+fn without_one_word(name: &str) -> Option<&'static str> {
     let mut names = Key::all().map(|key| key.name);
     names.find(|full| {
         let start = full.rsplit_once('.').map(|(start, _)| start);
-        start == Some(name) && name.contains('.') && is_guarded(full)
+        let end = full
+            .strip_prefix("ssl.")
+            .or_else(|| full.strip_prefix("sasl."));
+        [start, end].contains(&Some(name)) && name.contains('.') && is_guarded(full)
     })
 }
 

@@ -1,6 +1,7 @@
 //! DescribeConfigs: the configuration of a topic, a group or this broker, with the source of each
 //! value.
 
+use odradek_config::group::dead_letters::OWNER_KEY;
 use odradek_metadata::{ConfigResource, ResourceKind, decide::Refusal, topic_name};
 use odradek_protocol::{
     ErrorCode,
@@ -15,7 +16,7 @@ use super::{
     config_resource::{self, BROKER_LOGGER},
     effective_config::{self, EffectiveConfig},
 };
-use crate::api::context::{RequestContext, Services};
+use crate::api::{authorize::could_describe_cluster, context::RequestContext};
 
 /// Describes each resource independently.
 pub(in crate::api) async fn handle(
@@ -23,7 +24,7 @@ pub(in crate::api) async fn handle(
     request: DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
     let results = request.resources.iter().map(|resource| {
-        let outcome = describe(&ctx.services, resource);
+        let outcome = describe(ctx, resource);
         let (configs, refusal) = match outcome {
             Ok(configs) => (configs, None),
             Err(refusal) => (Vec::new(), Some(refusal)),
@@ -49,9 +50,10 @@ pub(in crate::api) async fn handle(
 }
 
 fn describe(
-    services: &Services,
+    ctx: &RequestContext,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<EffectiveConfig>, Refusal> {
+    let services = &ctx.services;
     let (config, name) = (&services.config, resource.resource_name.as_str());
     let me = config.node_id;
     if resource.resource_type == BROKER_LOGGER {
@@ -76,7 +78,15 @@ fn describe(
                 "The group id is empty.",
             ));
         }
-        return Ok(effective_config::of_group(&in_force, &own));
+        let mut configs = effective_config::of_group(&in_force, &own);
+        // A mirror asks for the owner by name. It is as private as the ACLs.
+        let mut keys = resource.configuration_keys.iter().flatten();
+        if keys.any(|it| it == OWNER_KEY) && could_describe_cluster(ctx) {
+            configs.push(dead_letter_owner(
+                own.get(OWNER_KEY).map(ToString::to_string),
+            ));
+        }
+        return Ok(configs);
     }
     topic_name::check(name)
         .map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error.to_string()))?;
@@ -85,6 +95,19 @@ fn describe(
         return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
     }
     Ok(effective_config::of_topic(&in_force, &own))
+}
+
+fn dead_letter_owner(value: Option<String>) -> EffectiveConfig {
+    EffectiveConfig {
+        name: OWNER_KEY.into(),
+        value,
+        source: 0,
+        is_sensitive: false,
+        is_read_only: true,
+        config_type: 0,
+        documentation: "",
+        synonyms: Vec::new(),
+    }
 }
 
 /// A null or empty list asks for every key.

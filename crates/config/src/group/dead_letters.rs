@@ -16,7 +16,8 @@ use crate::{security::Authorization, topic::takes_dead_letters};
 pub const TOPIC_KEY: &str = keys::DEAD_LETTER_TOPIC.name;
 /// The group key that turns copies on.
 pub const COPY_KEY: &str = keys::DEAD_LETTER_COPY.name;
-/// Stores the [`Owner`] with the group's configs. Clients can neither set nor describe it.
+/// Stores the [`Owner`] with the group's configs. Clients cannot set it, and see it only if they
+/// ask for this key and may describe the cluster.
 pub const OWNER_KEY: &str = "errors.deadletterqueue.owner";
 
 /// Why a topic cannot take dead letters.

@@ -8,7 +8,8 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Text,
         Some(""),
         "Odradek only: where the audit log goes: `stdout`, or a file in an existing directory. \
-         Empty turns it off.",
+         Empty turns it off. In a container, `stdout` lasts only as long as the container, unless \
+         a log collector runs.",
     ),
     key(
         "audit.events",

@@ -8,9 +8,8 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Choice(&["direct", "bucket"]),
         Some("direct"),
         "Odradek only: how new records reach the followers in other racks. `bucket` sends them \
-         through the object store, which saves cross-zone traffic and adds latency. It needs \
-         `metadata.version` 31, `tier.relay.url` or `tier.url`, and brokers in two racks. Internal \
-         topics always replicate directly.",
+         through the object store, which saves cross-zone traffic and adds latency. The \
+         brokers must be in at least two racks. Internal topics always replicate directly.",
     )
     .while_running(),
     key(
