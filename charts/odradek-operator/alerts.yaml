@@ -146,7 +146,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A CRL of the listener {{ $labels.listener }} of {{ $labels.namespace }}/{{ $labels.pod }} has expired, so its clients are refused."
+          summary: "A CRL of the listener {{ $labels.listener }} of {{ $labels.namespace }}/{{ $labels.pod }} is missing or has expired, so its clients are refused."
       - alert: OdradekBrokerRestarts
         expr: max by (namespace, pod) (resets(process_cpu_seconds_total{container="broker"}[1h]) and on (namespace, pod) last_over_time(odradek_build_info{container="broker"}[1h])) > 2
         for: 1m

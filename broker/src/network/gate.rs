@@ -79,8 +79,12 @@ pub(crate) enum NotAdmitted {
     #[error("the TLS handshake failed")]
     Handshake(#[source] io::Error),
     /// The certificate is revoked, or the CRLs cannot tell.
-    #[error(transparent)]
-    Crl(Box<Refused>),
+    #[error("{refused}")]
+    Crl {
+        refused: Box<Refused>,
+        /// The name that the client would have had.
+        user: String,
+    },
     /// The certificate is valid, but its subject cannot be read.
     #[error(transparent)]
     Certificate(#[from] UnreadableCertificate),
@@ -90,11 +94,13 @@ pub(crate) enum NotAdmitted {
 }
 
 impl NotAdmitted {
-    fn of_handshake(error: io::Error) -> Self {
-        match Refused::of_handshake(&error).cloned() {
-            Some(refused) => Self::Crl(Box::new(refused)),
-            None => Self::Handshake(explain_handshake(error)),
-        }
+    fn of_handshake(error: io::Error, rules: &MappingRules) -> Self {
+        let Some(refused) = Refused::of_handshake(&error).cloned().map(Box::new) else {
+            return Self::Handshake(explain_handshake(error));
+        };
+        let user = rules.apply(&refused.subject);
+        let user = user.unwrap_or_else(|| refused.subject.clone());
+        Self::Crl { refused, user }
     }
 
     /// Whether the client just closed the connection, as the health checks of load balancers do.
@@ -138,6 +144,12 @@ impl Gate {
         Ok(())
     }
 
+    /// Why the listener's CRLs would refuse its own certificate. Blocks.
+    pub(crate) fn refusal_of_own_certificate(&self) -> Option<Refused> {
+        let crls = self.tls.as_ref()?.borrow().crls.clone()?;
+        crls.refusal_of_own_certificate()
+    }
+
     /// Whether the listener uses TLS.
     pub(crate) const fn is_encrypted(&self) -> bool {
         self.tls.is_some()
@@ -179,7 +191,9 @@ impl Gate {
         let session = session.map_err(|error| NotAdmitted::Handshake(io::Error::other(error)))?;
         let transport = Transport::encrypted(socket, session);
         let chain = tokio::select! {
-            shaken = transport.shake_hands() => shaken.map_err(NotAdmitted::of_handshake)?,
+            shaken = transport.shake_hands() => {
+                shaken.map_err(|error| NotAdmitted::of_handshake(error, &tls.mapping_rules))?
+            }
             () = place.lost() => return Err(NotAdmitted::Late),
         };
         // With SASL the principal comes from the login, not from the certificate.

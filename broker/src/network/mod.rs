@@ -247,8 +247,7 @@ impl Network {
         }
         self.services.metrics.authentication_failed(listener);
         let subject = match error {
-            NotAdmitted::Crl(refused) => refused.subject.as_str(),
-            NotAdmitted::NoRule(subject) => subject,
+            NotAdmitted::Crl { user, .. } | NotAdmitted::NoRule(user) => user.as_str(),
             _ => "ANONYMOUS",
         };
         let (actor, reason) = (

@@ -16,7 +16,7 @@ use crate::{
     authentication::certificates::{LOOK_INTERVAL, state_of},
     diagnostics::error_chain::ErrorChain,
     disk::DiskPool,
-    telemetry::metrics::Metrics,
+    telemetry::{crl_metrics::CrlReport, metrics::Metrics},
 };
 
 /// An unusable file is read again without a change, because the cause may be a lack of descriptors.
@@ -40,6 +40,9 @@ pub(crate) struct ClientChain {
 struct Problems {
     of_file: Option<String>,
     expiring: Vec<Expiring>,
+    cas_without_list: Vec<String>,
+    /// Why the listener refuses its own certificate.
+    lockout: Option<String>,
 }
 
 impl RevocationFeed {
@@ -74,10 +77,13 @@ impl RevocationFeed {
         loop {
             let is_due = problems.of_file.is_some() && RETRY_INTERVAL <= read_at.elapsed();
             let (reader, before) = (Arc::clone(file), problems.clone());
+            // Handshakes use this clock too.
+            let has_expired = file.now().expiring(UnixTime::now()) != problems.expiring;
             let looking = disk.run(move || {
                 // The state comes first, so that a change during the read is noticed later.
                 let states: Vec<_> = reader.files().into_iter().map(state_of).collect();
-                let read = (is_due || states != known).then(|| reader.reload());
+                let is_due = is_due || has_expired || states != known;
+                let read = is_due.then(|| (reader.reload(), reader.refusal_of_own_certificate()));
                 (states, read)
             });
             let Ok((states, read)) = looking.await else {
@@ -85,17 +91,23 @@ impl RevocationFeed {
             };
             known = states;
             let lists = file.now();
-            if let Some(read) = read {
+            if let Some((read, own_refusal)) = read {
                 read_at = Instant::now();
                 self.0.send_replace(Some(Arc::clone(&lists)));
                 problems.of_file = read.err().map(|error| ErrorChain(&error).to_string());
+                problems.expiring = lists.expiring(UnixTime::now());
+                problems.cas_without_list = lists.cas_without_list();
+                problems.lockout = own_refusal.map(|it| it.to_string());
+                metrics.crls.report(listener, problems.report());
                 if problems.of_file.is_none() {
                     tracing::info!(listener, "loaded the CRLs");
                 }
             }
-            // Handshakes use this clock too.
-            problems.expiring = lists.expiring(UnixTime::now());
-            expiry.set(lists.expires_at().cast_signed());
+            if problems.cas_without_list.is_empty() {
+                expiry.set(lists.expires_at().cast_signed());
+            } else {
+                expiry.set(0);
+            }
             unusable.set(i64::from(problems.of_file.is_some()));
             if problems != before || REMINDER_INTERVAL <= logged_at.elapsed() {
                 problems.log(listener);
@@ -107,24 +119,48 @@ impl RevocationFeed {
 }
 
 impl Problems {
-    fn log(&self, listener: &str) {
+    /// Each problem, and whether it needs action now.
+    fn sentences(&self) -> Vec<(String, bool)> {
+        let mut all = Vec::new();
         if let Some(error) = &self.of_file {
-            tracing::warn!(listener, "the last good CRLs stay in use: {error}");
+            all.push((format!("the last good CRLs stay in use: {error}"), false));
+        }
+        for ca in &self.cas_without_list {
+            let text = format!(
+                "the trusted CA {ca:?} has no CRL, so its clients cannot connect; add its CRL to \
+                 ssl.crl.location, or remove the CA from the truststore"
+            );
+            all.push((text, false));
         }
         for list in &self.expiring {
-            let (issuer, time) = (&list.issuer, &list.time);
-            if list.is_expired {
-                tracing::error!(
-                    listener,
-                    "the CRL of {issuer:?} expired at {time}, so the clients of this CA cannot \
-                     connect; renew it in ssl.crl.location"
-                );
+            let (verb, link) = if list.is_expired {
+                ("expired", "so")
             } else {
-                tracing::warn!(
-                    listener,
-                    "the CRL of {issuer:?} expires at {time}, and then the clients of this CA \
-                     cannot connect; renew it in ssl.crl.location"
-                );
+                ("expires", "and then")
+            };
+            let text = format!(
+                "the CRL of {:?} {verb} at {}, {link} the clients of this CA cannot connect; \
+                 renew it in ssl.crl.location",
+                list.issuer, list.time
+            );
+            all.push((text, list.is_expired));
+        }
+        all
+    }
+
+    fn report(&self) -> CrlReport {
+        CrlReport {
+            problems: self.sentences().into_iter().map(|it| it.0).collect(),
+            lockout: self.lockout.clone(),
+        }
+    }
+
+    fn log(&self, listener: &str) {
+        for (text, is_urgent) in self.sentences() {
+            if is_urgent {
+                tracing::error!(listener, "{text}");
+            } else {
+                tracing::warn!(listener, "{text}");
             }
         }
     }

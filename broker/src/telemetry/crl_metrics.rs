@@ -1,5 +1,8 @@
-//! The metrics of certificate revocation. Only listeners with `ssl.crl.location` have series.
+//! The metrics and the problems of certificate revocation, for listeners with `ssl.crl.location`.
 
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -12,6 +15,15 @@ pub(crate) struct CrlMetrics {
     expiry: Family<Labels, Gauge>,
     unusable: Family<Labels, Gauge>,
     closed: Family<Labels, Counter>,
+    reports: Mutex<BTreeMap<String, CrlReport>>,
+}
+
+/// The problems with the CRLs of one listener.
+#[derive(Debug, Default)]
+pub(crate) struct CrlReport {
+    pub(crate) problems: Vec<String>,
+    /// Why the listener refuses its own certificate.
+    pub(crate) lockout: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -24,7 +36,8 @@ impl CrlMetrics {
         let metrics = Self::default();
         registry.register(
             "odradek_tls_crl_expiry_timestamp_seconds",
-            "The earliest nextUpdate of the listener's CRLs, in seconds since 1970",
+            "The earliest nextUpdate of the listener's CRLs, in seconds since 1970. It is 0 while a \
+             trusted CA has no CRL",
             metrics.expiry.clone(),
         );
         registry.register(
@@ -53,8 +66,32 @@ impl CrlMetrics {
         self.closed.get_or_create(&labels(listener)).inc();
     }
 
+    pub(crate) fn report(&self, listener: &str, report: CrlReport) {
+        self.reports.lock().insert(listener.to_owned(), report);
+    }
+
+    /// Each problem with the name of its listener.
+    pub(crate) fn problems(&self) -> Vec<(String, String)> {
+        let mut all = Vec::new();
+        for (listener, report) in &*self.reports.lock() {
+            all.extend(
+                report
+                    .problems
+                    .iter()
+                    .map(|it| (listener.clone(), it.clone())),
+            );
+        }
+        all
+    }
+
+    /// Why the listener refuses its own certificate.
+    pub(crate) fn lockout(&self, listener: &str) -> Option<String> {
+        self.reports.lock().get(listener)?.lockout.clone()
+    }
+
     /// Removes the gauges of a listener, so that no alert fires for it.
     pub(crate) fn forget(&self, listener: &str) {
+        self.reports.lock().remove(listener);
         self.expiry.remove(&labels(listener));
         self.unusable.remove(&labels(listener));
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use odradek_harness::{broker::Broker, certificates::Authority, http, port, wait};
+use odradek_harness::{broker::Broker, certificates::Authority, cluster::Plan, http, port, wait};
 
 use super::{Keys, admin, changes::set, refused, tls};
 
@@ -106,4 +106,61 @@ async fn a_client_is_disconnected_although_its_ca_has_left_the_truststore() {
     let lists = [old.revoke(2, &["alice"], 2100), new.revoke(1, &[], 2100)];
     old.write("lists", &lists.map(read).concat());
     broker.wait_for_line("closed a connection: the client certificate \"CN=alice\"");
+}
+
+#[test]
+fn a_trusted_ca_without_a_list_shows_in_the_metric_the_log_and_the_status() {
+    let (east, west, port) = (Authority::new(), Authority::new(), port::unused());
+    let read = |path: String| fs::read_to_string(path).unwrap();
+    let trusted = east.write(
+        "trusted",
+        &[east.trusted(), west.trusted()].map(read).concat(),
+    );
+    let lists = [&east, &west].map(|it| read(it.revoke(1, &[], 2100)));
+    let file = east.write("lists", &lists.concat());
+    let settings = [
+        REQUIRED,
+        ("ssl.crl.location", &file),
+        ("ssl.truststore.location", &trusted),
+        ("super.users", "User:admin"),
+    ];
+    let broker = tls::broker(&east, port, &settings);
+    wait_for_metric(&broker, "crl_expiry_timestamp_seconds", |it| 0 < it);
+    east.write("lists", &lists[0]);
+    wait_for_metric(&broker, "crl_expiry_timestamp_seconds", |it| it == 0);
+    let (_, status) = http::get(broker.admin_port(), "/v1/broker").unwrap();
+    for text in [
+        "has no CRL",
+        "no effect, because it needs authorizer.class.name",
+    ] {
+        broker.wait_for_line(text);
+        assert!(status.contains(text), "{status}");
+    }
+}
+
+#[test]
+fn a_broker_whose_lists_would_lock_the_other_brokers_out_does_not_start() {
+    let (brokers, clients) = (Authority::new(), Authority::new());
+    let read = |path: String| fs::read_to_string(path).unwrap();
+    let trusted = [brokers.trusted(), clients.trusted()].map(read).concat();
+    let plan = Plan::new();
+    let mut broker = plan
+        .setup(4)
+        .set("process.roles", "broker")
+        .listener("SSL", port::unused())
+        .set(
+            "listener.security.protocol.map",
+            "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+        )
+        .set("inter.broker.listener.name", "SSL")
+        .set(REQUIRED.0, REQUIRED.1)
+        .set("ssl.keystore.location", &brokers.issue("broker"))
+        .set(
+            "ssl.truststore.location",
+            &brokers.write("trusted", &trusted),
+        )
+        .set("ssl.crl.location", &clients.revoke(1, &[], 2100))
+        .launch_on(|_| {});
+    assert!(!broker.wait_for_end().success());
+    broker.wait_for_line("the listener SSL would lock the other nodes out");
 }

@@ -17,16 +17,19 @@ use super::{
 /// The time of the tests, in seconds.
 const NOW: i64 = 1000;
 
-fn verify(token: &str, keys: &Value) -> Result<String, TokenError> {
-    let rules = TokenRules {
+fn rules() -> TokenRules {
+    TokenRules {
         issuer: "provider".to_owned(),
         audiences: vec!["kafka".to_owned()],
         subject_claim: "sub".to_owned(),
         groups_claim: None,
         clock_skew_ms: 30_000,
-    };
+    }
+}
+
+fn verify(token: &str, keys: &Value) -> Result<String, TokenError> {
     let keys = KeySet::parse(keys.to_string().as_bytes()).unwrap();
-    Ok(rules.verify(token, &keys, NOW * 1000)?.subject)
+    Ok(rules().verify(token, &keys, NOW * 1000)?.subject)
 }
 
 fn key(seed: u8) -> Ed25519KeyPair {
@@ -98,6 +101,19 @@ fn every_claim_is_checked() {
         let token = token(&json!({"alg": "EdDSA"}), &claims, |text| key(1).sign(text));
         assert_eq!(verify(&token, &key_set(1)).err(), expected, "{claims}");
     }
+}
+
+#[test]
+fn a_refused_token_names_its_user_only_with_a_correct_signature() {
+    let keys = KeySet::parse(key_set(1).to_string().as_bytes()).unwrap();
+    let expired = json!({"sub": "alice", "exp": 1});
+    let users = [1, 2].map(|signer| {
+        let token = token(&json!({"alg": "EdDSA"}), &expired, |it| {
+            key(signer).sign(it)
+        });
+        rules().signed_user(&token, &keys)
+    });
+    assert_eq!(users, [Some("alice".to_owned()), None]);
 }
 
 #[test]

@@ -132,6 +132,12 @@ impl TokenRules {
             expires_at_ms,
         })
     }
+
+    /// The user of a token with a correct signature, even if [`verify`](Self::verify) refuses it.
+    pub fn signed_user(&self, token: &str, keys: &KeySet) -> Option<String> {
+        let claims = Unverified::parse(token).ok()?.verify(keys).ok()?;
+        Some(claims[&self.subject_claim].as_str()?.to_owned())
+    }
 }
 
 impl<'a> Unverified<'a> {

@@ -408,7 +408,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0, listener: APPS}
             exp_annotations:
-              summary: A CRL of the listener APPS of kafka/demo-broker-0 has expired, so its clients are refused.
+              summary: A CRL of the listener APPS of kafka/demo-broker-0 is missing or has expired, so its clients are refused.
   - interval: 1m
     input_series:
       - series: odradek_audit_queue_bytes{namespace="kafka",pod="demo-broker-0",container="broker"}

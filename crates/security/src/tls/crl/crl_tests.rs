@@ -301,3 +301,37 @@ fn an_expired_list_is_announced_refuses_handshakes_and_closes_only_the_revoked()
     assert!(listener.file.now().revoked(&[alice.der]).is_some());
     assert_eq!(listener.file.now().revoked(&[bob.der]), None);
 }
+
+#[test]
+fn a_trusted_ca_without_a_list_is_named() {
+    let east = Party::root("east-ca");
+    let west = Party::root("west-ca");
+    let team = west.issue("team-ca", 2);
+    let trusted = format!("{}{}", east.chain, team.chain);
+    let listener = Listener::new(&trusted, &east.list(1, &[]));
+    let lacking = || listener.file.now().cas_without_list();
+    assert_eq!(lacking(), ["CN=team-ca"]);
+    let all = [&east, &west, &team].map(|it| it.list(2, &[]));
+    listener.load(all.concat()).unwrap();
+    assert_eq!(lacking(), [""; 0]);
+    listener.load(team.list(2, &[])).unwrap();
+    assert_eq!(lacking(), ["CN=east-ca", "CN=west-ca"]);
+}
+
+#[test]
+fn the_own_certificate_is_refused_only_if_its_ca_is_trusted_and_has_no_list() {
+    let brokers = Party::root("brokers-ca");
+    let clients = Party::root("clients-ca");
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("crl");
+    let reason = |trusted: &str, lists: &str| {
+        fs::write(&path, lists).unwrap();
+        let settings = brokers.issue("localhost", 2).settings(trusted);
+        let file = CrlFile::open(&path, &settings, None).unwrap();
+        file.refusal_of_own_certificate().map(|it| it.reason)
+    };
+    let both = format!("{}{}", brokers.chain, clients.chain);
+    assert_eq!(reason(&both, &clients.list(1, &[])), Some(Reason::NoList));
+    assert_eq!(reason(&both, &brokers.list(1, &[])), None);
+    assert_eq!(reason(&clients.chain, &clients.list(1, &[])), None);
+}

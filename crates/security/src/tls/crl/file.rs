@@ -16,7 +16,7 @@ use rustls::{
 };
 
 use super::{
-    Fault, SetupError, list,
+    Fault, Refused, SetupError, list,
     revocations::{Revocations, Trusted},
     signed::Certificate,
 };
@@ -57,6 +57,16 @@ impl CrlFile {
     pub fn now(&self) -> Arc<Revocations> {
         let now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(&now)
+    }
+
+    /// Why the lists in force would refuse the listener's own certificate, as a client's. Brokers
+    /// usually have theirs from one CA. Blocks.
+    pub fn refusal_of_own_certificate(&self) -> Option<Refused> {
+        let keystore = self.settings.keystore.as_ref()?;
+        let identity = keystore
+            .identity(self.settings.key_password.as_ref())
+            .ok()?;
+        self.now().refusal(&identity.chain, UnixTime::now())
     }
 
     /// The files after whose change [`reload`](Self::reload) is due. Blocks.

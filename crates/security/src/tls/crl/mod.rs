@@ -70,6 +70,9 @@ pub enum Fault {
     /// rustls refuses a list.
     #[error("has an unsupported CRL ({0}); use complete CRLs that each CA signs itself")]
     Unsupported(String),
+    /// The CAs that should have signed the lists cannot be read.
+    #[error("cannot be checked: {0}")]
+    Truststore(String),
     /// Too many CAs share their names.
     #[error("has CRLs of too many CAs with equal subjects; remove those of retired CAs")]
     Namesakes,

@@ -15,10 +15,10 @@ use rustls::{
 
 use super::{
     Expiring, Fault, Reason, Refused,
-    list::{List, date},
+    list::{self, List, date},
     signed::{Certificate, printed},
 };
-use crate::tls::{TlsError, cryptography, server::roots};
+use crate::tls::{TlsError, cryptography, server::roots, stores::Store};
 
 /// Each verifier has its own copy of the lists. This is enough for four rotations at once.
 const VERIFIERS_MAX: usize = 16;
@@ -183,9 +183,52 @@ impl Revocations {
         })
     }
 
+    /// Checks the content of a CRL file as a listener does. `trusted` has its CAs, as PEM.
+    pub fn check_file(trusted: &str, content: &[u8]) -> Result<Self, Fault> {
+        let unusable = |error: TlsError| Fault::Truststore(error.to_string());
+        let certificates = Store::Text(trusted.into()).trusted();
+        let certificates = certificates.map_err(|error| unusable(error.into()))?;
+        let trusted = Trusted::new(certificates).map_err(unusable)?;
+        Self::new(Arc::new(trusted), list::read_all(content)?, None)
+    }
+
+    /// The lists of the file, in their order.
+    pub fn lists(&self) -> impl Iterator<Item = &[u8]> {
+        self.of_file.iter().map(|it| it.der.as_ref())
+    }
+
     /// The earliest nextUpdate, in seconds since 1970.
     pub fn expires_at(&self) -> u64 {
         self.in_force().map(|it| it.expires_at).min().unwrap_or(0)
+    }
+
+    /// The subjects of the trusted CAs whose clients are refused for lack of a list. The root of a
+    /// trusted intermediate CA needs none, unless it has had one.
+    pub fn cas_without_list(&self) -> Vec<String> {
+        let all = &self.trusted.certificates;
+        let lacks_list = |ca: &&Certificate| {
+            let signer = Signer::Trusted(ca.key.clone());
+            let is_own = |it: &&Entry| it.list.issuer == ca.subject && it.signer == signer;
+            let mut own = self.newest.iter().filter(is_own).peekable();
+            if own.peek().is_some() {
+                return !own.any(|it| it.is_in_force);
+            }
+            !all.iter().any(|it| it.key != ca.key && it.is_issued_by(ca))
+        };
+        let lacking = all.iter().filter(lacks_list);
+        lacking.map(|ca| printed(&ca.subject)).collect()
+    }
+
+    /// Why a handshake would refuse this chain, although a trusted CA has issued it.
+    pub(super) fn refusal(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Option<Refused> {
+        let (der, intermediates) = chain.split_first()?;
+        let without_lists = self.trusted.verifier(&[]).ok()?;
+        without_lists
+            .verify_client_cert(der, intermediates, now)
+            .ok()?;
+        let own = Certificate::read(der).ok()?;
+        let reason = self.check(&own, der, intermediates, now).err()?;
+        Some(own.refused(reason))
     }
 
     /// The lists that need to be renewed.
