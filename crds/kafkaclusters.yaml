@@ -154,7 +154,9 @@ spec:
                     type: array
                 type: object
               audit:
-                description: The audit log, on the brokers' standard output. It is off by default.
+                description: |-
+                  The audit log, on the brokers' standard output. It is deleted with its pod unless a log
+                  collector runs. It is off by default.
                 properties:
                   enabled:
                     description: Whether brokers write it. A change restarts the brokers, one at a time.

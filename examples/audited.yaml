@@ -7,6 +7,7 @@ spec:
   replicas: 3
   storage: {size: 10Gi}
   authorization: {enabled: true}
+  # The events are deleted with their pod, unless a log collector runs.
   audit: {enabled: true}
   topicPolicy: {namePattern: '[a-z]+\..+', minReplicationFactor: 3, minInSyncReplicas: 2, maxPartitions: 100}
   certificates: {revocation: true}

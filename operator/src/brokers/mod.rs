@@ -125,6 +125,8 @@ pub struct Holdups {
     pub disk: Option<DiskSpeed>,
     /// Its relay, if it has a bucket for that.
     pub relay: Option<odradek_admin_api::RelayStatus>,
+    /// Its settings that do not work as they are written.
+    pub config_warnings: Vec<odradek_admin_api::broker::ConfigWarning>,
 }
 
 /// The requests that restore single topics.

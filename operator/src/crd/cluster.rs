@@ -176,7 +176,8 @@ pub struct KafkaClusterSpec {
     /// Whether ACLs decide what a client may do. A change restarts the brokers, one at a time.
     #[serde(default)]
     pub authorization: Authorization,
-    /// The audit log, on the brokers' standard output. It is off by default.
+    /// The audit log, on the brokers' standard output. It is deleted with its pod unless a log
+    /// collector runs. It is off by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<Audit>,
     /// The web console. It is off by default. A change restarts the brokers, one at a time.

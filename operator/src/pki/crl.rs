@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use k8s_openapi::jiff::Timestamp;
 use odradek_client::Secret;
+use odradek_security::tls::crl::{Fault, Revocations};
 use rcgen::{
     CertificateRevocationListParams, Error, Issuer, KeyIdMethod, KeyPair, RevokedCertParams,
     SerialNumber, date_time_ymd,
@@ -116,7 +117,7 @@ impl Signers {
 
 /// Whether the operator's CRLs need no renewal yet.
 pub(crate) fn is_fresh(stored: &str, renewal: &Renewal) -> bool {
-    Crls::read(stored.as_bytes()).is_some_and(|it| end(renewal) - RENEW_AFTER < it.expires_at())
+    Crls::read(stored).is_some_and(|it| end(renewal) - RENEW_AFTER < it.expires_at())
 }
 
 fn end(renewal: &Renewal) -> Timestamp {
@@ -124,7 +125,7 @@ fn end(renewal: &Renewal) -> Timestamp {
 }
 
 fn highest_number(text: &str) -> Option<u64> {
-    let lists = Crls::read(text.as_bytes())?.lists.into_iter();
+    let lists = Crls::read(text)?.lists.into_iter();
     lists
         .flat_map(|it| it.crl_extensions.unwrap_or_default())
         .filter(|it| it.extn_id.to_string().as_str() == NUMBER)
@@ -133,7 +134,7 @@ fn highest_number(text: &str) -> Option<u64> {
 }
 
 fn content(text: &str) -> Option<Content> {
-    let lists = Crls::read(text.as_bytes())?.lists.into_iter();
+    let lists = Crls::read(text)?.lists.into_iter();
     let lists = lists.map(|list| {
         let revoked = list.revoked_certificates.iter().flatten();
         let serials: Vec<_> = revoked
@@ -149,38 +150,51 @@ fn unpadded(serial: &[u8]) -> Vec<u8> {
     serial.iter().copied().skip_while(|it| *it == 0).collect()
 }
 
-/// CRLs whose signatures are not verified.
-pub(crate) struct Crls {
+/// The CRLs of other CAs, as a broker accepts them.
+pub(crate) struct ForeignCrls {
     /// Only the CRLs, without other text.
     pub(crate) pem: String,
+    /// The first `nextUpdate`.
+    pub(crate) expires_at: Timestamp,
+    /// The subjects of the CAs whose clients brokers would refuse.
+    pub(crate) cas_without_crl: Vec<String>,
+}
+
+impl ForeignCrls {
+    /// Checks a file with the code of the brokers. `trusted` has the listener's CAs, as PEM.
+    pub(crate) fn read(trusted: &str, content: &[u8]) -> Result<Self, Fault> {
+        let checked = Revocations::check_file(trusted, content)?;
+        let encoded = checked
+            .lists()
+            .map(|der| pem::encode_string("X509 CRL", pem::LineEnding::LF, der));
+        let encoded: Result<String, _> = encoded.collect();
+        let expires_at = Timestamp::from_second(checked.expires_at().cast_signed());
+        Ok(Self {
+            pem: encoded.map_err(|error| Fault::Corrupt(error.to_string()))?,
+            expires_at: expires_at.unwrap_or(Timestamp::MAX),
+            cas_without_crl: checked.cas_without_list(),
+        })
+    }
+}
+
+/// The operator's own CRLs.
+struct Crls {
     lists: Vec<TbsCertList<Raw>>,
 }
 
 impl Crls {
-    /// Reads one CRL in DER, or several in PEM. `None` if there is none, or one is corrupt or
-    /// lacks `nextUpdate`.
-    pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
-        let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-        let sections = CertificateRevocationListDer::pem_slice_iter(text);
-        let mut sections = sections.collect::<Result<Vec<_>, _>>().ok()?;
-        if sections.is_empty() {
-            sections.push(bytes.to_vec().into());
+    /// Reads PEM. `None` if there is no CRL, or one is corrupt.
+    fn read(text: &str) -> Option<Self> {
+        let mut lists = Vec::new();
+        for der in CertificateRevocationListDer::pem_slice_iter(text.as_bytes()) {
+            let list = CertificateList::<Raw>::from_der(&der.ok()?).ok()?;
+            lists.push(list.tbs_cert_list);
         }
-        let (mut encoded, mut lists) = (String::new(), Vec::new());
-        for der in &sections {
-            let parsed = CertificateList::<Raw>::from_der(der).ok();
-            let list = parsed.map(|it| it.tbs_cert_list);
-            lists.push(list.filter(|it| it.next_update.is_some())?);
-            encoded.push_str(&pem::encode_string("X509 CRL", pem::LineEnding::LF, der).ok()?);
-        }
-        Some(Self {
-            pem: encoded,
-            lists,
-        })
+        (!lists.is_empty()).then_some(Self { lists })
     }
 
     /// The first `nextUpdate`.
-    pub(crate) fn expires_at(&self) -> Timestamp {
+    fn expires_at(&self) -> Timestamp {
         let ends = self.lists.iter().filter_map(|it| it.next_update);
         ends.map(timestamp).min().unwrap_or(Timestamp::MAX)
     }
@@ -227,12 +241,15 @@ mod tests {
 
     #[test]
     fn der_and_text_from_windows_are_read_and_a_cut_file_is_not() {
-        let crl = signed();
+        let authority = Authority::new(after(0).now).unwrap();
+        let signers = Signers::read(authority.0.key.reveal(), &[authority.id()]);
+        let crl = signers.sign(&Register::default(), &after(0), "").unwrap();
+        let read = |content: &[u8]| ForeignCrls::read(&authority.0.bundle, content).ok();
         let der = CertificateRevocationListDer::from_pem_slice(crl.as_bytes()).unwrap();
         let windows = format!("\u{feff}{}", crl.replace('\n', "\r\n"));
-        assert_eq!(Crls::read(&der).unwrap().pem, crl);
-        assert_eq!(Crls::read(windows.as_bytes()).unwrap().pem, crl);
-        assert!(Crls::read(&crl.as_bytes()[..100]).is_none());
-        assert!(Crls::read(b"").is_none());
+        assert_eq!(read(&der).unwrap().pem, crl);
+        assert_eq!(read(windows.as_bytes()).unwrap().pem, crl);
+        assert!(read(&crl.as_bytes()[..100]).is_none());
+        assert!(read(b"").is_none());
     }
 }

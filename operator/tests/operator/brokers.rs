@@ -116,6 +116,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) disks: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The same for the relay.
     pub(crate) relays: Arc<Mutex<BTreeMap<usize, Value>>>,
+    /// The settings of which every broker warns.
+    pub(crate) config_warnings: Arc<Mutex<Vec<odradek_admin_api::broker::ConfigWarning>>>,
     /// The field `tier` of each broker's document, by its id, in a cluster without zones.
     pub(crate) tiers: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// By the address of the admin port.
@@ -148,7 +150,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors lack_relay disks relays
+            nodes mirrors lack_relay disks relays config_warnings
         }
     }
 
@@ -303,6 +305,7 @@ impl Brokers for MemoryBrokers {
             stalls: serde_json::from_value(stalls).map_err(kube::Error::SerdeError)?,
             relay: serde_json::from_value(field(&self.relays, Value::Null))
                 .map_err(kube::Error::SerdeError)?,
+            config_warnings: self.config_warnings.lock().clone(),
             disk: serde_json::from_value(disk).map_err(kube::Error::SerdeError)?,
         })
     }

@@ -48,6 +48,19 @@ impl Company {
         self.0.pem()
     }
 
+    /// An empty CRL, in PEM.
+    pub(crate) fn crl(&self) -> String {
+        let parameters = rcgen::CertificateRevocationListParams {
+            this_update: date_time_ymd(2000, 1, 1),
+            next_update: date_time_ymd(2100, 1, 1),
+            crl_number: 1.into(),
+            issuing_distribution_point: None,
+            revoked_certs: Vec::new(),
+            key_identifier_method: rcgen::KeyIdMethod::Sha256,
+        };
+        parameters.signed_by(&self.0).unwrap().pem().unwrap()
+    }
+
     /// The authority itself, with its key.
     pub(crate) fn authority(&self) -> Identity {
         Identity {

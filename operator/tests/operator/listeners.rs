@@ -137,7 +137,11 @@ async fn no_broker_restarts_before_the_secret_of_its_certificate_exists() {
     assert_eq!(world.reason("Ready"), "WaitingForCertificate");
     let data = json!({ "tls.crt": "YQ==", "tls.key": "Yg==" });
     let secret = json!({ "metadata": { "name": "mine" }, "data": data });
-    world.server.put(&format!("{CORE}/secrets"), secret);
+    world.put_certificate(secret);
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "InvalidCertificate", "mine");
+    let identity = super::handshakes::Company::new().issue(None, "kafka", &["kafka.test"]);
+    world.put_certificate(super::handshakes::secret("mine", &identity));
     assert_eq!(world.settle().await.len(), 3);
 }
 

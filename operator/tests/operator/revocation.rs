@@ -195,8 +195,9 @@ async fn a_listener_with_two_kinds_of_ca_waits_for_both_crls_and_keeps_the_last_
         authority["crl"] = crl;
         world.change(spec);
     };
+    let company = Company::new();
     let put_crl = |text: &str| {
-        let data = json!({ "ca.crt": encode(&Company::new().root()), "ca.crl": encode(text) });
+        let data = json!({ "ca.crt": encode(&company.root()), "ca.crl": encode(text) });
         world.put_certificate(json!({ "metadata": { "name": "company" }, "data": data }));
     };
     put_crl("no CRL");
@@ -207,12 +208,14 @@ async fn a_listener_with_two_kinds_of_ca_waits_for_both_crls_and_keeps_the_last_
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidCrl", "company");
     let own = world.secret_entry(OF_BROKERS, "ca.crl").unwrap();
-    for text in [own.as_str(), "no CRL"] {
+    let (good, of_other_key) = (company.crl(), Company::new().crl());
+    for text in [&good, "no CRL", &of_other_key] {
         put_crl(text);
         world.settle().await;
         assert_eq!(
             world.secret_entry(OF_BROKERS, "mutual-clients.crl"),
-            Some(own.repeat(2))
+            Some(format!("{good}{own}"))
         );
     }
+    world.assert_says("Stalled", "InvalidCrl", "has not signed");
 }

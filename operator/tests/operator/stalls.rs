@@ -80,3 +80,15 @@ async fn a_running_operator_notices_the_begin_and_the_end_of_a_stall_or_a_slow_d
         () = story => {}
     }
 }
+
+#[tokio::test]
+async fn a_config_of_the_user_without_effect_is_a_warning() {
+    let world = World::new(json!({ "config": { "connections.max.reauth.ms": 1000 } })).await;
+    for key in ["replica.selector.class", "connections.max.reauth.ms"] {
+        let warning = json!({ "key": key, "message": "no effect" });
+        let warning = serde_json::from_value(warning).expect("it is a warning");
+        world.brokers.config_warnings.lock().push(warning);
+    }
+    world.settle().await;
+    world.assert_says("Warning", "BrokerConfigWarning", "reauth.ms: no effect");
+}

@@ -225,6 +225,7 @@ impl Brokers for KafkaBrokers {
             stalls: broker.stalls,
             disk: broker.storage.speed,
             relay: broker.relay,
+            config_warnings: broker.config_warnings,
         })
     }
 

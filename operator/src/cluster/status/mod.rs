@@ -7,6 +7,7 @@
 //! - [`stalls`]: why requests make no progress, or wait for a slow disk
 //! - `tiering`, with [`bucket`] and [`restore`]: the bucket, the age of the backup, and a restore
 //! - [`relay`]: the bucket of the relay
+//! - `settings`: the configs that do not work as they are written
 //! - `failures`: the obstacle for each error
 //! - [`patience`]: when a wait has lasted too long
 //! - `pools`: the pools, zones and node ids
@@ -24,6 +25,7 @@ mod pools;
 pub(crate) mod publish;
 pub mod relay;
 pub mod restore;
+mod settings;
 pub mod stalls;
 mod tiering;
 pub mod unready;

@@ -12,7 +12,7 @@ use super::{
     outcome::Outcome,
     patience,
     relay::{self, RELAY_BUCKET_USABLE},
-    stalls,
+    settings, stalls,
     tiering::Tiering,
     unready,
 };
@@ -77,6 +77,9 @@ pub(crate) async fn outcome<B: Brokers>(
         stalls::enquire(context, input.observed),
         losses::enquire(context, input.observed, earlier)
     );
+    if let Some(warnings) = &mut outcome.warnings {
+        warnings.extend(settings::warning(input.cluster, &holdups));
+    }
     let partitions = leaderless.as_deref().unwrap_or_default();
     outcome.obstacles.extend(elections::obstacle(partitions));
     let leaders = leaderless.as_deref().map(elections::finding);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use odradek_client::Secret;
 
-use super::{findings::Findings, input::TlsInput};
+use super::{findings::Findings, input::TlsInput, trusted::foreign_authorities};
 use crate::{
     cluster::{model::obstacle::Obstacle, resources::build::joined_crl},
     crd::{conditions::TIME, security::Listener, warnings::Warning},
@@ -18,7 +18,7 @@ use crate::{
     },
     pki::{
         authority::{Authority, authority_ids},
-        crl::{self, CRL, Crls, Signers},
+        crl::{self, CRL, ForeignCrls, Signers},
         register::{REGISTER, Register},
         renewal::KEY,
     },
@@ -91,9 +91,13 @@ pub(super) fn plan(
     for listener in input.networks().flat_map(|it| &it.listeners) {
         if let Some(name) = joined_crl(listener) {
             // An unusable foreign Secret must not hold up the revocations of KafkaUsers.
-            let last = || Some(stored(input, &name)?.strip_suffix(old.as_str())?.to_owned());
-            let foreign = read(input, listener).ok().flatten().map(|it| it.pem);
-            let foreign = foreign.or_else(last).unwrap_or_default();
+            let last = || {
+                let joined = stored(input, &name)?;
+                let copy = joined.strip_suffix(old.as_str())?.as_bytes();
+                ForeignCrls::read(&foreign_authorities(input, listener)?, copy).ok()
+            };
+            let foreign = read(input, listener).ok().flatten().or_else(last);
+            let foreign = foreign.map(|it| it.pem).unwrap_or_default();
             entries.of_brokers.insert(name, format!("{foreign}{own}"));
         }
     }
@@ -101,21 +105,32 @@ pub(super) fn plan(
     Ok(entries)
 }
 
-/// Reports each `clientAuthority.crl` with which brokers would refuse all clients.
+/// Reports each `clientAuthority.crl` with which brokers would refuse clients, or could not start.
 pub(super) fn check_foreign(input: &TlsInput<'_>, findings: &mut Findings) {
     for listener in &input.wanted.listeners {
         match read(input, listener) {
             Err(obstacle) => findings.block(obstacle),
-            Ok(Some(crls)) if crls.expires_at() <= input.renewal.now() => {
+            Ok(Some(crls)) if crls.expires_at <= input.renewal.now() => {
                 let message = format!(
                     "a CRL in clientAuthority.crl of the listener {} has expired at {}: put a \
                      current one into its Secret",
                     listener.name,
-                    crls.expires_at().strftime(TIME)
+                    crls.expires_at.strftime(TIME)
                 );
                 findings.block(Obstacle::permanent("InvalidCrl", message));
             }
-            Ok(_) => {}
+            Ok(crls) => {
+                if let Some(ca) = crls.as_ref().and_then(|it| it.cas_without_crl.first()) {
+                    let message = format!(
+                        "clientAuthority.crl of the listener {} has no CRL of the CA {ca:?}, so \
+                         brokers refuse its certificates: add that CRL",
+                        listener.name
+                    );
+                    findings
+                        .warnings
+                        .push(Warning::new("CaWithoutCrl", message));
+                }
+            }
         }
     }
 }
@@ -128,21 +143,28 @@ fn stored(input: &TlsInput<'_>, name: &str) -> Option<String> {
     )
 }
 
-/// The content of `clientAuthority.crl`, if the listener has that field.
-fn read(input: &TlsInput<'_>, listener: &Listener) -> Result<Option<Crls>, Obstacle> {
-    let Some(source) = listener.foreign_crl() else {
+/// The content of `clientAuthority.crl`. `None` if the listener lacks that field, or usable CAs.
+fn read(input: &TlsInput<'_>, listener: &Listener) -> Result<Option<ForeignCrls>, Obstacle> {
+    let Some((source, trusted)) = listener
+        .foreign_crl()
+        .zip(foreign_authorities(input, listener))
+    else {
         return Ok(None);
     };
     let object = input.object(Kind::Secret, &source.secret);
-    let fault = match object.and_then(|it| Crls::read(&bytes(it, &source.key)?)) {
-        Some(crls) if listener.has_tls_users() && FOREIGN_BYTES_MAX < crls.pem.len() => format!(
-            "exceeds {FOREIGN_BYTES_MAX} bytes in PEM: give these clients a listener without \
+    let content = object.and_then(|it| bytes(it, &source.key));
+    let fault = match content.map(|it| ForeignCrls::read(&trusted, &it)) {
+        Some(Ok(crls)) if listener.has_tls_users() && FOREIGN_BYTES_MAX < crls.pem.len() => {
+            format!(
+                "exceeds {FOREIGN_BYTES_MAX} bytes in PEM: give these clients a listener without \
              trustClusterAuthority"
-        ),
-        Some(crls) => return Ok(Some(crls)),
+            )
+        }
+        Some(Ok(crls)) => return Ok(Some(crls)),
+        Some(Err(fault)) => format!("in the Secret {} {fault}", source.secret),
         None => format!(
-            "needs a Secret {} with CRLs of version 2 in its entry {}, in PEM or DER: create or \
-             correct that Secret",
+            "needs a Secret {} with CRLs in its entry {}, in PEM or DER: create or correct that \
+             Secret",
             source.secret, source.key
         ),
     };

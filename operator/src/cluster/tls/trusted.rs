@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use odradek_security::tls::{TlsSettings, server::ClientAuth};
+
 use super::{findings::Findings, input::TlsInput};
 use crate::{
     cluster::{
@@ -11,7 +13,10 @@ use crate::{
     },
     crd::{listener_options::TrustedCertificates, security::Listener},
     kubernetes::{manifest::Kind, secret::entry},
-    pki::{renewal::has_certificate, x509::only_certificates},
+    pki::{
+        renewal::{CHAIN, KEY, has_certificate},
+        x509::only_certificates,
+    },
 };
 
 /// The most text for the authorities of all identity providers. The ConfigMap of the brokers has a
@@ -45,15 +50,46 @@ pub(super) fn check_mounts(input: &TlsInput<'_>, findings: &mut Findings) {
         }
         let mut specified = input.spec.listeners.iter();
         let specified = specified.find(|it| it.name == listener.name);
-        if let Some(name) = specified.and_then(|it| it.certificate_secret.as_ref())
-            && !input
-                .object(Kind::Secret, name)
-                .is_some_and(has_certificate)
-        {
-            let message = format!("there is no Secret {name} with tls.crt and tls.key yet");
-            findings.wait("WaitingForCertificate", message);
+        if let Some(name) = specified.and_then(|it| it.certificate_secret.as_ref()) {
+            check_certificate(input, name, findings);
         }
     }
+}
+
+/// Loads a `certificateSecret` with the code of the brokers.
+fn check_certificate(input: &TlsInput<'_>, name: &str, findings: &mut Findings) {
+    let secret = input.object(Kind::Secret, name);
+    let Some(secret) = secret.filter(|it| has_certificate(it)) else {
+        let message = format!("there is no Secret {name} with tls.crt and tls.key yet");
+        return findings.wait("WaitingForCertificate", message);
+    };
+    let [key, chain] = [KEY, CHAIN].map(|it| entry(secret, it).unwrap_or_default());
+    // An encrypted key needs a password from `spec.config`.
+    if key.contains("ENCRYPTED") {
+        return;
+    }
+    let settings = TlsSettings::read(|it| match it {
+        "ssl.keystore.key" => Some(key.as_str()),
+        "ssl.keystore.certificate.chain" => Some(chain.as_str()),
+        _ => None,
+    });
+    let fault = match settings.map(|it| it.server(ClientAuth::None)) {
+        Ok(Ok(_)) => return,
+        Ok(Err(error)) => format!("{:#}", anyhow::Error::new(error)),
+        Err(_) => "an entry is empty".to_owned(),
+    };
+    let message = format!("brokers cannot use the certificateSecret {name}: {fault}");
+    findings.block(Obstacle::permanent("InvalidCertificate", message));
+}
+
+/// The CAs of a listener's `clientAuthority` as brokers get them, in PEM.
+pub(super) fn foreign_authorities(input: &TlsInput<'_>, listener: &Listener) -> Option<String> {
+    let authority = listener.client_authority.as_ref()?;
+    let found = read(input, listener, "clientAuthority", &authority.certificates);
+    found.ok().or_else(|| {
+        let stored = input.object(Kind::Secret, &input.names.certificate())?;
+        entry(stored, &client_bundle(listener)?)
+    })
 }
 
 /// The entries of the brokers' Secret for listeners that trust a foreign CA and the cluster's
