@@ -24,7 +24,7 @@
 //! | the time at which a range of records is due | our own tagged field | round trips |
 //! | the restore of a topic | our own tagged fields | round trips |
 //! | the partitions of a commit marker | our own tagged field | round trips |
-//! | mirrors, controller-only nodes, load figures | our own tagged fields | round trips |
+//! | mirrors, controller-only nodes, load, outages | our own tagged fields | round trips |
 //! | Envelope | we have added tagged fields | `hostile_frames`, golden frames |
 //! | nulls where the version has none | the oracle panics or errs as it likes | `hostile_frames` |
 #![allow(clippy::unwrap_used)]
@@ -58,6 +58,7 @@ use odradek_protocol::messages::describe_log_dirs::{
 };
 use odradek_protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsResponse;
 use odradek_protocol::messages::fetch::{Compacted, FetchRequest, FetchResponse};
+use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use odradek_protocol::messages::read_share_group_state::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
@@ -107,6 +108,11 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
         ", is_controller_only: false, is_stopping: false",
     ),
     (ApiKey::BrokerRegistration, ", error_message: \"\""),
+    (ApiKey::Metadata, ", with_outages: false"),
+    (
+        ApiKey::Metadata,
+        ", lacks_quorum: false, lacks_coordinators: false",
+    ),
     (ApiKey::DescribeLogDirs, ", with_load: false"),
     (ApiKey::DescribeLogDirs, ", reserved_bytes: 0"),
     (
@@ -304,6 +310,12 @@ fn clear_own_fields(value: &mut dyn Any) {
     }
     if let Some(response) = value.downcast_mut::<BrokerRegistrationResponse>() {
         response.error_message.clear();
+    }
+    if let Some(request) = value.downcast_mut::<MetadataRequest>() {
+        request.with_outages = false;
+    }
+    if let Some(response) = value.downcast_mut::<MetadataResponse>() {
+        (response.lacks_quorum, response.lacks_coordinators) = (false, false);
     }
     if let Some(request) = value.downcast_mut::<DescribeLogDirsRequest>() {
         request.with_load = false;

@@ -179,7 +179,9 @@ async fn advance(
             // Report the refusal now, because many clients disconnect without sending their last
             // message.
             if let Some(error) = exchange.refused_token() {
-                report(ctx, mechanism.name(), None, &error.to_string());
+                let login = oauth::Login::decode(message).zip(rules.token_keys.as_ref());
+                let user = login.and_then(|(login, keys)| keys.signed_user(login.token.reveal()));
+                report(ctx, mechanism.name(), user.as_deref(), &error.to_string());
             }
             session.continue_with(exchange);
             Ok((reply, None))

@@ -233,3 +233,60 @@ async fn a_large_request_of_a_user_with_many_groups_loses_no_event() {
     drop(changes);
     assert_eq!(total(&finish(service, path), "change"), 1200);
 }
+
+#[tokio::test]
+async fn changes_that_keep_failing_are_counted_in_few_lines_and_a_success_has_its_own() {
+    for (mode, names, lines_max) in [("continue", 5000, 300), ("refuse-changes", 1, 6)] {
+        let folder = TempDir::new().unwrap();
+        let (service, path) = start(&folder, "log", &format!("audit.failure={mode}"));
+        let outcomes_of_client = [Outcome::Failure; 5000]
+            .into_iter()
+            .chain([Outcome::Success]);
+        for (number, outcome) in outcomes_of_client.enumerate() {
+            let event = Event::new(Kind::Change, actor("User:a"), "CreateTopics");
+            let name = (number % names).to_string();
+            let mut change = service
+                .log
+                .change(event.on(Operation::Create, "TOPIC", &name));
+            service.log.attempt(vec![&mut change]).await.unwrap();
+            change.end(outcome, None);
+        }
+        let mut events = finish(service, path);
+        assert!(outcomes(&events, "change").len() <= lines_max, "{mode}");
+        events.retain(|it| it["unmapped"]["outcome"] != "attempt");
+        assert_eq!(total(&events, "change"), 5001);
+        assert!(outcomes(&events, "change").contains(&"success"));
+    }
+}
+
+#[test]
+fn many_groups_and_many_addresses_leave_room_for_the_denials_of_others() {
+    let (mut merger, mut written) = (Merger::default(), Vec::new());
+    let mut refuse = |event: Event| {
+        merger.add(event, |it| {
+            written.push(it);
+            true
+        });
+    };
+    let denial = |actor, name: &str| {
+        Event::new(Kind::Denial, actor, "Metadata").on(Operation::Describe, "TOPIC", name)
+    };
+    let groups: Arc<[String]> = vec!["x".repeat(40); 150].into();
+    for number in 0..20_000_u32 {
+        let mut analyst = actor(&format!("analyst-{}", number % 4));
+        analyst.groups = Arc::clone(&groups);
+        analyst
+            .address
+            .set_ip(std::net::Ipv4Addr::from(number % 50).into());
+        refuse(denial(analyst, &number.to_string()));
+        let mut stranger = actor("stranger");
+        stranger
+            .address
+            .set_ip(std::net::Ipv4Addr::from(number).into());
+        refuse(Event::login(stranger, "PLAIN", Some("wrong")));
+    }
+    refuse(denial(actor("bob"), "payroll"));
+    let last = written.pop().unwrap();
+    assert_eq!(last.actor.unwrap().principal.0, "bob");
+    assert_eq!(last.resource.unwrap().1.0, "payroll");
+}

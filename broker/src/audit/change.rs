@@ -13,11 +13,9 @@ use tokio::{
 use super::{
     AuditLog,
     event::{Event, Kind, Outcome},
-    queue::BATCH_EVENTS_MAX,
+    merge::Repeats,
+    queue::{BATCH_EVENTS_MAX, WRITE_TIME_MAX},
 };
-
-/// With `refuse-changes`, a change waits this long for its attempt to be written.
-const WRITE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The client gets the message.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -37,6 +35,17 @@ pub(crate) struct Change {
     log: AuditLog,
     /// The event of the outcome.
     pub(crate) event: Event,
+    attempt: Attempt,
+}
+
+/// The line that announces a change.
+#[derive(Debug)]
+enum Attempt {
+    /// There is none, or it may not be written.
+    Missing,
+    Own,
+    /// The open attempt of a change that keeps failing.
+    Shared(Repeats),
 }
 
 impl AuditLog {
@@ -47,7 +56,11 @@ impl AuditLog {
         // The outcome is written even if this very change turns its kind off or on.
         let is_wanted = self.wants(Kind::Change) || event.data.contains(r#""audit.events""#);
         let log = Self(self.0.clone().filter(|_| is_wanted));
-        Change { log, event }
+        Change {
+            log,
+            event,
+            attempt: Attempt::Missing,
+        }
     }
 
     /// Whether no change may be made without its attempt.
@@ -65,9 +78,18 @@ impl AuditLog {
     pub(crate) async fn attempt(&self, mut changes: Vec<&mut Change>) -> Result<(), NotAudited> {
         let (mut awaited, began) = (Vec::new(), Instant::now());
         let is_large = BATCH_EVENTS_MAX < changes.len();
-        for Change { log, event } in changes.iter_mut().map(|it| &mut **it) {
-            let Some(shared) = &log.0 else { continue };
-            // A large request goes at the writer's pace, so that its outcomes find room.
+        for change in &mut changes {
+            let Some(shared) = &change.log.0 else {
+                continue;
+            };
+            let event = &mut change.event;
+            let open = shared.failures.lock().open_attempt(event, self.is_strict());
+            if let Some(repeats) = open {
+                change.attempt = Attempt::Shared(repeats);
+                continue;
+            }
+            change.attempt = Attempt::Own;
+            // A large request goes at the writer's pace, so that all its attempts find room.
             while is_large
                 && BATCH_EVENTS_MAX < shared.queue.len()
                 && began.elapsed().max(shared.queue.busy_for()) < WRITE_TIME_MAX
@@ -83,7 +105,7 @@ impl AuditLog {
             shared.queue.push((attempt, sender));
             awaited.extend(receiver);
         }
-        if awaited.is_empty() {
+        if awaited.is_empty() && (changes.is_empty() || !self.refuses_changes()) {
             return Ok(());
         }
         let written = timeout(WRITE_TIME_MAX, async {
@@ -97,6 +119,9 @@ impl AuditLog {
         }
         for change in changes {
             change.end(Outcome::Failure, Some(&NotAudited.to_string()));
+            if matches!(change.attempt, Attempt::Own) {
+                change.attempt = Attempt::Missing;
+            }
         }
         Err(NotAudited)
     }
@@ -112,11 +137,21 @@ impl Change {
 
     /// Writes the outcome as it is now. A filter has one outcome for each thing that it matched.
     pub(crate) fn write(&self) {
-        let may_be_made = matches!(self.event.outcome, Outcome::Success | Outcome::Unknown);
-        if let Some(shared) = &self.log.0
-            && (may_be_made || self.event.change.is_some())
-        {
-            shared.queue.push((shared.dated(self.event.clone()), None));
+        let Some(shared) = &self.log.0 else { return };
+        let event = shared.dated(self.event.clone());
+        let has_failed = event.outcome == Outcome::Failure;
+        let is_due = match &self.attempt {
+            Attempt::Missing => {
+                event.change.is_some()
+                    || matches!(event.outcome, Outcome::Success | Outcome::Unknown)
+            }
+            Attempt::Own => {
+                !has_failed || !shared.failures.lock().defer(&event, self.log.is_strict())
+            }
+            Attempt::Shared(repeats) => !has_failed || !repeats.add(),
+        };
+        if is_due {
+            shared.queue.push((event, None));
         }
     }
 }

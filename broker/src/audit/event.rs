@@ -10,6 +10,9 @@ use serde_json::Value;
 const TEXT_BYTES_MAX: usize = 255;
 const LIST_ITEMS_MAX: usize = 1000;
 
+/// The line with the count of repeats has no more bytes of groups than this.
+const KEPT_GROUP_BYTES_MAX: usize = 256;
+
 /// A text of at most 255 bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize)]
 pub(crate) struct Text(pub(super) String);
@@ -198,6 +201,21 @@ impl Event {
     pub(crate) fn set_data(&mut self, mut data: Value) {
         cut(&mut data);
         self.data = data.to_string();
+    }
+
+    /// A copy that waits for the end of the interval. Long lists of groups would fill its table.
+    pub(super) fn to_keep(&self) -> Self {
+        let mut copy = self.clone();
+        if let Some(actor) = &mut copy.actor
+            && KEPT_GROUP_BYTES_MAX < actor.groups.iter().map(String::len).sum()
+        {
+            actor.groups = Arc::default();
+        }
+        copy
+    }
+
+    pub(super) fn is_outcome_of_change(&self) -> bool {
+        self.kind == Kind::Change && self.outcome != Outcome::Attempt
     }
 
     /// About its size in memory.

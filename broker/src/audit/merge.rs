@@ -18,17 +18,23 @@ use parking_lot::Mutex;
 
 use super::event::{Actor, Event, Kind, Outcome};
 
-/// The memory for the first events of successes, and again for those of refusals.
+/// The memory for the first events of successes, again for failed logins, and again for denials.
 const BYTES_MAX: usize = 2 << 20;
 
 /// The different refusals of one client in an interval.
 const REFUSALS_MAX: u32 = 100;
 
+/// The different denials of one principal in an interval, from all its addresses.
+const DENIALS_OF_PRINCIPAL_MAX: u32 = 500;
+
+/// A refusal counts once more for each such amount of groups in its line.
+const GROUP_BYTES_PER_REFUSAL: usize = 8 << 10;
+
 /// The different accesses that one connection remembers.
 const ACCESSES_MAX: usize = 4096;
 
 /// Stands for several names.
-const MANY: &str = "*";
+pub(super) const MANY: &str = "*";
 
 /// The repeats of one event. The highest bit says that its interval is over.
 #[derive(Debug, Clone, Default)]
@@ -38,11 +44,11 @@ impl Repeats {
     const CLOSED: u64 = 1 << 63;
 
     /// Returns whether the repeat will be reported.
-    fn add(&self) -> bool {
+    pub(super) fn add(&self) -> bool {
         self.0.fetch_add(1, Ordering::Relaxed) < Self::CLOSED
     }
 
-    fn close(&self) -> u64 {
+    pub(super) fn close(&self) -> u64 {
         self.0.swap(Self::CLOSED, Ordering::Relaxed)
     }
 }
@@ -53,8 +59,8 @@ pub(super) struct Merger {
     hasher: RandomState,
     first: BTreeMap<u64, (Event, Repeats)>,
     refusals_by_client: BTreeMap<u64, u32>,
-    /// Of successes, and of refusals.
-    bytes: [usize; 2],
+    /// By [`table`].
+    bytes: [usize; 3],
     /// Shared by the successes that found no room. Their repeats are not reported.
     uncounted: Repeats,
 }
@@ -67,7 +73,7 @@ impl Merger {
         write: impl FnOnce(Event) -> bool,
     ) -> Option<Repeats> {
         let is_refusal = event.outcome != Outcome::Success;
-        let is_full = BYTES_MAX <= self.bytes[usize::from(is_refusal)];
+        let is_full = BYTES_MAX <= self.bytes[table(&event)];
         if is_refusal && !self.first.contains_key(&self.key(&event)) {
             self.blur(&mut event, is_full);
         }
@@ -83,8 +89,9 @@ impl Merger {
             return Some(self.uncounted.clone());
         }
         let repeats = Repeats::default();
-        self.bytes[usize::from(is_refusal)] += event.bytes();
-        self.first.insert(key, (event, repeats.clone()));
+        let kept = event.to_keep();
+        self.bytes[table(&kept)] += kept.bytes();
+        self.first.insert(key, (kept, repeats.clone()));
         Some(repeats)
     }
 
@@ -111,28 +118,45 @@ impl Merger {
 
     /// Removes what a client can vary, if it has had its share, or if there is no room.
     fn blur(&mut self, event: &mut Event, is_full: bool) {
+        let table = table(event);
         let Some(actor) = &mut event.actor else {
             return;
         };
+        let group_bytes: usize = actor.groups.iter().map(String::len).sum();
+        let weight = 1 + (group_bytes / GROUP_BYTES_PER_REFUSAL) as u32;
+        let known = (event.kind == Kind::Denial).then_some(&actor.principal);
+        let client = self.hasher.hash_one((known, actor.address.ip()));
+        let principal = known.map(|it| self.hasher.hash_one(it));
+        let count = |key| self.refusals_by_client.get(&key).copied().unwrap_or(0);
+        let nowhere = (Ipv4Addr::UNSPECIFIED, 0).into();
         if is_full {
-            *actor = Actor::new(MANY, (Ipv4Addr::UNSPECIFIED, 0).into(), MANY);
-        } else {
-            let known = (event.kind == Kind::Denial).then_some(&actor.principal);
-            let client = self.hasher.hash_one((known, actor.address.ip()));
-            let refusals = self.refusals_by_client.entry(client).or_default();
-            if *refusals < REFUSALS_MAX {
-                *refusals += 1;
-                self.bytes[1] += size_of::<(u64, u32)>();
-                return;
+            *actor = Actor::new(MANY, nowhere, MANY);
+        } else if principal.is_some_and(|it| DENIALS_OF_PRINCIPAL_MAX <= count(it)) {
+            actor.address = nowhere;
+        } else if count(client) < REFUSALS_MAX {
+            for key in principal.into_iter().chain([client]) {
+                *self.refusals_by_client.entry(key).or_default() += weight;
             }
-            if event.kind == Kind::Login {
-                actor.principal = MANY.into();
-            }
+            self.bytes[table] += 2 * size_of::<(u64, u32)>();
+            return;
         }
+        if event.kind == Kind::Login {
+            actor.principal = MANY.into();
+        }
+        actor.groups = Arc::default();
         if let Some((_, name)) = &mut event.resource {
             *name = MANY.into();
         }
         (event.acl, event.detail) = (None, Some("too many different refusals".into()));
+    }
+}
+
+/// Clients without a login cannot take the room of denials.
+fn table(event: &Event) -> usize {
+    match (event.outcome, event.kind) {
+        (Outcome::Success, _) => 0,
+        (_, Kind::Login) => 1,
+        _ => 2,
     }
 }
 

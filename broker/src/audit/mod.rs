@@ -2,16 +2,19 @@
 //!
 //! - [`event`]: one event; [`ocsf`]: its line.
 //! - [`change`]: the attempt and the outcome of a change; [`merge`]: the repeats of other events.
+//! - [`failures`]: the repeats of a failing change; [`starts`]: the number of each start.
 //! - [`queue`], [`writer`], [`sink`]: the way to the file or the standard output.
 //!
 //! **Invariant:** only a change ever waits for the sink.
 
 pub(crate) mod change;
 pub(crate) mod event;
+mod failures;
 pub(crate) mod merge;
 mod ocsf;
 mod queue;
 mod sink;
+mod starts;
 mod writer;
 
 use std::{
@@ -31,8 +34,10 @@ use prometheus_client::registry::Registry;
 
 use crate::machine::{Machine, clock::Clock};
 use event::{Event, Kind};
+use failures::Failures;
 use merge::{Merger, Repeats};
 use queue::Queue;
+use starts::Start;
 
 /// A stop waits this long for the sink.
 const STOP_TIME_MAX: Duration = Duration::from_secs(3);
@@ -50,6 +55,7 @@ struct Shared {
     /// The number of the next change.
     changes: AtomicU64,
     merger: Mutex<Merger>,
+    failures: Mutex<Failures>,
     queue: Queue,
 }
 
@@ -57,6 +63,7 @@ struct Shared {
 #[derive(Debug)]
 pub(crate) struct AuditService {
     pub(crate) log: AuditLog,
+    start: Start,
     ended: mpsc::Receiver<io::Result<()>>,
 }
 
@@ -68,9 +75,11 @@ impl AuditService {
         registry: &mut Registry,
     ) -> io::Result<Self> {
         let (queue, (end, ended)) = (Queue::new(registry), mpsc::sync_channel(1));
+        let start = Start::after_last_in(&config.storage.directory);
         let Some(audit) = &config.audit else {
             return Ok(Self {
                 log: AuditLog::default(),
+                start,
                 ended,
             });
         };
@@ -80,12 +89,14 @@ impl AuditService {
             kinds: AtomicU8::new(u8::MAX),
             changes: AtomicU64::new(1),
             merger: Mutex::default(),
+            failures: Mutex::default(),
             queue,
         });
         shared.set_kinds("Start", &audit.events);
         let origin = ocsf::Origin {
             node_id: config.node_id,
             incarnation: machine.random.uuid(),
+            start_number: start.number,
         };
         let writer = writer::Writer::new(Arc::clone(&shared), origin);
         thread::Builder::new()
@@ -93,8 +104,18 @@ impl AuditService {
             .spawn(move || end.send(writer.run()))?;
         Ok(Self {
             log: AuditLog(Some(shared)),
+            start,
             ended,
         })
+    }
+
+    /// Counts this start in the data folder, which must be locked. Blocks.
+    pub(crate) fn count_start(&self) {
+        if (self.log.is_on() || 1 < self.start.number)
+            && let Err(error) = self.start.store()
+        {
+            tracing::warn!(%error, "cannot count this start for the audit log");
+        }
     }
 }
 

@@ -19,6 +19,8 @@ pub(super) struct Origin {
     pub(super) node_id: BrokerId,
     /// New at each start.
     pub(super) incarnation: Uuid,
+    /// Counts the starts on this data folder.
+    pub(super) start_number: u64,
 }
 
 /// The line, with its line break.
@@ -45,6 +47,7 @@ pub(super) fn line(event: &Event, origin: Origin, sequence: u64) -> String {
         "outcome": event.outcome,
         "node_id": origin.node_id.0,
         "incarnation": incarnation,
+        "start_number": origin.start_number,
         "acl_operation": event.right.map(Operation::name),
     });
     let mut json = json!({
@@ -88,6 +91,11 @@ fn activity(event: &Event) -> (u32, u32, &'static str) {
         (Kind::Lifecycle, name, _) => (APPLICATION_LIFECYCLE, OTHER, name),
         (_, "CreateAcls", _) | (.., Some(Create)) => (API_ACTIVITY, 1, "Create"),
         (_, "DeleteAcls", _) | (.., Some(Delete)) => (API_ACTIVITY, 4, "Delete"),
+        // A change can fail for lack of the right to describe its resource.
+        (Kind::Denial, api, _) if api.contains("Delete") => (API_ACTIVITY, 4, "Delete"),
+        (Kind::Denial, api, _) if api.contains("Alter") || api == "CreatePartitions" => {
+            (API_ACTIVITY, 3, "Update")
+        }
         (Kind::Access | Kind::Denial, _, Some(Read | Describe | DescribeConfigs)) => {
             (API_ACTIVITY, 2, "Read")
         }

@@ -22,6 +22,13 @@ const BYTES_MAX: usize = 8 << 20;
 /// Only changes and the log's own events may use the last quarter.
 const SHARED_BYTES_MAX: usize = BYTES_MAX / 4 * 3;
 
+/// While the writer makes progress, the outcomes of changes have this much room of their own. One
+/// DeleteAcls filter has an outcome for each ACL that it matches.
+const OUTCOME_BYTES_MAX: usize = 128 << 20;
+
+/// The writer counts as stuck if it is busy with the same events for this long.
+pub(super) const WRITE_TIME_MAX: Duration = Duration::from_secs(5);
+
 /// The writer takes this many events at a time.
 pub(super) const BATCH_EVENTS_MAX: usize = 256;
 
@@ -44,6 +51,8 @@ struct State {
     entries: VecDeque<Entry>,
     /// Including the events that the writer has taken and not finished.
     bytes: usize,
+    /// The part of the waiting events that are outcomes of changes.
+    outcome_bytes: usize,
     /// When the writer took them, and their bytes.
     taken: Option<(Instant, usize)>,
     /// The lost events of each kind that are not announced yet.
@@ -77,12 +86,24 @@ impl Queue {
             Kind::Login | Kind::Denial | Kind::Access => SHARED_BYTES_MAX,
         };
         let mut state = self.state.lock();
-        if bytes_max < state.bytes + bytes {
+        let is_outcome = entry.0.is_outcome_of_change();
+        let has_room = if state
+            .taken
+            .is_some_and(|it| WRITE_TIME_MAX <= it.0.elapsed())
+        {
+            state.bytes + bytes <= bytes_max
+        } else if is_outcome {
+            state.outcome_bytes + bytes <= OUTCOME_BYTES_MAX
+        } else {
+            state.bytes - state.outcome_bytes + bytes <= bytes_max
+        };
+        if !has_room {
             drop(state);
             self.count_lost(kind);
             return false;
         }
         state.bytes += bytes;
+        state.outcome_bytes += if is_outcome { bytes } else { 0 };
         self.bytes.set(state.bytes as i64);
         state.entries.push_back(entry);
         self.filled.notify_one();
@@ -105,6 +126,8 @@ impl Queue {
         }
         let count = state.entries.len().min(BATCH_EVENTS_MAX);
         let entries: Vec<_> = state.entries.drain(..count).collect();
+        let outcomes = entries.iter().filter(|it| it.0.is_outcome_of_change());
+        state.outcome_bytes -= outcomes.map(|it| it.0.bytes()).sum::<usize>();
         state.taken = Some((Instant::now(), entries.iter().map(|it| it.0.bytes()).sum()));
         Some(entries)
     }

@@ -95,9 +95,10 @@ impl Writer {
 
     fn write_repeats(&mut self) -> io::Result<()> {
         let merger = mem::take(&mut *self.shared.merger.lock());
-        merger
-            .close(self.shared.clock.wall_ms())
-            .try_for_each(|it| self.write(&it))
+        let failures = mem::take(&mut *self.shared.failures.lock());
+        let now_ms = self.shared.clock.wall_ms();
+        let mut events = merger.close(now_ms).chain(failures.close(now_ms));
+        events.try_for_each(|it| self.write(&it))
     }
 
     /// Returns whether there was a gap.

@@ -8,6 +8,7 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode, header};
+use odradek_admin_api::CLUSTER_ID_HEADER;
 use odradek_client::{
     Address, Admin, ClientConfig, Error, Properties,
     admin::configs::{ConfigDetail, ConfigResource},
@@ -207,7 +208,10 @@ impl AdminPorts {
         if !port.is_ours {
             // A loopback address on another machine belongs to another program, which must not get
             // the token.
-            let response = port.send(&Method::GET, "/v1/broker", None).await?;
+            let mut response = port.send(&Method::GET, "/livez", None).await?;
+            if !response.headers().contains_key(CLUSTER_ID_HEADER) {
+                response = port.send(&Method::GET, "/v1/broker", None).await?;
+            }
             if response.status() == StatusCode::FORBIDDEN {
                 return Ok((response.status(), response.into_body()));
             }
@@ -272,11 +276,15 @@ fn reached_at(listener: &str, broker: &Address) -> Option<Address> {
     Some(address)
 }
 
-/// The cluster id in a response to `/v1/broker`. A port that wants the token names it as the realm.
+/// The cluster id in a response. A broker of an earlier version has it only in `/v1/broker`: in the
+/// document, or as the realm if the port wants the token.
 fn cluster_id_in(response: &Response<Bytes>) -> Option<String> {
     #[derive(Deserialize)]
     struct Identity {
         cluster_id: String,
+    }
+    if let Some(id) = response.headers().get(CLUSTER_ID_HEADER) {
+        return id.to_str().ok().map(str::to_owned);
     }
     if let Some(challenge) = response.headers().get(header::WWW_AUTHENTICATE) {
         let realm = challenge.to_str().ok()?.strip_prefix("Bearer realm=")?;

@@ -227,10 +227,14 @@ fn of_groups_and_nodes(to: &mut Sender<'_>) {
         groups_names: ["g".to_owned()]
     });
     to.send("g", &request);
+    // The same failure again would be merged.
+    let request = with!(delete_groups::DeleteGroupsRequest {
+        groups_names: ["h".to_owned()]
+    });
     to.send_as::<delete_groups::DeleteGroupsResponseV3>(
         ApiKey::DeleteGroups.into(),
         3,
-        "g",
+        "h",
         &request,
     );
     to.send(
@@ -273,8 +277,8 @@ fn of_groups_and_nodes(to: &mut Sender<'_>) {
         &with!(remove_raft_voter::RemoveRaftVoterRequest { voter_id: 9 }),
     );
     to.send("9", &with!(voter::AddRaftVoterRequest { voter_id: 9 }));
-    let request = with!(voter::AddRaftVoterRequestV1 { voter_id: 9 });
-    to.send_as::<voter::AddRaftVoterResponse>(ApiKey::AddRaftVoter.into(), 1, "9", &request);
+    let request = with!(voter::AddRaftVoterRequestV1 { voter_id: 8 });
+    to.send_as::<voter::AddRaftVoterResponse>(ApiKey::AddRaftVoter.into(), 1, "8", &request);
     let request = with!(controller::UnregisterControllerRequest { controller_id: 9 });
     to.send_as::<controller::UnregisterControllerResponse>(
         Api::UnregisterController,

@@ -6,6 +6,7 @@ mod acls;
 mod admin_port;
 pub(crate) mod audit;
 mod audit_changes;
+mod audit_gaps;
 mod changes;
 mod floods;
 mod fuzz_seeds;

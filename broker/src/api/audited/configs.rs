@@ -1,6 +1,6 @@
 //! The changes of configs, with old and new values, and without secrets.
 
-use odradek_config::audit::is_public;
+use odradek_config::audit::{is_public, is_public_name};
 use odradek_metadata::{ConfigMap, MetadataImage};
 use odradek_protocol::{
     BrokerId,
@@ -15,7 +15,12 @@ use odradek_protocol::{
 use serde_json::{Value, json};
 
 use super::target::{Audited, Each, GROUP, Results, TOPIC, Target, word};
-use crate::api::configs::config_resource::{self, BROKER_LOGGER};
+use crate::{
+    api::configs::config_resource::{self, BROKER_LOGGER},
+    telemetry::log_levels::ROOT,
+};
+
+const HIDDEN: &str = "[hidden]";
 
 impl Audited for AlterConfigsRequest {
     fn targets(&self, image: &MetadataImage) -> Vec<Target> {
@@ -133,10 +138,15 @@ impl Entries {
 
     fn push(&mut self, operation: &str, name: &str, new: Option<&str>) {
         let [old, new] = [self.old.get(name).map(|it| &**it), new].map(|value| {
-            let is_secret = !self.are_levels && !is_public(name, value?);
+            let value = value?;
+            let is_level = self.are_levels && value.len() <= "DEBUG".len();
+            let is_secret = !is_level && !is_public(name, value);
             self.has_secret |= is_secret;
-            if is_secret { Some("[hidden]") } else { value }
+            Some(if is_secret { HIDDEN } else { value })
         });
+        let is_secret = name != ROOT && !is_public_name(name);
+        self.has_secret |= is_secret;
+        let name = if is_secret { HIDDEN } else { name };
         self.list
             .push(json!({"name": name, "operation": operation, "old": old, "new": new}));
     }

@@ -64,10 +64,14 @@ pub(super) fn start(
     }
     Ok(Box::pin(async move {
         let mut changes: Vec<_> = targets.into_iter().map(|it| begin(&ctx, it)).collect();
-        let attempted = changes
-            .iter_mut()
-            .filter(|(it, _)| is_strict || allowed.contains(&it.key));
-        let attempted = attempted.map(|(_, change)| change).collect();
+        let mut attempted = Vec::new();
+        for (target, change) in &mut changes {
+            if is_strict || allowed.contains(&target.key) {
+                attempted.push(change);
+            } else {
+                change.event.outcome = Outcome::Denied;
+            }
+        }
         if ctx.services.audit.attempt(attempted).await.is_err() {
             for (_, change) in &mut changes {
                 change.event.outcome = Outcome::Failure;
@@ -131,6 +135,10 @@ fn end(change: &mut Change, parts: &[Answered]) {
         Outcome::Failure,
     ];
     let outcome = ranked.into_iter().find(has).unwrap_or(Outcome::Unknown);
+    // A change that this broker's ACLs deny stays denied, unless the controller says otherwise.
+    if outcome == Outcome::Unknown && change.event.outcome == Outcome::Denied {
+        return;
+    }
     let failed: Vec<_> = parts.iter().filter(|it| it.0.is_error()).collect();
     let detail = failed.first().map(|(code, message)| {
         change.event.code = Some(format!("{code:?}").into());

@@ -102,6 +102,12 @@ pub(super) fn could_configure_group(ctx: &RequestContext, group: &str) -> bool {
     Judge::new(ctx).is_none_or(|it| it.could(Operation::AlterConfigs, ResourceType::Group, group))
 }
 
+/// Whether the client may list the ACLs. A denial is not logged.
+pub(super) fn could_describe_cluster(ctx: &RequestContext) -> bool {
+    let judge = Judge::new(ctx);
+    judge.is_none_or(|it| it.could(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME))
+}
+
 impl Judge {
     /// `None` if the client needs no check.
     fn new(ctx: &RequestContext) -> Option<Self> {

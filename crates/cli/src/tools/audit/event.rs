@@ -16,6 +16,8 @@ pub(super) enum Line<'a> {
 pub(super) struct Event {
     /// Incarnation and sequence number.
     pub(super) id: (String, i64),
+    /// The number of the node's start.
+    pub(super) start_number: Option<i64>,
     pub(super) change: String,
     pub(super) time_ms: i64,
     /// Earlier than the time, if the event stands for repeats.
@@ -31,6 +33,10 @@ pub(super) struct Event {
     pub(super) activity: String,
     pub(super) resource_type: String,
     pub(super) resource: String,
+    /// Whether the resource is the prefix of an ACL.
+    pub(super) is_prefix: bool,
+    /// The topic whose backup a restore reads.
+    pub(super) restored_from: String,
     count: i64,
     pub(super) detail: String,
 }
@@ -95,6 +101,7 @@ impl Event {
                 found("/unmapped/incarnation")?,
                 number("/metadata/sequence")?,
             ),
+            start_number: number("/unmapped/start_number"),
             change: text("/metadata/correlation_uid"),
             time_ms,
             start_ms: number("/start_time").unwrap_or(time_ms),
@@ -110,6 +117,8 @@ impl Event {
             activity: text("/activity_name"),
             resource_type: text("/resources/0/type"),
             resource: text("/resources/0/name"),
+            is_prefix: text("/resources/0/data/pattern") == "PREFIXED",
+            restored_from: text("/resources/0/data/restored_from"),
             count: number("/count").unwrap_or(1),
             detail: details.into_iter().flatten().collect::<Vec<_>>().join(" "),
         })

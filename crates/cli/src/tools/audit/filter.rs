@@ -1,15 +1,19 @@
 //! The options that select events. An event must match each option that is given.
 
 use jiff::Timestamp;
+use odradek_protocol::ApiKey;
 
-use super::event::Event;
-use crate::tools::group_admin::time::{parse_datetime, parse_duration};
+use super::{coverage::Question, event::Event};
+use crate::{
+    suggest,
+    tools::group_admin::time::{parse_datetime, parse_duration},
+};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Filter {
     /// From this time on, such as 2027-01-31, 2027-01-31T14:00 (UTC), or 2h for two hours ago.
     #[arg(long, value_name = "TIME", value_parser = time_ms)]
-    pub(super) since: Option<i64>,
+    since: Option<i64>,
     /// Before this time.
     #[arg(long, value_name = "TIME", value_parser = time_ms)]
     until: Option<i64>,
@@ -20,7 +24,7 @@ pub(super) struct Filter {
     #[arg(long)]
     resource: Option<String>,
     /// APIs such as `DeleteTopics`, or create, read, update and delete.
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', value_parser = operation)]
     operation: Vec<String>,
     /// These kinds of events.
     #[arg(long, value_delimiter = ',', ignore_case = true)]
@@ -32,7 +36,21 @@ pub(super) struct Filter {
     outcome: Vec<String>,
 }
 
+/// Stands for any name: in an ACL, an election of all partitions, or the count of a flood.
+const ANY: &str = "*";
+
+/// The broker cuts longer names.
+const NAME_BYTES_MAX: usize = 255;
+
 impl Filter {
+    pub(super) fn question(&self) -> Question<'_> {
+        Question {
+            since: self.since,
+            until: self.until,
+            kinds: &self.kind,
+        }
+    }
+
     pub(super) fn matches(&self, event: &Event) -> bool {
         let is_principal = |wanted: &str| {
             event
@@ -45,28 +63,50 @@ impl Filter {
                     .strip_prefix("User:")
                     .is_some_and(|it| is_named(wanted, it))
         };
-        let is_resource = |wanted: &str| {
+        let has_name = |wanted: &str| {
             is_named(wanted, &event.resource)
+                || is_named(wanted, &event.restored_from)
+                || event.is_prefix && wanted.starts_with(&event.resource)
+        };
+        let is_resource = |wanted: &str| {
+            has_name(wanted)
                 || wanted.split_once(':').is_some_and(|(kind, name)| {
-                    kind.eq_ignore_ascii_case(&event.resource_type)
-                        && is_named(name, &event.resource)
+                    kind.eq_ignore_ascii_case(&event.resource_type) && has_name(name)
                 })
         };
+        // Earlier versions give a denial the activity of the missing right.
+        let is_denied_deletion = event.kind == "denial" && event.operation.contains("Delete");
         self.since.is_none_or(|it| it <= event.time_ms)
             && self.until.is_none_or(|it| event.start_ms < it)
             && self.principal.as_deref().is_none_or(is_principal)
             && self.resource.as_deref().is_none_or(is_resource)
             && (is_among(&self.operation, &event.operation)
-                || is_among(&self.operation, &event.activity))
+                || is_among(&self.operation, &event.activity)
+                || is_denied_deletion && is_among(&self.operation, "delete"))
             && is_among(&self.kind, &event.kind)
             && is_among(&self.outcome, &event.outcome)
     }
 }
 
+/// A search for a mistyped operation would look like proof that nothing has happened.
+fn operation(given: &str) -> Result<String, String> {
+    let others = "create read update delete Logon Start Stop Reconfigure EventsLost AdminPort \
+                  Console UnregisterController AlterReplicaLogDirs";
+    let apis = ApiKey::ALL.iter().map(|it| it.name());
+    let known: Vec<_> = apis.chain(others.split(' ')).collect();
+    if known.iter().any(|it| it.eq_ignore_ascii_case(given)) {
+        return Ok(given.to_owned());
+    }
+    Err(match suggest::nearest(given, known) {
+        Some(nearest) => format!("there is no such operation; did you mean {nearest}?"),
+        None => "expected an API such as DeleteTopics, or create, read, update or delete".into(),
+    })
+}
+
 fn is_named(wanted: &str, name: &str) -> bool {
-    wanted
-        .strip_suffix('*')
-        .map_or(wanted == name, |start| name.starts_with(start))
+    let is_cut = NAME_BYTES_MAX - 4 < name.len() && wanted.starts_with(name);
+    let prefix = wanted.strip_suffix('*');
+    name == ANY || is_cut || prefix.map_or(wanted == name, |start| name.starts_with(start))
 }
 
 fn is_among(wanted: &[String], word: &str) -> bool {

@@ -1,10 +1,11 @@
 //! `odradek audit`: filters the files of the audit log, and shows their events in order of time.
 
+mod coverage;
 mod event;
 mod filter;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs::File,
     io::{self, BufRead, BufReader, IsTerminal, Read},
     path::{Path, PathBuf},
@@ -12,6 +13,7 @@ use std::{
 
 use super::plural;
 use crate::{Outcome, output, table::Table};
+use coverage::{Coverage, Question};
 use event::{Event, Line};
 use filter::Filter;
 
@@ -42,12 +44,9 @@ struct Search {
     /// Each with its line, if that is printed.
     matches: Vec<(Event, String)>,
     events: usize,
-    /// The time of each node's oldest event, and whether lines before it are gone.
-    oldest: BTreeMap<i64, (i64, bool)>,
+    coverage: Coverage,
     /// The changes that have an outcome, whether it matches or not.
     ended: BTreeSet<String>,
-    /// The runs of sequence numbers of each node and incarnation: first and last.
-    runs: BTreeMap<(i64, String), Vec<[i64; 2]>>,
     /// Why the answer may be incomplete.
     doubts: Vec<String>,
 }
@@ -77,11 +76,11 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
             return Outcome::Failed;
         }
     }
-    search.find_holes();
-    search.find_late_beginnings(options.filter.since);
+    let gaps = search.coverage.gaps(options.filter.question());
+    search.doubts.extend(gaps);
     search.sort(options.json);
     search.print(options.json);
-    if search.events == 0 {
+    if search.events == 0 || !search.doubts.is_empty() {
         Outcome::Failed
     } else {
         Outcome::Done
@@ -118,7 +117,7 @@ impl Search {
                 plural(corrupt)
             ));
         } else if self.events == before {
-            self.doubts.push(format!("{path} has no audit events."));
+            output::complain(&format!("{path} has no audit events."));
         }
         Ok(())
     }
@@ -128,53 +127,10 @@ impl Search {
         if event.outcome != "attempt" {
             self.ended.insert(event.change.clone());
         }
-        let (incarnation, sequence) = event.id.clone();
-        let own = (event.time_ms, sequence != 1);
-        let oldest = self.oldest.entry(event.node).or_insert(own);
-        *oldest = own.min(*oldest);
-        let runs = self.runs.entry((event.node, incarnation)).or_default();
-        match runs.last_mut() {
-            Some([_, last]) if last.saturating_add(1) == sequence => *last = sequence,
-            _ => runs.push([sequence; 2]),
-        }
-        // A gap is announced after its end, so `--until` says nothing about it.
-        if event.operation == "EventsLost" && options.filter.since <= Some(event.time_ms) {
-            let (node, time, detail) = (event.node, event::time(event.time_ms), &event.detail);
-            self.doubts
-                .push(format!("on node {node}, before {time}: {detail}"));
-        }
+        self.coverage.add(&event);
         if options.filter.matches(&event) {
             self.matches
                 .push((event, if options.json { json } else { "" }.to_owned()));
-        }
-    }
-
-    /// Rotation may have removed a part of the time that was asked for.
-    fn find_late_beginnings(&mut self, since: Option<i64>) {
-        for (node, &(time_ms, is_cut)) in &self.oldest {
-            if is_cut && since < Some(time_ms) {
-                let time = event::time(time_ms);
-                self.doubts
-                    .push(format!("the events of node {node} begin at {time}."));
-            }
-        }
-    }
-
-    fn find_holes(&mut self) {
-        for ((node, _), runs) in &mut self.runs {
-            runs.sort_unstable();
-            let (mut next, mut missing) = (0, 0);
-            for (place, &[first, last]) in runs.iter().enumerate() {
-                if 0 < place && next < first {
-                    missing += first.abs_diff(next);
-                }
-                next = last.saturating_add(1).max(next);
-            }
-            if 0 < missing {
-                self.doubts.push(format!(
-                    "the files lack {missing} of the lines of node {node}."
-                ));
-            }
         }
     }
 
@@ -215,6 +171,9 @@ impl Search {
             }
         }
         output::flush();
+        if self.doubts.is_empty() && self.coverage.gaps(Question::default()).is_empty() {
+            self.coverage.spans().for_each(|it| output::error(&it));
+        }
         for doubt in &self.doubts {
             output::complain(&format!("The answer may be incomplete: {doubt}"));
         }
@@ -241,16 +200,23 @@ mod tests {
     }
 
     #[test]
-    fn missing_lines_are_named() {
-        let text = [7, 3, 4].map(|it| line(it, "a", "success")).join("\n");
-        let (mut search, options) = (Search::default(), Options::parse_from(["audit"]));
-        search
-            .read(&mut text.as_bytes(), Path::new("f"), &options)
-            .unwrap();
-        search.find_holes();
-        assert_eq!(search.doubts, ["the files lack 2 of the lines of node -1."]);
-        search.find_late_beginnings(None);
-        assert!(search.doubts[1].ends_with("begin at 1970-01-04T00:00:00.000Z."));
+    fn a_mistyped_operation_is_refused_with_the_right_one() {
+        let error = Options::try_parse_from(["audit", "--operation", "DeleteTopic"]).unwrap_err();
+        assert!(error.to_string().contains("did you mean DeleteTopics?"));
+    }
+
+    #[test]
+    fn an_event_about_all_names_or_a_cut_name_is_found() {
+        let long = "a".repeat(300);
+        let lines = [line(1, "*", "success"), line(2, &long[..255], "success")];
+        for (wanted, count) in [("topic:orders", 1), ("orders", 1), (&long, 2)] {
+            let options = Options::parse_from(["audit", "--resource", wanted]);
+            let mut search = Search::default();
+            let text = lines.join("\n");
+            let read = search.read(&mut text.as_bytes(), Path::new("f"), &options);
+            read.unwrap();
+            assert_eq!(search.matches.len(), count, "{wanted}");
+        }
     }
 
     #[test]
@@ -284,7 +250,6 @@ mod tests {
             search
                 .read(&mut text.as_bytes(), Path::new("f"), &options)
                 .unwrap();
-            search.find_holes();
             search.sort(options.json);
             let found: Vec<_> = search.matches.iter().map(|it| it.0.id.1).collect();
             assert_eq!(found, expected, "{arguments}");

@@ -106,10 +106,29 @@ fn added(text: &str) -> Result<BTreeMap<String, String>, UsageError> {
         .filter(|pair| !pair.is_empty());
     let pairs = pairs.map(|pair| {
         let (key, value) = pair.split_once('=').ok_or(UsageError::NotKeyValue)?;
-        let value = value.replace(['[', ']'], "");
+        let value = without_list_brackets(value.trim());
         Ok((key.trim().to_owned(), value.trim().to_owned()))
     });
     pairs.collect()
+}
+
+/// Removes the brackets around a whole value, and unpaired ones. Kafka's tool removes all, which
+/// changes a regular expression or an IPv6 address.
+fn without_list_brackets(value: &str) -> String {
+    let is_paired = |text: &str| {
+        let depth = text.chars().try_fold(0_usize, |depth, it| match it {
+            '[' => Some(depth + 1),
+            ']' => depth.checked_sub(1),
+            _ => Some(depth),
+        });
+        depth == Some(0)
+    };
+    let inner = value.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    match inner {
+        Some(inner) if is_paired(inner) => inner.to_owned(),
+        _ if is_paired(value) => value.to_owned(),
+        _ => value.replace(['[', ']'], ""),
+    }
 }
 
 /// Splits at the commas that are outside brackets.
@@ -145,6 +164,9 @@ mod tests {
             &[("b", "2"), ("cleanup.policy", "compact,delete")],
         );
         check("a=[]", &[("a", "")]);
+        check("a=[a-z]+.[0-9]", &[("a", "[a-z]+.[0-9]")]);
+        check("a=[[a-z]{1,3}]", &[("a", "[a-z]{1,3}")]);
+        check("a=[A://[::1]:1,B://b:2]", &[("a", "A://[::1]:1,B://b:2")]);
         check("a=", &[("a", "")]);
         check(",a=1,,", &[("a", "1")]);
         check("a=1,a=2", &[("a", "2")]);
