@@ -5,6 +5,7 @@
 //! - [`config_rule`]: the fate of each topic config.
 //! - [`SourceError`]: why a source cannot be used; [`client_file`]: the kind of its login.
 //! - [`acls`]: what the source's ACLs cover, and whether a fence stops its producers.
+//! - [`protections`]: the broker configs by which a source is stricter.
 //!
 //! With the feature `iam`, `iam` logs in to Amazon MSK. It alone reads files and sends requests.
 //!
@@ -28,6 +29,7 @@ pub mod coordinator;
 pub mod fetch;
 #[cfg(feature = "iam")]
 pub mod iam;
+pub mod protections;
 mod selection;
 #[allow(missing_docs, reason = "the messages explain the variants")]
 mod source_error;

@@ -9,6 +9,7 @@ mod lived_in;
 mod managed;
 mod promotion;
 mod replica;
+mod restrictions;
 mod sync;
 mod tool;
 

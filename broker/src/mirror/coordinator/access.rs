@@ -1,8 +1,7 @@
 //! Reads the source's ACLs and quotas. The controller merges them into ours.
 
-use odradek_connection::Connection;
 use odradek_metadata::{
-    MetadataImage, ResourceKind,
+    MetadataImage,
     decide::mirror::{
         access::{Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic},
         tombstones,
@@ -12,12 +11,11 @@ use odradek_metadata::{
 use odradek_mirror::acls::{UNUSED_NAME, covers, hidden, loses_all_acls, probes};
 use odradek_protocol::{
     ErrorCode,
-    acl::{ANY, ResourceType},
+    acl::ResourceType,
     messages::{
         create_acls::AclCreation,
         describe_acls::DescribeAclsRequest,
         describe_client_quotas::{DescribeClientQuotasRequest, EntryData},
-        describe_configs::{DescribeConfigsRequest, DescribeConfigsResource},
         mirror::MirrorProblem,
     },
 };
@@ -26,6 +24,8 @@ use super::{
     context::Context,
     findings::{Findings, check, condense, problem, unanswered},
     observation::{HIDDEN, SourceTopics, Stored},
+    protections,
+    source_rules::{acls, any_acl, broker_configs},
 };
 use crate::mirror::source::{Source, mirrors_of};
 
@@ -58,6 +58,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
             Err(problem) => findings.problems.push(problem),
         }
     }
+    protections::compare(ctx, &stored, acls.as_deref(), &mut findings).await;
     if stored.mirror.settings.copies_quotas {
         match all_quotas(&source).await {
             Ok(found) => quotas = found,
@@ -282,36 +283,6 @@ async fn is_closed(source: &Source, acls: &[AclCreation]) -> Option<bool> {
     }
 }
 
-/// These configs of one broker of the source, or all; `None` if it does not show them.
-pub(super) async fn broker_configs(
-    connection: &Connection,
-    broker: i32,
-    keys: Option<&[&str]>,
-) -> Result<Option<Vec<(String, String)>>, MirrorProblem> {
-    let resource = DescribeConfigsResource {
-        resource_type: ResourceKind::Broker.code(),
-        resource_name: broker.to_string(),
-        configuration_keys: keys.map(|it| it.iter().map(ToString::to_string).collect()),
-    };
-    let request = DescribeConfigsRequest {
-        resources: vec![resource],
-        ..Default::default()
-    };
-    let result = connection
-        .call(&request)
-        .await
-        .map_err(unanswered)?
-        .results
-        .pop();
-    let configs = result
-        .filter(|it| !it.error_code.is_error())
-        .map(|it| it.configs.into_iter());
-    Ok(configs.map(|all| {
-        all.map(|it| (it.name, it.value.unwrap_or_default()))
-            .collect()
-    }))
-}
-
 /// Without Describe on the cluster, ListGroups silently leaves groups out. DescribeAcls needs the
 /// same permission, and fails without it.
 pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), MirrorProblem> {
@@ -332,41 +303,6 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
         Err(error) if error.retriable() => Err(unanswered(error)),
         _ => Ok(()),
     }
-}
-
-/// Matches every ACL.
-pub(super) fn any_acl() -> DescribeAclsRequest {
-    DescribeAclsRequest {
-        resource_type_filter: ANY,
-        pattern_type_filter: ANY,
-        operation: ANY,
-        permission_type: ANY,
-        ..DescribeAclsRequest::default()
-    }
-}
-
-/// The ACLs that one broker of the source enforces; `None` if it has no authorizer.
-pub(super) async fn acls(
-    broker: &Connection,
-    filter: &DescribeAclsRequest,
-) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
-    let response = broker.call(filter).await.map_err(unanswered)?;
-    if response.error_code == ErrorCode::SecurityDisabled {
-        return Ok(None);
-    }
-    check(response.error_code, "read ACLs", "Describe on the cluster")?;
-    let all = response.resources.into_iter().flat_map(|resource| {
-        resource.acls.into_iter().map(move |acl| AclCreation {
-            resource_type: resource.resource_type,
-            resource_name: resource.resource_name.clone(),
-            resource_pattern_type: resource.pattern_type,
-            principal: acl.principal,
-            host: acl.host,
-            operation: acl.operation,
-            permission_type: acl.permission_type,
-        })
-    });
-    Ok(Some(all.collect()))
 }
 
 /// Leaves out the ACLs of topics that the mirror does not select. `stored` is from before the

@@ -32,11 +32,11 @@ use odradek_protocol::{
 };
 
 use super::{
-    access::{acls, any_acl, broker_configs},
     context::Context,
     findings::{check, problem, unanswered},
     observation::{Observation, SourceTopic, Stored, Topic},
     observe::{list_topics, names, selected},
+    source_rules::{acls, any_acl, broker_configs},
 };
 use crate::mirror::source::{metadata_request, mirrors_of};
 

@@ -6,6 +6,7 @@
 //! - [`context`]: the state of one coordinator, and its way to other brokers.
 //! - [`observe`]: asks the source and our leaders.
 //! - [`sync`]: copies topics, configs and group offsets; [`access`]: ACLs and quotas.
+//! - [`protections`]: the restrictions that cannot be copied; [`source_rules`]: reads the source's.
 //! - [`blank`]: replaces a topic that has never had a record.
 //! - [`promoter`]: carries out promotions; [`fence`]: the only code that changes the source.
 //!
@@ -19,7 +20,9 @@ mod fence;
 mod metrics;
 mod observe;
 mod promoter;
+mod protections;
 mod service;
+mod source_rules;
 mod sync;
 
 use odradek_mirror::coordinator::{

@@ -1,6 +1,9 @@
 //! Copies the configs that groups have set in the source, while they have no members here.
 
-use odradek_config::schema::Schema;
+use odradek_config::{
+    group::dead_letters::{COPY_KEY, OWNER_KEY, TOPIC_KEY},
+    schema::Schema,
+};
 use odradek_metadata::{
     ConfigResource, ResourceKind,
     decide::alter_configs::ConfigSchema as _,
@@ -9,7 +12,8 @@ use odradek_metadata::{
 use odradek_protocol::{
     ErrorCode,
     messages::describe_configs::{
-        DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
+        DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
+        DescribeConfigsResult,
     },
 };
 
@@ -17,9 +21,21 @@ use super::{
     Groups, Mirror,
     read::{Listed, ReadError},
 };
+use crate::mirror::source::mirrors_of;
 
 /// Kafka's `DYNAMIC_GROUP_CONFIG`.
 const SET_ON_GROUP: i8 = 8;
+
+/// The client with whose permissions the source writes a group's dead letters.
+#[derive(Debug)]
+enum SourceOwner {
+    /// Kafka checks nobody's permissions, and neither does a cluster without an authorizer.
+    Nobody,
+    /// The value of [`OWNER_KEY`].
+    Known(String),
+    /// The source may have one, and does not tell.
+    Hidden,
+}
 
 impl Groups {
     /// Returns a sentence for each config that is not copied.
@@ -39,7 +55,12 @@ impl Groups {
             }
             Ok(results) => {
                 for result in results {
-                    changes.extend(self.difference(mirror, result, &mut notes));
+                    match Box::pin(self.owner_in_source(mirror, &result)).await {
+                        Ok(owner) => {
+                            changes.extend(self.difference(mirror, result, owner, &mut notes));
+                        }
+                        Err(error) => notes.push(failed(error.to_string())),
+                    }
                 }
             }
             Err(error) => notes.push(failed(error.to_string())),
@@ -84,10 +105,42 @@ impl Groups {
             .results)
     }
 
+    /// `None` if the group has no dead-letter topic in the source.
+    async fn owner_in_source(
+        &self,
+        mirror: &Mirror,
+        group: &DescribeConfigsResult,
+    ) -> Result<Option<SourceOwner>, ReadError> {
+        let topic = group.configs.iter().find(|it| it.name == TOPIC_KEY);
+        if topic.is_none_or(|it| it.value.as_deref().unwrap_or_default().is_empty()) {
+            return Ok(None);
+        }
+        let resource = DescribeConfigsResource {
+            resource_type: ResourceKind::Group.code(),
+            resource_name: group.resource_name.clone(),
+            configuration_keys: Some(vec![OWNER_KEY.to_owned()]),
+        };
+        let request = DescribeConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
+        let connection = self.source(mirror).any().await?;
+        let results = connection.call(&request).await?.results.into_iter();
+        let found = results
+            .flat_map(|it| it.configs)
+            .find(|it| it.name == OWNER_KEY);
+        Ok(Some(match found {
+            Some(config) => config.value.map_or(SourceOwner::Nobody, SourceOwner::Known),
+            None if mirrors_of(&connection).await?.is_some() => SourceOwner::Hidden,
+            None => SourceOwner::Nobody,
+        }))
+    }
+
     fn difference(
         &self,
         mirror: &Mirror,
-        source: DescribeConfigsResult,
+        mut source: DescribeConfigsResult,
+        owner: Option<SourceOwner>,
         notes: &mut Vec<String>,
     ) -> Option<Change> {
         let group = source.resource_name;
@@ -108,6 +161,28 @@ impl Groups {
             name: group.as_str().into(),
         };
         let (ours, mut configs) = (self.metadata.image().configs.of(&resource), Vec::new());
+        let mut set_owner = |value: Option<String>| {
+            if ours.get(OWNER_KEY).map(|it| &**it) != value.as_deref() {
+                let key = OWNER_KEY.to_owned();
+                configs.push(ConfigValue { key, value });
+            }
+        };
+        match owner {
+            None => {}
+            Some(SourceOwner::Nobody) => set_owner(None),
+            Some(SourceOwner::Known(value)) => set_owner(Some(value)),
+            Some(SourceOwner::Hidden) => {
+                let is_copy = |it: &mut DescribeConfigsResourceResult| {
+                    it.name == COPY_KEY && it.value.as_deref() == Some("true")
+                };
+                if 0 < source.configs.extract_if(.., is_copy).count() {
+                    note(&format!(
+                        "the source does not tell whose permissions its dead letters have; \
+                         upgrade it, or set {COPY_KEY} here"
+                    ));
+                }
+            }
+        }
         for it in source
             .configs
             .into_iter()

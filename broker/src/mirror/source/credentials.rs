@@ -58,18 +58,17 @@ fn iam_login<'a>(_: impl Fn(&str) -> Option<&'a str>) -> Result<Login, String> {
     Err("this build has no IAM login".to_owned())
 }
 
-/// The settings for `servers`; plaintext if the file does not exist. Blocks.
+/// The settings for `servers`; `None` if the file does not exist. Blocks.
 pub(super) fn read(
     path: &Path,
     servers: &[Address],
     iam: &IamLogin,
-) -> Result<Security, SourceError> {
+) -> Result<Option<Security>, SourceError> {
     match odradek_text::read(path, properties::FILE_BYTES_MAX) {
         Ok(text) => parse(&text, servers, iam)
+            .map(Some)
             .map_err(|problem| SourceError::Config(format!("{}: {problem}", path.display()))),
-        Err(ReadError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
-            Ok(Security::default())
-        }
+        Err(ReadError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(SourceError::Config(error.to_string())),
     }
 }
@@ -149,7 +148,7 @@ mod tests {
         sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
         username=\"mirror\" password=\"hunter2\";\n";
 
-    fn read(path: &Path, servers: &[Address]) -> Result<Security, SourceError> {
+    fn read(path: &Path, servers: &[Address]) -> Result<Option<Security>, SourceError> {
         super::read(path, servers, &IamLogin::default())
     }
 
@@ -165,9 +164,9 @@ mod tests {
     fn a_file_from_windows_gives_a_login_and_a_missing_file_none() {
         let dir = tempfile::tempdir().unwrap();
         let (path, servers) = (dir.path().join("move.properties"), servers("kafka:9092"));
-        assert_eq!(read(&path, &servers).unwrap(), Security::default());
+        assert_eq!(read(&path, &servers).unwrap(), None);
         std::fs::write(&path, format!("\u{feff}{}", FILE.replace('\n', "\r\n"))).unwrap();
-        assert!(read(&path, &servers).unwrap().login.is_some());
+        assert!(read(&path, &servers).unwrap().unwrap().login.is_some());
     }
 
     #[test]

@@ -386,17 +386,22 @@ impl Source {
         address: &Address,
         budget: Option<&Arc<ResponseBudget>>,
     ) -> Result<Connection, SourceError> {
+        let security = self.security().await?;
+        let config = match (&security, &self.config_dir) {
+            (None, Some(_)) => format!("{}, which does not exist", self.config_name()),
+            _ => self.config_name(),
+        };
         let options = ConnectionOptions {
             connect_timeout: CONNECT_TIME_MAX,
             request_timeout: REQUEST_TIME_MAX,
             network: self.network.clone(),
-            security: self.security().await?,
+            security: security.unwrap_or_default(),
             ..ConnectionOptions::named(CLIENT_ID)
         };
         let opened = Box::pin(Connection::open_with(address, None, &options, budget)).await;
         let connection = opened.map_err(|error| SourceError::Connect {
             error: Arc::new(error),
-            config: self.config_name(),
+            config: config.clone(),
         })?;
         connection.measure_silence();
         let found = match connection.call(&metadata_request(Some(&[]))).await {
@@ -405,7 +410,7 @@ impl Source {
             }
             Ok(response) => response.cluster_id.unwrap_or_default(),
             Err(error) if options.security.login.is_some() => return Err(error.into()),
-            Err(error) => return Err(SourceError::of_first_call(error, self.config_name())),
+            Err(error) => return Err(SourceError::of_first_call(error, config)),
         };
         match &self.cluster_id {
             Some(expected) if *expected != found => Err(SourceError::OtherCluster {
@@ -422,9 +427,10 @@ impl Source {
             .map_err(|error| SourceError::Config(format!("the address of the source: {error}")))
     }
 
-    async fn security(&self) -> Result<Security, SourceError> {
+    /// `None` if the mirror has no client config, and so connects in plaintext.
+    async fn security(&self) -> Result<Option<Security>, SourceError> {
         let Some(dir) = &self.config_dir else {
-            return Ok(Security::default());
+            return Ok(None);
         };
         let (path, servers) = (dir.join(&self.file_name), self.servers()?);
         let iam = Arc::clone(&self.iam);

@@ -28,7 +28,8 @@ pub(super) struct Options {
     /// Print everything as JSON.
     #[arg(long)]
     json: bool,
-    /// First wait until each topic has been in sync. Exits with 1 if one is not copied.
+    /// First wait until each topic has been in sync. Exits with 1 if one is not copied, or was
+    /// promoted and lacks newer records of the source.
     #[arg(long, requires = "mirror")]
     wait: bool,
     /// Wait at most this long.
@@ -89,6 +90,9 @@ async fn wait(
             match topic.state {
                 MirrorState::InSync => _ = caught_up.insert(topic.id),
                 MirrorState::Copying if caught_up.contains(&topic.id) => {}
+                MirrorState::Promoted if report::lacks_records(topic) => {
+                    return Err(Failure::Stopped(report::progress(topic).join("\n")));
+                }
                 MirrorState::Promoted | MirrorState::Outgoing => {}
                 MirrorState::Failed | MirrorState::Skipped | MirrorState::Paused
                     if watch::LEARNING_TIME < began.elapsed() =>

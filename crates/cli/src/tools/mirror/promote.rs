@@ -127,8 +127,13 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         )));
     };
     say(&format!("Promoted {} topic(s).", names.len()));
+    report_result(&topics.of(&mirror)?, promotion)
+}
+
+/// Fails if a planned promotion has left records behind. A forced one is expected to.
+fn report_result(topics: &[&MirrorTopic], promotion: Promotion) -> Result<(), Failure> {
     let mut losses = Vec::new();
-    for topic in topics.of(&mirror)? {
+    for topic in topics {
         losses.extend(topic.losses());
         if topic.is_read_only() || !topic.problems.is_empty() {
             for line in report::progress(topic) {
@@ -142,7 +147,15 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     if !losses.is_empty() {
         say("`odradek mirror export` saves these records, once the source can be reached.");
     }
-    Ok(())
+    let stale = topics.iter().find(|it| report::lacks_records(it));
+    match stale.filter(|_| promotion != Promotion::Forced) {
+        None => Ok(()),
+        Some(topic) => Err(Failure::Stopped(format!(
+            "The source has records of {} that this cluster lacks. To move that topic again, \
+             first run `odradek mirror recopy`.",
+            topic.name
+        ))),
+    }
 }
 
 /// Refuses a topic without a copy, because its application would move without it.

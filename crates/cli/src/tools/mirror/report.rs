@@ -87,6 +87,12 @@ pub(super) fn progress(topic: &MirrorTopic) -> Vec<String> {
     reasons
 }
 
+/// Whether the source has got records since the promotion of a topic, which nothing will copy.
+pub(super) fn lacks_records(topic: &MirrorTopic) -> bool {
+    let mut reasons = topic.problems.iter().map(|it| it.reason.as_str());
+    reasons.any(|it| ["LateWrites", "SourceTopicRecreated"].contains(&it))
+}
+
 /// Puts the mirror's own problems before the reasons to wait, if there are reasons.
 pub(super) fn with_causes(mirror: &MirrorStatus, reasons: Vec<String>) -> Vec<String> {
     if reasons.is_empty() {
