@@ -85,6 +85,7 @@ fn text_of(path: &Path) -> Result<String, SettingError> {
 }
 
 /// The value of `name` in a file. Of several profiles, only `[default]` counts, or else the first.
+/// Of several values, the last one counts.
 fn value_in(text: &str, name: &str) -> Option<String> {
     let plain = |text: &str| text.trim().trim_matches(['"', '\'']).to_owned();
     let mut lines = text.lines().map(str::trim).filter(|it| !it.is_empty());
@@ -96,20 +97,38 @@ fn value_in(text: &str, name: &str) -> Option<String> {
     {
         return lines.nth(1)?.split(',').nth(column).map(plain);
     }
-    let default = lines.clone().position(|line| line == "[default]");
-    let profile = default.or_else(|| lines.clone().position(|it| it.starts_with('[')));
-    let lines = lines.skip(profile.map_or(0, |at| at + 1));
-    let mut pairs = lines
-        .take_while(|it| !it.starts_with('['))
-        .filter_map(|it| it.split_once('='));
-    let is_name = |key: &str| {
-        key.trim_start_matches("export ")
-            .trim()
-            .eq_ignore_ascii_case(name)
-    };
-    pairs
-        .find(|(key, _)| is_name(key))
-        .map(|(_, value)| plain(value))
+    let lines: Vec<_> = lines.map(without_comment).collect();
+    let profiles = || lines.iter().filter_map(|it| profile_of(it));
+    let default = profiles().find(|it| it.eq_ignore_ascii_case("default"));
+    let wanted = default.or_else(|| profiles().next());
+    let (mut profile, mut found) = (None, None);
+    for line in &lines {
+        if let Some(next) = profile_of(line) {
+            profile = Some(next);
+        } else if let Some((key, value)) = line.split_once(['=', ':'])
+            && profile == wanted
+            && key
+                .trim_start_matches("export ")
+                .trim()
+                .eq_ignore_ascii_case(name)
+        {
+            found = Some(plain(value));
+        }
+    }
+    found
+}
+
+/// A comment begins with `#` or `;`, at the start of the line or after a blank.
+fn without_comment(line: &str) -> &str {
+    let mut marks = line.match_indices(['#', ';']).map(|(at, _)| at);
+    let begin = marks.find(|at| *at == 0 || line[..*at].ends_with([' ', '\t']));
+    &line[..begin.unwrap_or(line.len())]
+}
+
+/// The name in `[NAME]` or `[profile NAME]`.
+fn profile_of(line: &str) -> Option<&str> {
+    let name = line.strip_prefix('[')?.split(']').next()?.trim();
+    Some(name.strip_prefix("profile ").unwrap_or(name).trim())
 }
 
 #[cfg(test)]
@@ -134,6 +153,11 @@ mod tests {
             "\u{feff}export AWS_ACCESS_KEY_ID=\"id\"\r\n\r\nexport AWS_SECRET_ACCESS_KEY='s/e='\r\n",
             "[other]\naws_access_key_id = no\n[default]\naws_access_key_id = id\n\
              aws_secret_access_key = s/e=\n",
+            "[other]\naws_access_key_id=no\n[ default ] # production\n; aws_access_key_id=no\n\
+             aws_access_key_id: id # new\naws_secret_access_key=s/e=\n[last]\naws_access_key_id=no",
+            "[other]\naws_access_key_id=no\n[profile default];x\naws_access_key_id=id\n\
+             aws_secret_access_key=s/e=",
+            "AWS_ACCESS_KEY_ID=old\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=s/e=\n",
             "\u{feff}Access key ID,Secret access key\r\nid,s/e=\r\n",
         ] {
             fs::write(&path, text).unwrap();
