@@ -8,6 +8,7 @@
 
 use std::{fmt, sync::Arc};
 
+use odradek_admin_api::Figure;
 use odradek_coordinator::group::GroupError;
 use odradek_metadata::MetadataImage;
 use prometheus_client::{
@@ -16,7 +17,7 @@ use prometheus_client::{
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use super::{Coordinator, shard::Entry};
+use super::{Coordinator, internal_topic::OFFSETS_TOPIC, shard::Entry};
 
 /// The maximum number of lag series in one scrape. A series takes about 100 bytes of the response.
 pub(crate) const SERIES_MAX: usize = 10_000;
@@ -37,7 +38,8 @@ pub(crate) struct PartitionLag {
 #[derive(Debug, Default)]
 pub(crate) struct Lags {
     shown: Vec<(Arc<str>, PartitionLag)>,
-    /// The number of committed offsets that are not shown.
+    /// The number of committed offsets that are not shown. A shard that is being loaded counts as
+    /// one.
     omitted: usize,
 }
 
@@ -51,6 +53,12 @@ impl PartitionLag {
 }
 
 impl Coordinator {
+    /// Whether some groups have no coordinator, so that no broker lists them.
+    pub(crate) fn is_any_missing(image: &MetadataImage) -> bool {
+        let topic = image.topic(OFFSETS_TOPIC);
+        topic.is_some_and(|it| it.partitions.iter().any(|it| it.leader.is_none()))
+    }
+
     /// A group's lag, by topic and partition. Empty if the group does not exist.
     pub(crate) fn lag_of(&self, group: &str) -> Result<Vec<PartitionLag>, GroupError> {
         let shard = self.shard_of(group)?;
@@ -70,8 +78,10 @@ impl Coordinator {
         let (shards, image) = (self.shards(), self.metadata.image());
         for with_members in [true, false] {
             for shard in &shards {
-                // A shard that is being loaded shows its groups later.
-                let Ok(state) = shard.active() else { continue };
+                let Ok(state) = shard.active() else {
+                    lags.omitted += usize::from(with_members);
+                    continue;
+                };
                 for (group, entry) in &state.groups {
                     if entry.group.is_empty() != with_members {
                         lags.add(group, entry, &image);
@@ -104,6 +114,12 @@ impl Lags {
         self.shown.iter_mut().map(|(_, lag)| lag)
     }
 
+    /// The lag of all groups in the topics that exist.
+    pub(crate) fn total(&self, image: &MetadataImage) -> Figure {
+        let shown = self.shown.iter().map(|(_, lag)| lag);
+        total(shown, image).at_least_if(0 < self.omitted)
+    }
+
     fn add(&mut self, group: &Arc<str>, entry: &Entry, image: &MetadataImage) {
         let room = SERIES_MAX.saturating_sub(self.shown.len());
         let before = self.shown.len();
@@ -113,6 +129,14 @@ impl Lags {
         let added = self.shown.len() - before;
         self.omitted += entry.offsets.entries().saturating_sub(added);
     }
+}
+
+pub(super) fn total<'a>(
+    lags: impl Iterator<Item = &'a PartitionLag>,
+    image: &MetadataImage,
+) -> Figure {
+    let existing = lags.filter(|it| image.topic(&it.topic).is_some());
+    existing.map(|it| Figure::from(it.records())).sum()
 }
 
 /// The committed offsets of a group, with `end` not filled in yet.

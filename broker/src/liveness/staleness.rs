@@ -39,20 +39,34 @@ pub(crate) struct Staleness {
     metadata: MetadataHandle,
     refuses_connections: watch::Sender<bool>,
     is_stale: AtomicBool,
+    /// Whether no controller has answered a heartbeat for a session timeout.
+    is_unanswered: AtomicBool,
+    session_timeout: Duration,
 }
 
 impl Staleness {
-    pub(crate) fn new(metadata: MetadataHandle) -> Arc<Self> {
+    pub(crate) fn new(metadata: MetadataHandle, session_timeout: Duration) -> Arc<Self> {
         Arc::new(Self {
             metadata,
             refuses_connections: watch::Sender::default(),
             is_stale: AtomicBool::default(),
+            is_unanswered: AtomicBool::default(),
+            session_timeout,
         })
     }
 
     /// Whether this broker is fenced, and its metadata does not show that.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_stale.load(Relaxed)
+    }
+
+    /// Whether this node has lost touch with the metadata quorum. Its metadata then keeps naming a
+    /// controller, live brokers and full ISRs.
+    pub(crate) fn lacks_quorum(&self) -> bool {
+        match self.metadata.voter() {
+            Some(voter) => !voter.view().is_in_touch(self.session_timeout),
+            None => self.is_unanswered.load(Relaxed),
+        }
     }
 
     /// Waits until the listeners for clients should refuse connections, or accept them.
@@ -74,6 +88,9 @@ impl Staleness {
     ) {
         for turn in 0.. {
             sleep(PAUSE).await;
+            let is_unanswered =
+                heartbeats.has_session_expired() && heartbeats.exclusion().is_none();
+            self.is_unanswered.store(is_unanswered, Relaxed);
             if heartbeats.has_session_expired()
                 && let Ok(Some(index)) =
                     timeout(ANSWER_TIME_MAX, self.ask(turn, &dialler, &listener)).await

@@ -122,7 +122,7 @@ pub(super) fn start(
             &states,
             dialler,
         ),
-        staleness: Staleness::new(metadata.clone()),
+        staleness: Staleness::new(metadata.clone(), config.liveness.session_timeout),
         observer: observer(config, &metadata, dialler.clone()),
         forwarding: forwarding(&metadata, dialler.clone()),
         queues: Queues::new(

@@ -24,7 +24,7 @@ pub(super) struct Gauges(pub(super) Arc<Observed>);
 impl Collector for Gauges {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let services = &self.0.services;
-        let is_current = !self.0.misses_controller() && !services.staleness.is_stale();
+        let is_current = !services.staleness.lacks_quorum() && !services.staleness.is_stale();
         let current = Gauge {
             name: "odradek_metadata_current",
             help: "1 while this node is in touch with an active controller",

@@ -31,7 +31,7 @@ const CHANGES_MAX: usize = 500;
 type Placed<'a> = (&'a Arc<TopicImage>, i32, &'a Loss);
 
 /// The reports that nobody has dismissed, at most `most`.
-pub(super) fn document(image: &MetadataImage, most: usize) -> LostRecords {
+pub(crate) fn document(image: &MetadataImage, most: usize) -> LostRecords {
     describe(undismissed(image).collect(), most)
 }
 

@@ -37,6 +37,7 @@ use crate::audit::{
     change::{Change, NotAudited},
     event::{Event, Kind, Outcome},
 };
+use crate::coordinator::Coordinator;
 
 /// The first version in which topics may be named by id, and names may be null.
 const TOPIC_IDS_VERSION: i16 = 12;
@@ -94,7 +95,11 @@ pub(in crate::api) async fn handle(
             };
         }
     };
-    view.response(topics, request.include_cluster_authorized_operations)
+    MetadataResponse {
+        lacks_quorum: request.with_outages && services.staleness.lacks_quorum(),
+        lacks_coordinators: request.with_outages && Coordinator::is_any_missing(view.seen_by.image),
+        ..view.response(topics, request.include_cluster_authorized_operations)
+    }
 }
 
 /// Whether `broker` leads a partition of the topics with these names or ids.

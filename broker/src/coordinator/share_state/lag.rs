@@ -3,6 +3,8 @@
 
 use std::{fmt, sync::Arc};
 
+use odradek_admin_api::Figure;
+use odradek_metadata::MetadataImage;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
@@ -29,6 +31,7 @@ impl ShareStates {
         let (image, mut lags) = (self.metadata.image(), ShareLags::default());
         for shard in self.shards.all() {
             let Ok(content) = shard.active() else {
+                lags.omitted += 1;
                 continue;
             };
             for (key, stored) in &content.states {
@@ -56,6 +59,12 @@ impl ShareStates {
 }
 
 impl ShareLags {
+    /// The lag of all share groups.
+    pub(crate) fn total(&self, image: &MetadataImage) -> Figure {
+        let shown = self.shown.iter().map(|(_, lag, _)| lag);
+        crate::coordinator::lag::total(shown, image).at_least_if(0 < self.omitted)
+    }
+
     /// All partitions that are shown, so that the caller can fill in missing ends.
     pub(crate) fn partitions_mut(&mut self) -> impl Iterator<Item = &mut PartitionLag> {
         self.shown.iter_mut().map(|(_, lag, _)| lag)

@@ -2,6 +2,7 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
+use odradek_admin_api::lost_records::LossReport;
 use odradek_config::{console::CONSOLE_LISTENER, listeners::Address};
 use odradek_connection::schema_registry::RegistrySettings;
 use odradek_console::{Broker, Document, DutyChange, Right, Sample, Soon, Visitor};
@@ -18,6 +19,8 @@ use super::documents::Documents;
 use crate::{
     audit::event::{Actor, Event, Kind, Outcome},
     authentication::certificates::Renewed,
+    coordinator::Coordinator,
+    observation::losses,
     process::client_ports::Entrance,
     telemetry::broker_routes::NotChanged,
 };
@@ -96,6 +99,19 @@ impl Broker for Backend {
     fn has_topic(&self, name: &str) -> bool {
         let image = self.documents.services().metadata.image();
         image.topic(name).is_some()
+    }
+
+    fn lacks_quorum(&self) -> bool {
+        self.documents.services().staleness.lacks_quorum()
+    }
+
+    fn lacks_coordinators(&self) -> bool {
+        Coordinator::is_any_missing(&self.documents.services().metadata.image())
+    }
+
+    fn loss_reports(&self) -> Vec<LossReport> {
+        let image = self.documents.services().metadata.image();
+        losses::document(&image, usize::MAX).reports
     }
 
     fn has_mirrors(&self) -> bool {

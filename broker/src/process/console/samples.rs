@@ -4,6 +4,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use odradek_admin_api::Figure;
 use odradek_console::Sample;
 use parking_lot::Mutex;
 use tokio::{
@@ -12,7 +13,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::api::{context::Services, records::remote_ends};
+use crate::{
+    api::{context::Services, records::remote_ends},
+    coordinator::Coordinator,
+};
 
 const INTERVAL_MS: i64 = 10_000;
 
@@ -57,13 +61,15 @@ impl Samples {
             let (ended, bytes_in, bytes_out) = previous;
             let seconds = (ended - began).as_secs_f64();
             let [median, slow] = metrics.recent_produces.take_ms([50, 99]);
+            let lag = total_lag(services, runtime).await;
             self.push(Sample {
                 at_ms,
                 bytes_in_per_second: (bytes_in - in_before) as f64 / seconds,
                 bytes_out_per_second: (bytes_out - out_before) as f64 / seconds,
                 produce_p50_ms: median,
                 produce_p99_ms: slow,
-                lag: total_lag(services, runtime).await,
+                lag: lag.known().map(|it| it as f64),
+                lag_at_least: lag.lower_bound().map(|it| it as f64),
             });
         }
     }
@@ -85,21 +91,13 @@ fn next_ms(now_ms: i64) -> i64 {
     ((now_ms + 1000).div_euclid(INTERVAL_MS) + 1) * INTERVAL_MS
 }
 
-/// The lag of the groups that this broker coordinates. `None` if a leader did not answer, because a
-/// partial sum would look like progress.
-async fn total_lag(services: &Arc<Services>, runtime: &Handle) -> Option<f64> {
+/// The lag of the groups that this broker coordinates.
+async fn total_lag(services: &Arc<Services>, runtime: &Handle) -> Figure {
     let (mut groups, mut queues) = (services.coordinator.lags(), services.share_states.lags());
-    let image = services.metadata.image();
     let all = groups.partitions_mut().chain(queues.partitions_mut());
-    let mut all: Vec<_> = all.filter(|it| image.topic(&it.topic).is_some()).collect();
-    remote_ends::add(
-        all.iter_mut().map(|it| &mut **it).collect(),
-        services,
-        runtime,
-    )
-    .await;
-    all.iter()
-        .try_fold(0.0, |sum, lag| Some(sum + lag.records()? as f64))
+    remote_ends::add(all.collect(), services, runtime).await;
+    let image = services.metadata.image();
+    (groups.total(&image) + queues.total(&image)).at_least_if(Coordinator::is_any_missing(&image))
 }
 
 #[cfg(test)]
