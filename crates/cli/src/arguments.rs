@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use crate::{suggest, tools::Tool};
+use crate::{
+    suggest,
+    tools::{Tool, help},
+};
 
 /// The length of a UUID in base64. Such an id may begin with a dash.
 const ID_LEN: usize = 22;
@@ -25,20 +28,14 @@ pub(crate) struct Invocation {
     pub(crate) arguments: Vec<String>,
 }
 
-/// The help text, which lists the tools.
-pub(crate) fn help() -> String {
-    format!("usage: odradek TOOL [OPTIONS]\ntools: {}", Tool::names())
-}
-
 /// No tool has that name.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum UnknownTool {
-    #[error("{}", help())]
+    #[error("{}", help::text())]
     None,
     #[error(
-        "odradek: there is no tool \"{name}\"{}\ntools: {}",
-        suggestion(name),
-        Tool::names()
+        "odradek: there is no tool \"{name}\"{}\n`odradek --help` lists the tools.",
+        suggestion(name)
     )]
     Unknown { name: String },
 }
@@ -63,6 +60,12 @@ pub(crate) fn read(arguments: Vec<String>) -> Result<Request, UnknownTool> {
     } else {
         let name = arguments.next().ok_or(UnknownTool::None)?;
         match name.as_str() {
+            "help" if 0 < arguments.len() => {
+                let words = [program]
+                    .into_iter()
+                    .chain(arguments.filter(|it| it != "help"));
+                return read(words.chain(["--help".to_owned()]).collect());
+            }
             "--help" | "-h" | "help" => return Ok(Request::Help),
             "--version" | "-V" => return Ok(Request::Version),
             _ => find(&name).ok_or(UnknownTool::Unknown { name })?,
@@ -157,10 +160,13 @@ mod tests {
             .err()
             .map(|error| error.to_string());
         assert!(error.is_some_and(
-            |text| text.contains("did you mean topics?") && text.contains("get-offsets")
+            |text| text.contains("did you mean topics?") && text.contains("odradek --help")
         ));
         assert_eq!(of(&["odradek"]), Err(UnknownTool::None));
         assert_eq!(of(&["odradek", "--help"]), Ok(Request::Help));
+        assert_eq!(of(&["odradek", "help", "help"]), Ok(Request::Help));
+        let of_tool = of(&["odradek", "mirror", "promote", "--help"]);
+        assert_eq!(of(&["odradek", "help", "mirror", "promote"]), of_tool);
         assert_eq!(of(&["odradek", "--version"]), Ok(Request::Version));
     }
 

@@ -11,6 +11,7 @@
 //! - `connection`: options that all tools share
 //! - `java_number`: floating-point numbers as Java prints them
 //! - `json_file`: reads JSON input files
+//! - `outages`: warnings about a broker that does not answer, or a missing quorum
 //! - `output`: the standard streams
 //! - `progress`: a progress bar on the terminal
 //! - `properties_file`: reads Java properties files
@@ -35,6 +36,7 @@ mod client_settings;
 mod connection;
 mod java_number;
 mod json_file;
+mod outages;
 mod output;
 mod progress;
 mod properties_file;
@@ -66,7 +68,7 @@ pub(crate) enum Outcome {
 fn main() -> ExitCode {
     let Invocation { tool, arguments } = match arguments::read(given()) {
         Ok(Request::Tool(invocation)) => invocation,
-        Ok(Request::Help) => return said(&arguments::help()),
+        Ok(Request::Help) => return said(&tools::help::text()),
         Ok(Request::Version) => return said(usage::VERSION),
         Err(unknown) => {
             output::error(&unknown.to_string());
@@ -83,6 +85,7 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    outages::print_from_now_on();
     let outcome = runtime.block_on(tool.run(arguments));
     output::flush();
     // Do not wait for tasks: a read of standard input cannot be cancelled.

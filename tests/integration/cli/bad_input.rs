@@ -380,7 +380,7 @@ fn with_each(check: impl Fn(&Tool) + Sync) {
 fn every_tool_is_in_the_table() {
     let (code, help, _) = run(["--help"].into_iter());
     assert_eq!(code, 0);
-    let listed = help.rsplit("tools: ").next().unwrap().trim().split(", ");
+    let listed = super::tools_in(&help);
     let offline = [
         "audit",
         "completions",
@@ -457,6 +457,7 @@ fn a_broker_that_is_not_there_is_told_by_every_tool_within_its_time() {
             assert_eq!(code, 1, "{}: {out}{error}", tool.name);
             let said = format!("{out}{error}");
             assert!(said.contains(&address), "{}: {said}", tool.name);
+            assert_eq!(error.matches("Trying again.").count(), 1, "{said}");
         }
     });
 }

@@ -17,10 +17,13 @@ use std::{
 use odradek_harness::{broker::Broker, port, program};
 
 /// Runs a tool to its end with that input.
+/// `--bootstrap-server` goes in place of ` -- `, or else to the end.
 fn run(broker: &str, arguments: &str, input: &str) -> Output {
+    let (before, after) = arguments.split_once(" -- ").unwrap_or((arguments, ""));
     let mut child = Command::new(program::cli())
-        .args(arguments.split_whitespace())
+        .args(before.split_whitespace())
         .args(["--bootstrap-server", broker])
+        .args(after.split_whitespace())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -29,6 +32,13 @@ fn run(broker: &str, arguments: &str, input: &str) -> Output {
     // A tool that reads nothing may be gone by now.
     let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
     child.wait_with_output().unwrap()
+}
+
+/// The names in the output of `odradek --help`, in alphabetical order.
+fn tools_in(help: &str) -> impl Iterator<Item = &str> {
+    let lines = help.lines().filter_map(|it| it.strip_prefix("  "));
+    let names = lines.filter_map(|it| it.split(' ').next());
+    names.collect::<std::collections::BTreeSet<_>>().into_iter()
 }
 
 /// Exit code, standard output, standard error.

@@ -174,7 +174,7 @@ fn scripts_work_through_links_and_say_where_they_looked_for_their_program() {
 fn there_is_a_script_for_every_tool() {
     let desk = Desk::new();
     let (_, help, _) = desk.run(program::cli(), &["--help"]);
-    let tools = help.rsplit("tools: ").next().unwrap().trim().split(", ");
+    let tools = super::tools_in(&help);
     let own = [
         "audit",
         "backup",

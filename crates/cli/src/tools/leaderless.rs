@@ -27,6 +27,13 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Outcome {
     match ask(&options).await {
+        Ok(cluster) if cluster.controller.is_none() && cluster.partitions.offline == 0 => {
+            output::error(
+                "It is unknown which partitions have a leader, because there is no controller to \
+                 notice a broker that is down.",
+            );
+            Outcome::Failed
+        }
         Ok(cluster) => {
             output::line(&report(&cluster));
             Outcome::Done

@@ -28,6 +28,7 @@ mod features;
 mod get_offsets;
 mod group_admin;
 mod groups;
+pub(crate) mod help;
 mod leader_election;
 mod leaderless;
 mod log_dirs;
@@ -147,11 +148,6 @@ impl Tool {
                 | Self::Rebalance
                 | Self::Redrive
         )
-    }
-
-    /// All names, for messages.
-    pub(crate) fn names() -> String {
-        Self::all_names().collect::<Vec<_>>().join(", ")
     }
 
     /// Each name.

@@ -74,11 +74,14 @@ async fn start_daemon(started: &StartedBrokers, mut command: Command) -> Result<
     match follow(&mut child, log).await {
         Ok(Start::Ready(console)) => {
             let console = console.map_or_else(String::new, |url| format!("\nconsole at {url}"));
-            Ok(format!("broker {pid} is ready; it writes {shown}{console}"))
+            Ok(format!(
+                "the broker with pid {pid} is ready; it writes {shown}{console}"
+            ))
         }
         Ok(Start::Ended(lines)) => Err(format!("the broker did not start:\n{}", lines.trim_end())),
         Ok(Start::Slow) => Err(format!(
-            "broker {pid} runs, but has not said within {} s that it is ready; see {shown}",
+            "the broker with pid {pid} runs, but has not said within {} s that it is ready; see \
+             {shown}",
             READY_WITHIN.as_secs()
         )),
         Err(error) => Err(format!("read {shown}: {error}")),

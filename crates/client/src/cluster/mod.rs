@@ -4,6 +4,7 @@
 //! - [`coordinators`], `coordinator_link`: find the coordinators of groups and transactions
 //! - `controllers`: finds the controllers, for a client that talks to them directly
 //! - `pool`: connections, made when needed, with pauses after failures
+//! - `outage`: messages for a person who waits
 //! - `backoff`: computes the pauses
 //! - `staleness`: decides when to refresh the metadata
 //!
@@ -15,6 +16,7 @@ mod controllers;
 pub(crate) mod coordinator_link;
 pub mod coordinators;
 pub mod image;
+mod outage;
 mod pool;
 pub(crate) mod staleness;
 
@@ -29,6 +31,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use self::{
     backoff::Backoff,
     image::{ClusterImage, LeaderHint, Wanted},
+    outage::Outages,
     pool::{Pool, Purpose, Readiness},
 };
 use crate::{config::ClientConfig, error::Error};
@@ -66,6 +69,7 @@ pub(crate) struct Cluster {
     pool: Pool,
     image: ArcSwap<ClusterImage>,
     bootstrap: Bootstrap,
+    outages: Outages,
 }
 
 impl Cluster {
@@ -90,6 +94,7 @@ impl Cluster {
             config,
             image: ArcSwap::default(),
             bootstrap,
+            outages: Outages::default(),
         })
     }
 
@@ -179,7 +184,8 @@ impl Cluster {
         purpose: Purpose,
     ) -> Result<Connection, Error> {
         let broker = image.brokers.get(&id).ok_or(Error::UnknownBroker(id))?;
-        self.open(id, &broker.address, purpose).await
+        let opening = Box::pin(self.open(id, &broker.address, purpose));
+        self.outages.report(&broker.address, opening).await
     }
 
     /// A connection to broker `id` at its last known address. If another broker answers there, all
@@ -268,12 +274,13 @@ impl Cluster {
         id: Option<i32>,
         address: &Address,
     ) -> Result<Connection, Error> {
-        let opened = if let Some(id) = id {
-            self.open(id, address, Purpose::Requests).await
-        } else {
-            let opened = self.pool.get(address, Purpose::Requests, None).await;
-            opened.map_err(Error::from)
+        let opening = async {
+            match id {
+                Some(id) => self.open(id, address, Purpose::Requests).await,
+                None => Ok(self.pool.get(address, Purpose::Requests, None).await?),
+            }
         };
+        let opened = self.outages.report(address, Box::pin(opening)).await;
         opened.inspect_err(|error| tracing::debug!(%address, %error, "no connection"))
     }
 

@@ -3,6 +3,8 @@
 
 use std::cmp::Reverse;
 
+use odradek_admin_api::Figure;
+
 use super::listings::{Group, Partition, Snapshot};
 use crate::{
     brokers::Broker,
@@ -122,6 +124,7 @@ fn replica_lag(snapshot: &Snapshot, broker: i32) -> String {
         Some(of_leader.saturating_sub(own.copied().unwrap_or(0)))
     });
     match (behind.count(), missing.sum::<Option<u64>>()) {
+        (0, _) if snapshot.controller.is_none() => "in sync (stale)".to_owned(),
         (0, _) => "in sync".to_owned(),
         (count, None) => format!("{} behind", counted(count, "replica")),
         (count, Some(bytes)) => format!("{} behind by {}", counted(count, "replica"), size(bytes)),
@@ -163,6 +166,8 @@ pub(super) fn partitions(snapshot: &Snapshot, brokers: &[Broker]) -> Vec<String>
     }
     if snapshot.partitions.is_empty() {
         lines.push("There are no topics.".to_owned());
+    } else if snapshot.controller.is_none() {
+        lines.push(format!("The present state of {all} is unknown."));
     } else if lines.len() == 1 && snapshot.partitions.iter().any(|it| it.is_pinned) {
         // The listing has no racks, so it does not tell the preferred leaders of pinned topics.
         lines.push(format!("{all}, all in sync."));
@@ -208,15 +213,20 @@ impl Trouble {
 /// A table of the consumer groups with the most lag, in records.
 pub(super) fn groups(snapshot: &Snapshot) -> Vec<String> {
     let mut groups: Vec<_> = match &snapshot.groups {
+        Ok(groups) if groups.is_empty() && lacks_coordinators(snapshot) => {
+            return vec!["The consumer groups are unknown: coordinators are missing.".to_owned()];
+        }
         Ok(groups) if groups.is_empty() => return vec!["There are no consumer groups.".to_owned()],
         Ok(groups) => groups.iter().collect(),
         Err(error) => return vec![format!("The lag of consumer groups is unknown: {error:#}")],
     };
     groups.sort_by_key(|(_, group)| Reverse(group.lag));
     let row = |(id, group): &(&String, &Group)| {
+        let lag = Figure::Known(group.lag).at_least_if(0 < group.unknown);
+        let lag = lag.shown(|it| it.to_string());
         let lag = match group.unknown {
-            0 => group.lag.to_string(),
-            count => format!("{}, without {}", group.lag, counted(count, "partition")),
+            0 => lag,
+            count => format!("{lag}, without {}", counted(count, "partition")),
         };
         let worst = group.worst.as_ref();
         let worst = worst.map_or_else(|| "-".into(), |(lag, name)| format!("{name} ({lag})"));
@@ -226,7 +236,15 @@ pub(super) fn groups(snapshot: &Snapshot) -> Vec<String> {
     let rows = groups.iter().take(ROWS_MAX).map(row).collect();
     let mut lines = table(["GROUP", "ACTIVE", "LAG", "MOST LAG IN"], rows);
     lines.extend(more(groups.len()));
+    if lacks_coordinators(snapshot) {
+        lines.push("There may be more groups: coordinators are missing.".to_owned());
+    }
     lines
+}
+
+fn lacks_coordinators(snapshot: &Snapshot) -> bool {
+    let mut offline = snapshot.partitions.iter().filter(|it| it.leader.is_none());
+    snapshot.controller.is_none() || offline.any(|it| it.name.starts_with("__consumer_offsets-"))
 }
 
 /// The KafkaTopics and KafkaUsers that are not ready. Stalled ones come first.

@@ -47,9 +47,9 @@ BROKER  POD     ZONE  NODE   STATE  RESTARTS  LEADERS  REPLICAS  LAG
 Broker 1 is the active controller.
 3 partitions, all in sync and with the preferred leader.
 
-GROUP                  ACTIVE  LAG                       MOST LAG IN
-nächtliche Kopie \u{fffd}[2J  no      900, without 1 partition  orders-0 (900)
-billing                yes     35                        orders-3 (30)
+GROUP                  ACTIVE  LAG                         MOST LAG IN
+nächtliche Kopie \u{fffd}[2J  no      ≥ 900, without 1 partition  orders-0 (900)
+billing                yes     35                          orders-3 (30)
 ";
     assert_eq!(fake.run("status demo").printed, expected);
 }
@@ -148,7 +148,7 @@ fn another_pod_is_asked_if_one_hangs_or_fails() {
     run.succeeds_with("  demo-z: no answer within 2s\n  demo-y: exec is forbidden\n");
     fake.answer("topics.5", &topic(&[("0", "0", "0")]));
     let run = fake.run("status demo");
-    run.succeeds_with("1 partition, all in sync");
+    run.succeeds_with("The present state of 1 partition is unknown.");
     assert!(fake.calls("consumer-groups")[0].contains(" demo-y "));
 }
 
