@@ -2,6 +2,8 @@
 //
 //   node screenshots.js FOLDER [NAME…]    all pages or the named pages: light, dark and narrow
 //   node screenshots.js --manual FOLDER   only the pictures of the manual, with few colours
+//
+// With `--outage down`, `no-quorum` or `hung`, it writes the light pages during that outage.
 
 import { execFileSync } from "node:child_process";
 import path from "node:path";
@@ -26,9 +28,12 @@ const GROUPS = {
 };
 
 const {
-  values: { manual },
+  values: { manual, outage },
   positionals: [folder, ...names],
-} = parseArgs({ options: { manual: { type: "boolean" } }, allowPositionals: true });
+} = parseArgs({
+  options: { manual: { type: "boolean" }, outage: { type: "string" } },
+  allowPositionals: true,
+});
 if (!folder) throw new Error("usage: node screenshots.js [--manual] FOLDER [NAME…]");
 
 const browser = await launch();
@@ -41,6 +46,17 @@ const { overview, records, ...others } = pages(GROUPS, "payments", "billing");
 await tab.visit("/login");
 await shoot("login", async () => {});
 await tab.logIn("admin");
+if (outage) {
+  await chartsAreFilled;
+  await beginOutage(outage);
+  await tab.page.setViewportSize({ width: 1280, height: 800 });
+  for (const [name, address] of Object.entries({ ...others, records, overview })) {
+    await tab.visit(address);
+    await tab.page.screenshot({ path: path.join(folder, `${name}-${outage}.png`), fullPage: true });
+  }
+  await browser.close();
+  process.exit(0);
+}
 for (const [name, address] of Object.entries({
   ...others,
   search: `${records}&from=oldest&q=Prague`,
@@ -81,6 +97,16 @@ await browser.close();
 for (const fault of tab.faults) console.error(fault);
 console.log(`The screenshots are in ${path.resolve(folder)}`);
 process.exit(tab.faults.length === 0 ? 0 : 1);
+
+/** @param {string} kind */
+async function beginOutage(kind) {
+  if (kind === "hung") cluster.hang(3);
+  else cluster.kill(3);
+  if (kind === "no-quorum") cluster.kill(2);
+  await tab.visit(overview);
+  const sign = kind === "no-quorum" ? "reaches no metadata quorum" : "Broker 3 is down";
+  await tab.page.getByText(sign).first().waitFor({ timeout: 60_000 });
+}
 
 /**
  * @param {string} name

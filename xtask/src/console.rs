@@ -13,17 +13,19 @@ use anyhow::ensure;
 use crate::workspace;
 
 #[derive(Debug, clap::Args)]
-#[group(multiple = false)]
 pub(crate) struct Arguments {
     /// Writes screenshots of every page (light, dark and narrow) in place of the tests.
-    #[arg(long, value_name = "FOLDER", num_args = 0..=1)]
+    #[arg(long, value_name = "FOLDER", num_args = 0..=1, group = "task")]
     #[arg(default_missing_value = "target/screenshots")]
     screenshots: Option<PathBuf>,
+    /// Takes the screenshots while one broker is down, two are down, or one hangs.
+    #[arg(long, requires = "screenshots", value_parser = ["down", "no-quorum", "hung"])]
+    outage: Option<String>,
     /// Writes only the screenshots of the manual, into docs/images. Needs pngquant.
-    #[arg(long)]
+    #[arg(long, group = "task")]
     manual: bool,
     /// Runs the cluster of the screenshots until Ctrl-C, and prints its address and its login.
-    #[arg(long)]
+    #[arg(long, group = "task")]
     demo: bool,
 }
 
@@ -36,6 +38,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         .env("ODRADEK_CLI", workspace::build_debug("odradek")?);
     if let Some(screenshots) = &arguments.screenshots {
         node.arg("screenshots.js").arg(path::absolute(screenshots)?);
+        node.args(arguments.outage.iter().flat_map(|it| ["--outage", it]));
     } else if arguments.manual {
         node.args(["screenshots.js", "--manual", "../../docs/images"]);
     } else if arguments.demo {

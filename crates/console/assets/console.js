@@ -90,7 +90,7 @@ function pauseWith(button) {
   let isPaused = false;
   button.addEventListener("click", () => {
     isPaused = !isPaused;
-    button.textContent = isPaused ? "Resume" : "Pause";
+    button.textContent = isPaused ? "Resume updates" : "Pause updates";
   });
   return () => isPaused;
 }

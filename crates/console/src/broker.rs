@@ -5,6 +5,7 @@
 
 use std::{pin::Pin, sync::Arc};
 
+use odradek_admin_api::lost_records::LossReport;
 use odradek_connection::schema_registry::RegistrySettings;
 use odradek_protocol::acl::{Operation, ResourceType};
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,15 @@ pub trait Broker: Send + Sync + 'static {
 
     /// Whether the metadata of this broker has the topic.
     fn has_topic(&self, name: &str) -> bool;
+
+    /// Whether this broker reaches no controller, so that its metadata may be out of date.
+    fn lacks_quorum(&self) -> bool;
+
+    /// Whether some groups have no coordinator, so that no broker lists them.
+    fn lacks_coordinators(&self) -> bool;
+
+    /// The reports of lost records that nobody has dismissed, for all topics.
+    fn loss_reports(&self) -> Vec<LossReport>;
 
     /// Whether the metadata of this broker has a mirror.
     fn has_mirrors(&self) -> bool;
@@ -136,6 +146,8 @@ pub struct Sample {
     pub produce_p50_ms: Option<f64>,
     /// The 99th percentile of the same durations.
     pub produce_p99_ms: Option<f64>,
-    /// The total lag of the groups that this broker coordinates. `None` if it was not measured.
+    /// The total lag of the groups that this broker coordinates. `None` unless all is known.
     pub lag: Option<f64>,
+    /// The part of that lag that is known.
+    pub lag_at_least: Option<f64>,
 }

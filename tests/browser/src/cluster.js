@@ -86,6 +86,14 @@ export class Cluster {
     this.#brokers.get(id)?.kill("SIGKILL");
   }
 
+  /**
+   * Stops a broker's process, whose connections stay open.
+   * @param {number} id
+   */
+  hang(id) {
+    this.#brokers.get(id)?.kill("SIGSTOP");
+  }
+
   /** The ERROR lines and the panics of all brokers. */
   loggedErrors() {
     const lines = this.#nodes.flatMap((node) => this.#log(node.id).split("\n"));

@@ -33,6 +33,7 @@
 //! - [`controllers`]: nodes that are only controllers.
 //! - [`followers`]: brokers beside the controllers, which do not vote.
 //! - [`encryption`]: a running cluster moves to TLS between brokers.
+//! - [`outage_reports`]: the console and the tools during an outage.
 //! - [`overload`]: clients that overload the brokers.
 
 mod backup_cut;
@@ -62,6 +63,7 @@ mod membership;
 mod monitoring;
 mod moves;
 mod operating;
+mod outage_reports;
 mod overload;
 mod pinning;
 mod power_loss;

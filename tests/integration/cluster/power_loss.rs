@@ -23,6 +23,7 @@ use super::{
 use crate::{
     broker::admin_port::metric,
     cli,
+    console::visitor::Visitor,
     librdkafka::client::{create_topic, producer, read_to_end, send_all, values},
     raw::{self, offsets::Position, wire::Wire},
 };
@@ -330,7 +331,9 @@ async fn the_offset_of_an_offline_partition_has_an_epoch_that_shows_a_truncation
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_only_replica_reports_its_missing_files_and_no_intact_log() {
-    let mut broker = Setup::default().start();
+    let mut broker = Setup::default()
+        .set("console.listener", "127.0.0.1:0")
+        .start();
     for topic in ["gone", "headless", "intact"] {
         create_topic(&broker, topic, 1, &[("segment.ms", "1")]).await;
         for prefix in ["old", "new"] {
@@ -357,6 +360,13 @@ async fn an_only_replica_reports_its_missing_files_and_no_intact_log() {
         let is_right = reports.all(|it| it["topic"] != "intact") && document["records"] == 3;
         is_right.then_some(())
     });
+    for (topic, has_loss) in [("gone", true), ("headless", true), ("intact", false)] {
+        let page = Visitor::new(&broker)
+            .get(&format!("/topic?topic={topic}"))
+            .body;
+        assert_eq!(page.contains("Loss reported"), has_loss, "{topic}");
+        assert_eq!(page.contains("Lost: at least"), has_loss, "{topic}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

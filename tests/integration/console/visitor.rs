@@ -30,11 +30,11 @@ pub(crate) struct Response {
     request: String,
     pub(super) status: u16,
     head: String,
-    pub(super) body: String,
+    pub(crate) body: String,
 }
 
 impl Visitor {
-    pub(super) fn new(broker: &Broker) -> Self {
+    pub(crate) fn new(broker: &Broker) -> Self {
         let origin = broker.console_url().trim_end_matches('/').to_owned();
         let (_, address) = origin.split_once("://").unwrap();
         Self {

@@ -134,11 +134,8 @@ impl Gate {
         let Some(host) = origin::known_host(&head.headers, &self.settings.hosts) else {
             let advice = "Open the console as localhost, or add this name to console.hosts. \
                           Behind a proxy, set console.public.url and pass the Host header on.";
-            return failure(
-                &Problem::new(StatusCode::MISDIRECTED_REQUEST, advice),
-                base,
-                &Frame::default(),
-            );
+            let problem = Problem::new(StatusCode::MISDIRECTED_REQUEST, advice);
+            return response::page(problem.status, base, &Frame::default(), &failure(&problem));
         };
         if head
             .headers
@@ -167,9 +164,7 @@ impl Gate {
         let late = "The request took too long. A change may have been made all the same.";
         let response = match reply.unwrap_or_else(|_| Err(Problem::unavailable(late))) {
             Ok(Reply::File(response)) => return response,
-            Ok(Reply::Page(status, view)) => {
-                response::page(status, base, &self.frame(&call), &view)
-            }
+            Ok(Reply::Page(status, view)) => self.page(status, *view, &call),
             Ok(Reply::Redirect { url, notice }) => {
                 let mut notices = self.notices.borrow_mut();
                 notices.truncate(NOTICES_MAX - 1);
@@ -182,7 +177,7 @@ impl Gate {
                 if let (Some(person), Some(missing)) = (&call.person, &problem.missing) {
                     self.broker.record_denial(person.at(peer), missing);
                 }
-                failure(&problem, base, &self.frame(&call))
+                self.page(problem.status, failure(&problem), &call)
             }
         };
         if sent == Some(call.cookie) {
@@ -295,6 +290,14 @@ impl Gate {
         Ok(params.with("csrf", ""))
     }
 
+    /// Without a quorum, every page of a person with a login says so first.
+    fn page(&self, status: StatusCode, mut view: View, call: &Call) -> Response {
+        if call.person.is_some() && self.broker.lacks_quorum() {
+            view.mark_stale(self.settings.node_id);
+        }
+        response::page(status, self.settings.base_path(), &self.frame(call), &view)
+    }
+
     fn frame(&self, call: &Call) -> Frame {
         let (form_token, path) = (self.form_key.token(&call.cookie), call.head.uri.path());
         let Some(person) = &call.person else {
@@ -328,7 +331,7 @@ impl Gate {
     }
 }
 
-fn failure(problem: &Problem, base: &str, frame: &Frame) -> Response {
+fn failure(problem: &Problem) -> View {
     let mut view = View::narrow(problem.title());
     let link = problem
         .link
@@ -338,7 +341,7 @@ fn failure(problem: &Problem, base: &str, frame: &Frame) -> Response {
         link,
         ..Finding::new(Tone::Bad, &problem.message)
     }]));
-    response::page(problem.status, base, frame, &view)
+    view
 }
 
 /// A browser sends no cookie with a link from another site. A new cookie would end the person's

@@ -3,9 +3,13 @@
 //! The broker that lists a group is its coordinator. So no FindCoordinator is needed, which would
 //! create the topic for offsets.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    ops::Add,
+};
 
 use futures_util::future::join_all;
+use odradek_admin_api::Figure;
 use odradek_client::Admin;
 use odradek_protocol::messages::{
     describe_share_group_offsets::{
@@ -196,12 +200,12 @@ pub(crate) async fn add_assigned(
     Ok(())
 }
 
-/// The total lag. `None` without offsets, or if the lag of one is unknown. A negative lag does not
-/// hide that of another partition.
-pub(crate) fn lag(positions: &[Position]) -> Option<i64> {
-    let mut known = positions.iter().filter(|it| 0 <= it.offset).peekable();
-    known.peek()?;
-    topics::total(known.map(|it| Some(it.lag?.max(0))))
+/// The total lag, which is unknown without offsets. A negative lag does not hide that of another
+/// partition.
+pub(crate) fn lag(positions: &[Position]) -> Figure {
+    let committed = positions.iter().filter(|it| 0 <= it.offset);
+    let lags = committed.map(|it| Figure::from(it.lag.map(|lag| lag.max(0))));
+    lags.reduce(Add::add).unwrap_or_default()
 }
 
 async fn committed_offsets(

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures_util::future::join_all;
+use odradek_admin_api::Figure;
 use odradek_client::{Admin, ErrorCode, Uuid};
 pub(crate) use odradek_protocol::messages::metadata::MetadataResponsePartition as Partition;
 use odradek_protocol::messages::{
+    describe_configs::{DescribeConfigsRequest, DescribeConfigsResource},
     describe_log_dirs::DescribeLogDirsRequest,
     list_offsets::{
         EARLIEST_LOCAL_TIMESTAMP, EARLIEST_PENDING_UPLOAD_TIMESTAMP, EARLIEST_TIMESTAMP,
@@ -79,27 +81,46 @@ impl Figures {
         self.0.get(topic)?.get(&partition).copied()
     }
 
-    /// `None` unless each partition has a number.
-    pub(crate) fn total(&self, topic: &Topic) -> Option<i64> {
-        total(
-            topic
-                .partitions
-                .iter()
-                .map(|it| self.get(&topic.name, it.partition_index)),
-        )
+    /// The sum over all partitions.
+    pub(crate) fn total(&self, topic: &Topic) -> Figure {
+        let indexes = topic.partitions.iter().map(|it| it.partition_index);
+        indexes
+            .map(|it| Figure::from(self.get(&topic.name, it)))
+            .sum()
     }
 
     /// The number of offsets from `starts` up to these offsets, in all partitions.
-    pub(crate) fn records_from(&self, starts: &Self, topic: &Topic) -> Option<i64> {
-        Some((self.total(topic)? - starts.total(topic)?).max(0))
+    pub(crate) fn records_from(&self, starts: &Self, topic: &Topic) -> Figure {
+        let name = &topic.name;
+        let records = |index| Some((self.get(name, index)? - starts.get(name, index)?).max(0));
+        let indexes = topic.partitions.iter().map(|it| it.partition_index);
+        indexes.map(|it| Figure::from(records(it))).sum()
     }
 }
 
-/// The sum, if all numbers are known.
-pub(crate) fn total(numbers: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
-    numbers
-        .into_iter()
-        .try_fold(0_i64, |sum, number| Some(sum.saturating_add(number?)))
+/// The values of some keys for each topic. A topic is missing if the broker does not answer.
+pub(crate) async fn config_values(
+    admin: &Admin,
+    topics: impl Iterator<Item = &Topic>,
+    keys: &[&str],
+) -> HashMap<String, HashMap<String, String>> {
+    const TOPIC: i8 = 2;
+    let resources = topics.map(|it| DescribeConfigsResource {
+        resource_type: TOPIC,
+        resource_name: it.name.clone(),
+        configuration_keys: Some(keys.iter().map(ToString::to_string).collect()),
+    });
+    let request = DescribeConfigsRequest {
+        resources: resources.collect(),
+        ..Default::default()
+    };
+    let results = ask(admin, None, &request).await.into_iter();
+    let each = results.flat_map(|it| it.results).map(|result| {
+        let values = result.configs.into_iter();
+        let values = values.filter_map(|it| Some((it.name, it.value?)));
+        (result.resource_name, values.collect())
+    });
+    each.collect()
 }
 
 /// The named topics, or all topics, that exist and that the person may describe. They are sorted by

@@ -161,7 +161,9 @@ impl<'a> Report<'a> {
                     .as_ref()
                     .map(|it| bytes(it.storage.free_bytes as f64)),
             ),
-            self.recovery.as_ref().map_or_else(unknown, recovery),
+            // The metadata may still count the replicas of a silent broker as in sync.
+            (self.recovery.as_ref().filter(|_| self.status.is_some()))
+                .map_or_else(unknown, recovery),
             safety,
             Cell::links(configs.into_iter().chain(actions)),
         ]
@@ -190,7 +192,7 @@ fn state(visit: &Visit<'_>, duty: &BrokerDuty) -> Cell {
 
 fn recovery(recovery: &BrokerRecovery) -> Cell {
     if recovery.partitions_behind == 0 {
-        return Cell::text("In sync");
+        return Cell::badge(Tone::Good, "In sync");
     }
     Cell::badge(
         Tone::Warning,
@@ -246,6 +248,7 @@ fn safety(visit: &Visit<'_>, safety: &RestartSafety) -> Cell {
     };
     badge
         .notes((!safety.quorum_goes_on).then_some("The quorum would lose its majority."))
+        .notes(safety.lockout.as_deref().map(sentence))
         .notes(notes)
 }
 

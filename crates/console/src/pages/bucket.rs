@@ -1,6 +1,7 @@
 //! The bucket: where the records are, the age of the backup, and the report of a restore.
 
 use futures_util::future::join_all;
+use odradek_admin_api::Figure;
 use odradek_admin_api::broker::BrokerStatus;
 use odradek_admin_api::bucket::DeletionStatus;
 use odradek_admin_api::bucket::RestoreReport;
@@ -62,7 +63,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     }
     view.add(Block::Findings(found));
     if !reports.is_empty() {
-        add_figures(&reports, &mut view);
+        add_figures(&reports, !silent.is_empty(), &mut view);
     }
     if let Some(restore) = reports.iter().find_map(|it| it.1.restore.as_ref()) {
         add_restore(visit, restore, &mut view)?;
@@ -112,9 +113,14 @@ fn sizes(tier: &TierStatus) -> [i64; 4] {
     .map(|it| it as i64)
 }
 
-fn add_figures(reports: &[Report], view: &mut View) {
-    let total =
-        |index: usize| Cell::bytes(Some(reports.iter().map(|it| sizes(&it.1)[index]).sum()));
+fn add_figures(reports: &[Report], lacks_broker: bool, view: &mut View) {
+    let total = |index: usize| {
+        let sum: Figure = reports
+            .iter()
+            .map(|it| Figure::Known(sizes(&it.1)[index]))
+            .sum();
+        Cell::size(sum.at_least_if(lacks_broker))
+    };
     let checkpoint = reports.iter().map(|it| it.1.checkpoint).max();
     let checkpoint = checkpoint.filter(|it| 0 < *it);
     let checkpoint = checkpoint.map(|it| format!("checkpoint {it}"));

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use odradek_admin_api::Figure;
 use odradek_protocol::acl::{CLUSTER_NAME, Operation, ResourceType};
 
 use crate::{
@@ -35,7 +36,7 @@ pub(super) async fn tables(visit: &Visit<'_>, brokers: Vec<i32>) -> Vec<Table> {
     let topics = busiest(answers.iter().flatten().flat_map(|it| &it.topics));
     let topics = topics.filter(|(name, _)| visit.sees_topic(name));
     let topics = topics.map(|(name, sums)| (Cell::link(name, topic_url(name)), sums));
-    let mut tables = vec![table("Busiest topics", "Topic", topics)];
+    let mut tables = vec![table("Busiest topics", "Topic", topics, !gap.is_empty())];
     if visit.may(
         Operation::DescribeConfigs,
         ResourceType::Cluster,
@@ -46,7 +47,12 @@ pub(super) async fn tables(visit: &Visit<'_>, brokers: Vec<i32>) -> Vec<Table> {
             let id = Cell::optional(Some(&client.id).filter(|it| !it.is_empty()));
             (id.notes([format!("User:{}", client.user)]), sums)
         });
-        tables.push(table("Busiest clients", "Client ID", clients));
+        tables.push(table(
+            "Busiest clients",
+            "Client ID",
+            clients,
+            !gap.is_empty(),
+        ));
     }
     tables.retain(|it| !it.rows.is_empty());
     for table in &mut tables {
@@ -79,13 +85,20 @@ fn busiest<'a, K: Ord + 'a>(
     all.into_iter()
 }
 
-fn table(title: &str, column: &'static str, rows: impl Iterator<Item = (Cell, Sums)>) -> Table {
+fn table(
+    title: &str,
+    column: &'static str,
+    rows: impl Iterator<Item = (Cell, Sums)>,
+    lacks_broker: bool,
+) -> Table {
+    let figure = |sum| Figure::Known(sum).at_least_if(lacks_broker);
+    let per_second = |sum| Cell::text(figure(sum).shown(|it| bytes(it) + "/s"));
     let rows = rows.take(ROWS_MAX).map(|(name, sums)| {
         vec![
             name,
-            Cell::text(bytes(sums.bytes_in) + "/s"),
-            Cell::text(bytes(sums.bytes_out) + "/s"),
-            Cell::text(rate(sums.messages_in)),
+            per_second(sums.bytes_in),
+            per_second(sums.bytes_out),
+            Cell::text(figure(sums.messages_in).shown(rate)),
         ]
     });
     Table::new(title, &[column, "#Bytes in", "#Bytes out", "#Records in"]).rows(rows)
@@ -105,7 +118,7 @@ mod tests {
             messages_in: 600.2,
         });
         let rows = busiest(rates.iter()).map(|(name, sums)| (Cell::text(name), sums));
-        let table = table("", "", rows);
+        let table = table("", "", rows, false);
         let first: Vec<_> = table.rows[0].iter().map(|it| &it.text).collect();
         assert_eq!(first, ["two", "4 kB/s", "2 kB/s", "1,200/s"]);
     }

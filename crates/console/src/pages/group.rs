@@ -2,7 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{groups::state_badge, listing::Listing};
+use odradek_admin_api::Figure;
+
+use super::{
+    groups::{NO_COORDINATOR, state_badge},
+    listing::Listing,
+};
 use crate::{
     broker::Document,
     documents::{self, Rebalance},
@@ -20,7 +25,7 @@ use crate::{
 
 pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let id = visit.params.required("group")?;
-    let group = groups::find(&visit.admin, id).await?;
+    let group = find(visit, id).await?;
     let positions = groups::positions_of(&visit.admin, &group).await?;
     let report = visit
         .document::<documents::Group>(Document::Group(id.to_owned()))
@@ -66,7 +71,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             "Members",
             Cell::count(report.as_ref().map(|it| it.members_total)),
         ),
-        ("Lag", Cell::count(groups::lag(&positions))),
+        ("Lag", Cell::figure(groups::lag(&positions))),
         ("Assignor", Cell::optional(assignor)),
         (
             "Coordinator",
@@ -80,6 +85,36 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         view.add(Block::Table(rebalances(visit, &report.rebalances)));
     }
     Ok(view)
+}
+
+/// A group that no broker lists may still exist, if its coordinator is missing.
+async fn find(visit: &Visit<'_>, id: &str) -> Result<groups::Group, Problem> {
+    match groups::find(&visit.admin, id).await {
+        Err(_) if visit.broker.lacks_coordinators() => Err(Problem::unavailable(NO_COORDINATOR)),
+        found => found,
+    }
+}
+
+/// The consumers of one partition. A share group can have several.
+fn consumers(report: Option<&documents::Group>, at: &Position) -> Cell {
+    let Some(report) = report else {
+        return Cell::text("–");
+    };
+    let owners = report.members.iter().filter(|member| {
+        let assigned = member.assignment.as_ref().and_then(|it| it.get(&at.topic));
+        assigned.is_some_and(|it| it.contains(&at.partition))
+    });
+    let is_complete = report.members.len() == report.members_total
+        && report.members.iter().all(|it| it.assignment.is_some());
+    match owners.collect::<Vec<_>>()[..] {
+        [] if is_complete => Cell::text("none"),
+        [] => Cell::text("–"),
+        [one] => Cell::text(&one.client_id).notes([one.client_host.trim_start_matches('/')]),
+        ref several => {
+            let count = Figure::Known(several.len()).at_least_if(!is_complete);
+            Cell::text(count.shown(|it| units::plural(it, "member")))
+        }
+    }
 }
 
 /// The lag of a share group does not show these records.
@@ -147,6 +182,7 @@ async fn offsets(
         offset,
         "#End offset",
         "#Lag",
+        "Consumer",
         "Actions",
     ];
     let mut table =
@@ -173,6 +209,7 @@ async fn offsets(
             records.map_or_else(|| Cell::optional(it.known_offset()), |it| Cell::links([it])),
             Cell::optional(it.end),
             Cell::count(it.lag).notes(is_beyond.then_some("offset out of range")),
+            consumers(report, it),
             Cell::links(delete.filter(|_| deletable.remove(&it.topic))),
         ]
     });

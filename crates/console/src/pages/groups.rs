@@ -2,10 +2,14 @@
 
 use std::cmp::Reverse;
 
+use futures_util::future::join_all;
+use odradek_admin_api::Figure;
 use odradek_protocol::acl::{Operation, ResourceType};
 
 use super::listing::Listing;
 use crate::{
+    broker::Document,
+    documents,
     kafka::groups::{self, Group, Positions},
     show::{
         Tone,
@@ -17,6 +21,9 @@ use crate::{
     web::{params::group_url, problem::Problem},
 };
 
+pub(super) const NO_COORDINATOR: &str =
+    "A partition of __consumer_offsets is offline, so its groups have no coordinator.";
+
 pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let listing = Listing::new(visit, "page")?;
     let mut listed = groups::list(&visit.admin).await?;
@@ -25,7 +32,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         figures_url: listing.figures_url(),
         ..View::new("Groups")
     };
-    view.add(missing_groups(&listed));
+    view.add(missing_groups(visit, &listed));
+    let lacks_groups = is_incomplete(visit, &listed);
     let groups = &mut listed.groups;
     groups.retain(|it| listing.matches(&it.id));
 
@@ -38,9 +46,13 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         positions =
             groups::positions(&visit.admin, &visible_groups(visit, measured), &|_| true).await?;
     }
-    let lag = |group: &Group| groups::lag(positions.get(&group.id)?);
+    let lag = |group: &Group| {
+        positions
+            .get(&group.id)
+            .map_or(Figure::Unknown, |it| groups::lag(it))
+    };
     if listing.sort == "lag" {
-        groups.sort_by_cached_key(|it| Reverse(lag(it)));
+        groups.sort_by_cached_key(|it| Reverse(lag(it).lower_bound()));
     }
 
     let columns = [
@@ -48,20 +60,25 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         "Type",
         "State",
         "Coordinator",
+        "#Members",
         "#Partitions",
         "#Lag",
     ];
-    let mut table = Table::new(plural(groups.len(), "group"), &columns)
-        .when_empty("No group was found. Start a consumer with a group.id, and it appears here.");
+    let advice = "No group was found. Start a consumer with a group.id, and it appears here.";
+    let mut table = group_table(groups.len(), lacks_groups, &columns, advice);
     listing.sortable(&mut table, &[("Group", "name"), ("Lag", "lag")]);
-    let rows = listing.page(&mut table, groups).iter().map(|it| {
+    let page = listing.page(&mut table, groups);
+    let has_figures = view.figures_url.is_none();
+    let members = join_all(page.iter().map(|it| members(visit, it, has_figures))).await;
+    let rows = page.iter().zip(members).map(|(it, members)| {
         vec![
             Cell::link(&it.id, group_url(&it.id)),
             Cell::text(&it.kind),
             state_badge(it),
             Cell::text(format!("Broker {}", it.coordinator)),
+            Cell::count(members),
             Cell::count(positions.get(&it.id).map(Vec::len)),
-            Cell::count(lag(it)),
+            Cell::figure(lag(it)),
         ]
     });
     view.add(Block::Table(table.rows(rows)));
@@ -76,12 +93,46 @@ pub(super) fn visible_groups<'a>(visit: &Visit<'_>, groups: &'a [Group]) -> Vec<
         .collect()
 }
 
-pub(super) fn missing_groups(listed: &groups::Listing) -> Block {
-    let findings = listed.failures.iter().map(|(id, problem)| {
+async fn members(visit: &Visit<'_>, group: &Group, may_ask: bool) -> Option<usize> {
+    if group.is_idle() {
+        return Some(0);
+    }
+    let document = may_ask.then(|| Document::Group(group.id.clone()))?;
+    let report: documents::Group = visit.document(document).await.ok()?;
+    Some(report.members_total)
+}
+
+/// Whether there may be groups that no broker has listed.
+pub(super) fn is_incomplete(visit: &Visit<'_>, listed: &groups::Listing) -> bool {
+    !listed.failures.is_empty() || visit.broker.lacks_coordinators() || visit.broker.lacks_quorum()
+}
+
+/// `advice` is for a list that is complete and empty.
+pub(super) fn group_table(
+    count: usize,
+    lacks_groups: bool,
+    columns: &[&'static str],
+    advice: &str,
+) -> Table {
+    let count = Figure::Known(count).at_least_if(lacks_groups);
+    let table = Table::new(count.shown(|it| plural(it, "group")), columns);
+    table.when_empty(if lacks_groups {
+        "No group was found, but not all coordinators have answered."
+    } else {
+        advice
+    })
+}
+
+pub(super) fn missing_groups(visit: &Visit<'_>, listed: &groups::Listing) -> Block {
+    let of_brokers = listed.failures.iter().map(|(id, problem)| {
         let title = format!("The groups of broker {id} are missing");
         Finding::new(Tone::Warning, title).detail(&problem.message)
     });
-    Block::Findings(findings.collect())
+    let offline = visit
+        .broker
+        .lacks_coordinators()
+        .then(|| Finding::new(Tone::Warning, "Some groups are missing").detail(NO_COORDINATOR));
+    Block::Findings(of_brokers.chain(offline).collect())
 }
 
 pub(super) fn state_badge(group: &Group) -> Cell {

@@ -7,7 +7,7 @@ use odradek_admin_api::cluster::ClusterStatus;
 use odradek_admin_api::cluster::PartitionCounts;
 use odradek_admin_api::cluster::TroubledPartition;
 use odradek_admin_api::cluster::{BrokerState, Trouble};
-use odradek_admin_api::lost_records::LostRecords;
+use odradek_admin_api::lost_records::{LossReport, LostRecords};
 
 use crate::{
     kafka::topics::{Partition, Topic},
@@ -46,6 +46,27 @@ pub(super) fn badge(partitions: &[Partition]) -> Cell {
     } else {
         Cell::badge(Tone::Good, "In sync")
     }
+}
+
+/// The worst state of a topic. Lost records are worse than a missing replica.
+pub(super) fn topic_badge(partitions: &[Partition], has_loss: bool) -> Cell {
+    let badge = badge(partitions);
+    if has_loss {
+        Cell::badge(Tone::Bad, "Loss reported").notes([badge.text.to_lowercase()])
+    } else {
+        badge
+    }
+}
+
+/// The reports about one topic.
+pub(super) fn of_topic_losses(mut reports: Vec<LossReport>, topic: &str) -> Option<Finding> {
+    reports.retain(|it| it.topic == topic);
+    let lost = LostRecords {
+        records: reports.iter().map(|it| it.records).sum(),
+        total: reports.len(),
+        reports,
+    };
+    of_losses(&lost, &|_| true)
 }
 
 /// Replaces the cluster's document for a person who may describe only some topics.
@@ -217,6 +238,11 @@ pub(super) fn of_broker(id: i32, status: &BrokerStatus, sees: Sees<'_>) -> Vec<F
     }
     if let Some(reason) = &status.deletion_by_age_suspended {
         findings.push(finding(Tone::Warning, "deletes nothing by age").detail(sentence(reason)));
+    }
+    if !status.config_warnings.is_empty() {
+        let count = plural(status.config_warnings.len(), "config warning");
+        let lines = status.config_warnings.iter().map(ToString::to_string);
+        findings.push(finding(Tone::Warning, &format!("has {count}")).details(lines));
     }
     let mut add_failed = |tone, verb, failed: Vec<(&String, i32, &String)>| {
         let examples = failed.iter().filter(|it| sees(it.0)).take(EXAMPLES_MAX);

@@ -31,7 +31,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let cluster = if visit.sees_cluster() {
         visit.document(Document::Cluster).await?
     } else {
-        health::from_metadata(&topics, described.controller_id)
+        let controller = described.controller_id;
+        health::from_metadata(&topics, controller.filter(|_| !visit.broker.lacks_quorum()))
     };
     let mut findings: Vec<_> = down.iter().map(|it| broker_down(visit, it.id)).collect();
     findings.extend(health::of_cluster(&cluster, &|topic| {
@@ -44,7 +45,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         let tables = busiest::tables(visit, up.iter().map(|it| it.id).collect());
         let (reports, tables, of_mirrors) = tokio::join!(reports, tables, mirrors::findings(visit));
         busiest.extend(tables.into_iter().map(Block::Table));
-        let (statuses, samples): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
+        let (statuses, mut samples): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
+        samples.extend(down.iter().map(|_| Vec::new()));
         for (broker, status) in up.iter().zip(statuses) {
             missing.extend(status.is_err().then_some(broker.id));
             findings.extend(broker_findings(visit, broker.id, &status));
@@ -66,8 +68,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     };
     findings.sort_by_key(|it| it.tone);
 
-    let total = described.brokers.len();
-    let brokers_up = format!("{} of {total}", total - missing.len());
+    let brokers_up = brokers_up(visit, described.brokers.len(), missing.len());
     let partitions: Vec<_> = topics.iter().flat_map(Topic::named_partitions).collect();
     let mut view = View {
         is_live: true,
@@ -76,10 +77,9 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     view.add(Block::Verdict(verdict(&findings)));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
-    let controller = controller_name(&cluster);
     let mut facts = vec![
         ("Brokers up", Cell::text(brokers_up)),
-        ("Controller", Cell::optional(controller)),
+        ("Controller", Cell::optional(controller_name(&cluster))),
         ("Topics", Cell::count(Some(topics.len()))),
         ("Partitions", Cell::count(Some(partitions.len()))),
     ];
@@ -93,6 +93,14 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let note = |id| Block::Note(format!("Cluster {id}"));
     view.blocks.extend(described.cluster_id.map(note));
     Ok(view)
+}
+
+/// Only a person who may describe the cluster has asked the brokers themselves.
+fn brokers_up(visit: &Visit<'_>, total: usize, missing: usize) -> String {
+    if visit.broker.lacks_quorum() && !visit.sees_cluster() {
+        return format!("– of {total}");
+    }
+    format!("{} of {total}", total - missing)
 }
 
 fn controller_name(cluster: &ClusterStatus) -> Option<String> {

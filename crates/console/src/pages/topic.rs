@@ -8,7 +8,7 @@ use odradek_protocol::acl::{Operation, ResourceType};
 
 use super::{
     configs,
-    groups::{missing_groups, state_badge, visible_groups},
+    groups::{group_table, is_incomplete, missing_groups, state_badge, visible_groups},
     health,
     listing::Listing,
     transactions,
@@ -24,7 +24,6 @@ use crate::{
         map::Map,
         table::{Cell, Table},
         text::list,
-        units,
         view::{Block, View},
     },
     visit::Visit,
@@ -96,17 +95,19 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
         visit.document::<ClusterStatus>(Document::Cluster),
     );
     let troubled = cluster.map(|it| it.troubled_partitions).unwrap_or_default();
-    view.add(Block::Findings(
-        transactions::holding_back(visit, topic, &ends).await,
-    ));
-    let records_before = |ends: &Figures| Cell::count(ends.records_from(&starts, topic));
+    let mut findings = Vec::from_iter(health::of_topic_losses(visit.broker.loss_reports(), name));
+    let state = health::topic_badge(&topic.partitions, !findings.is_empty());
+    findings.extend(transactions::holding_back(visit, topic, &ends).await);
+    view.add(Block::Findings(findings));
+    // A part of an upper limit would say nothing.
+    let records_before = |ends: &Figures| Cell::count(ends.records_from(&starts, topic).known());
     let mut facts = vec![
-        ("State", health::badge(&topic.partitions)),
+        ("State", state),
         ("Partitions", Cell::count(Some(topic.partitions.len()))),
         ("Records, at most", records_before(&ends)),
     ];
     let mut columns = vec!["Partition", "State", "Leader", "Replicas", "ISR"];
-    let size = Cell::bytes(sizes.total(topic));
+    let size = Cell::size(sizes.total(topic));
     if let Some(local_starts) = &local_starts {
         facts.push(("Remote-only records", records_before(local_starts)));
         facts.push(("Local size of one replica", size));
@@ -165,17 +166,16 @@ async fn add_readers(visit: &Visit<'_>, topic: &str, view: &mut View) -> Result<
     let listed = groups::list(&visit.admin).await?;
     let visible = visible_groups(visit, &listed.groups);
     let positions = groups::positions(&visit.admin, &visible, &|it| it == topic).await?;
+    let lacks_groups = is_incomplete(visit, &listed) || positions.len() < visible.len();
     let readers = visible.into_iter().filter_map(|group| {
         let positions = positions.get(&group.id).filter(|it| !it.is_empty())?;
         Some((group, groups::lag(positions)))
     });
     let mut readers: Vec<_> = readers.collect();
-    readers.sort_by_key(|(_, lag)| Reverse(*lag));
-    let mut table = Table::new(
-        units::plural(readers.len(), "group"),
-        &["Group", "Type", "State", "#Lag"],
-    )
-    .when_empty("A group appears here when it has committed an offset in this topic.");
+    readers.sort_by_key(|(_, lag)| Reverse(lag.lower_bound()));
+    let advice = "A group appears here when it has committed an offset in this topic.";
+    let columns = ["Group", "Type", "State", "#Lag"];
+    let mut table = group_table(readers.len(), lacks_groups, &columns, advice);
     let rows = Listing::new(visit, "page")?
         .page(&mut table, &readers)
         .iter()
@@ -184,10 +184,10 @@ async fn add_readers(visit: &Visit<'_>, topic: &str, view: &mut View) -> Result<
                 Cell::link(&group.id, group_url(&group.id)),
                 Cell::text(&group.kind),
                 state_badge(group),
-                Cell::count(*lag),
+                Cell::figure(*lag),
             ]
         });
-    view.add(missing_groups(&listed));
+    view.add(missing_groups(visit, &listed));
     view.add(Block::Table(table.rows(rows)));
     Ok(())
 }

@@ -52,12 +52,18 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let (cost, saved) = relay_balance(&reports);
     let relay_cost = Cell::text(amount(cost, "USD"));
     let saving = (0.0 < saved).then(|| format!("saves {} of traffic", amount(saved, "USD")));
-    view.add(Block::Facts(vec![
+    let mut facts = vec![
         ("Between zones", total.rate()),
         ("Traffic per month", total.volume()),
         ("Traffic cost per month", total.cost(prices)),
         ("Relay cost per month", relay_cost.notes(saving)),
-    ]));
+    ];
+    for (_, sum) in &mut facts {
+        if !silent.is_empty() && sum.text.starts_with(|it: char| it.is_ascii_digit()) {
+            sum.text.insert_str(0, "≥ ");
+        }
+    }
+    view.add(Block::Facts(facts));
     view.add(Block::Note(prices.note()));
     view.add(Block::Table(cause_table(&bill, prices)));
     view.add(Block::Table(topic_table(visit, &reports)?));

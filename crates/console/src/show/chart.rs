@@ -1,4 +1,7 @@
 //! Charts of the last 15 minutes, as SVG paths. A time without samples is a gap, not a zero.
+//! A value that lacks a broker or a partition is pale, and has `≥` before it.
+
+use odradek_admin_api::Figure;
 
 use super::units;
 use crate::broker::Sample;
@@ -29,24 +32,32 @@ pub(crate) struct Chart {
 pub(crate) struct Line {
     pub(crate) name: &'static str,
     pub(crate) latest: String,
+    /// Has only the complete values.
     pub(crate) path: String,
+    pub(crate) path_with_partial: String,
 }
 
-type Points = Vec<Option<f64>>;
+type Points = Vec<Figure<f64>>;
 
-/// The charts of a cluster, from the samples of each broker.
+/// The charts of a cluster, from the samples of each broker. One that is down has none.
 pub(crate) fn charts(brokers: &[Vec<Sample>], now_ms: i64) -> Vec<Chart> {
     let total = |value| points(brokers, now_ms, value, |a, b| a + b);
     let worst = |value| points(brokers, now_ms, value, f64::max);
     let throughput = [
-        ("In", total(|it| Some(it.bytes_in_per_second))),
-        ("Out", total(|it| Some(it.bytes_out_per_second))),
+        (
+            "In",
+            total(|it| Some(Figure::Known(it.bytes_in_per_second))),
+        ),
+        (
+            "Out",
+            total(|it| Some(Figure::Known(it.bytes_out_per_second))),
+        ),
     ];
     let latency = [
-        ("p99", worst(|it| it.produce_p99_ms)),
-        ("Median", worst(|it| it.produce_p50_ms)),
+        ("p99", worst(|it| it.produce_p99_ms.map(Figure::Known))),
+        ("Median", worst(|it| it.produce_p50_ms.map(Figure::Known))),
     ];
-    let lag = [("Records", total(|it| it.lag))];
+    let lag = [("Records", total(|it| Some(lag_of(it))))];
     vec![
         chart("Throughput", &throughput, |it| units::bytes(it) + "/s"),
         chart("Produce latency, slowest broker", &latency, units::duration),
@@ -54,10 +65,16 @@ pub(crate) fn charts(brokers: &[Vec<Sample>], now_ms: i64) -> Vec<Chart> {
     ]
 }
 
+fn lag_of(sample: &Sample) -> Figure<f64> {
+    let partial = Figure::from(sample.lag_at_least).at_least_if(true);
+    sample.lag.map_or(partial, Figure::Known)
+}
+
+/// `value` is `None` if a broker had nothing to measure.
 fn points(
     brokers: &[Vec<Sample>],
     now_ms: i64,
-    value: fn(&Sample) -> Option<f64>,
+    value: fn(&Sample) -> Option<Figure<f64>>,
     combine: fn(f64, f64) -> f64,
 ) -> Points {
     let point = |steps_ago| {
@@ -65,11 +82,11 @@ fn points(
         let is_current = |it: &&Sample| (at_ms - SAMPLE_AGE_MAX_MS..=at_ms).contains(&it.at_ms);
         let current = brokers
             .iter()
-            .filter_map(|samples| samples.iter().rfind(is_current));
-        current
-            .filter_map(value)
-            .filter(|it| it.is_finite())
-            .reduce(combine)
+            .map(|samples| samples.iter().rfind(is_current));
+        let figures = current.filter_map(|it| it.map_or(Some(Figure::Unknown), value));
+        let figures = figures.filter(|it| it.lower_bound().is_none_or(f64::is_finite));
+        let combined = figures.reduce(|one, other| one.combine(other, combine));
+        combined.unwrap_or_default()
     };
     // The chart of a young cluster covers fewer minutes, so that its lines fill the width.
     let oldest_ms = brokers
@@ -88,21 +105,24 @@ fn points(
 fn chart(title: &'static str, series: &[(&'static str, Points)], unit: fn(f64) -> String) -> Chart {
     let values = series
         .iter()
-        .flat_map(|(_, points)| points.iter().flatten());
-    let top = round_up(values.copied().fold(1.0, f64::max));
+        .flat_map(|(_, points)| points.iter().filter_map(|it| it.lower_bound()));
+    let top = round_up(values.fold(1.0, f64::max));
     let lines = series.iter().map(|(name, points)| Line {
         name,
-        latest: points
-            .last()
-            .copied()
-            .flatten()
-            .map_or_else(|| "–".to_owned(), unit),
-        path: path(points, top),
+        latest: points.last().copied().unwrap_or_default().shown(unit),
+        path: path(&points.iter().map(|it| it.known()).collect::<Vec<_>>(), top),
+        path_with_partial: path(
+            &points.iter().map(|it| it.lower_bound()).collect::<Vec<_>>(),
+            top,
+        ),
     });
     let last = series.first().map_or(0, |it| it.1.len() as i64 - 1);
     let tips = (0..=last).filter_map(|index| {
         let values = series.iter().filter_map(|(name, points)| {
-            Some(format!("\n{name}: {}", unit(points[index as usize]?)))
+            let point = points[index as usize];
+            point
+                .lower_bound()
+                .map(|_| format!("\n{name}: {}", point.shown(unit)))
         });
         let values: String = values.collect();
         let age = units::duration(((last - index) * STEP_MS) as f64);
@@ -147,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_add_up_latencies_do_not_and_a_silent_broker_is_left_out() {
+    fn rates_add_up_latencies_do_not_and_a_silent_broker_makes_them_lower_bounds() {
         let broker = |at_ms, value| {
             let produce_p99_ms = Some(value);
             vec![Sample {
@@ -164,8 +184,28 @@ mod tests {
         ];
         let charts = charts(&brokers, 100_000);
         let latest: Vec<_> = charts.iter().map(|it| &it.lines[0].latest).collect();
-        assert_eq!(latest, ["7 B/s", "4 ms", "–"]);
+        assert_eq!(latest, ["≥ 7 B/s", "≥ 4 ms", "–"]);
         assert_eq!(charts[0].top, "20 B/s");
+    }
+
+    #[test]
+    fn the_lag_is_a_plain_number_only_if_each_broker_knows_its_own() {
+        let broker = |lag, lag_at_least| {
+            vec![Sample {
+                at_ms: 99_000,
+                lag,
+                lag_at_least,
+                ..Sample::default()
+            }]
+        };
+        for (other, expected) in [
+            (broker(Some(5.0), None), "5"),
+            (broker(None, Some(500.0)), "≥ 500"),
+            (broker(None, None), "≥ 0"),
+        ] {
+            let charts = charts(&[broker(Some(0.0), None), other], 100_000);
+            assert_eq!(charts[2].lines[0].latest, expected);
+        }
     }
 
     #[test]

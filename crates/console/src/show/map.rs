@@ -16,6 +16,8 @@ pub(crate) struct Map {
     /// Brokers without a rack are in the zone with the empty name.
     pub(crate) zones: BTreeMap<String, Vec<Row>>,
     pub(crate) caption: String,
+    /// Whether the roles may be out of date.
+    pub(crate) is_stale: bool,
 }
 
 #[derive(Debug)]
@@ -48,7 +50,11 @@ impl Map {
             let total = count(partitions.len());
             format!("The columns are {COLUMNS_MAX} of {total} partitions, the troubled ones first.")
         };
-        Self { zones, caption }
+        Self {
+            zones,
+            caption,
+            is_stale: false,
+        }
     }
 }
 

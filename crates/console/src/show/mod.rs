@@ -55,6 +55,12 @@ impl Link {
         }
     }
 
+    /// Whether the link leads to a form that deletes something.
+    pub(crate) fn destroys(&self) -> bool {
+        let path = self.url.split('?').next().unwrap_or_default();
+        path.ends_with("/delete") || path.ends_with("/purge")
+    }
+
     pub(crate) fn current_if(self, is_current: bool) -> Self {
         Self { is_current, ..self }
     }

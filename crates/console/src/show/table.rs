@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use odradek_admin_api::Figure;
+
 use super::{Link, Tone, text::trim, units};
 
 const UNBROKEN_BYTES_MAX: usize = 28;
@@ -75,6 +77,24 @@ impl Cell {
     /// The value, or a dash if it is unknown.
     pub(crate) fn optional(value: Option<impl Display>) -> Self {
         value.map_or_else(|| Self::text("–"), Self::text)
+    }
+
+    /// A count that may be incomplete.
+    pub(crate) fn figure(number: Figure) -> Self {
+        Self::text(number.shown(units::count))
+    }
+
+    /// A size that may be incomplete.
+    pub(crate) fn size(size: Figure) -> Self {
+        Self::text(size.shown(|it| units::bytes(it as f64)))
+    }
+
+    /// A good state becomes one that was good when it was last known.
+    pub(crate) fn mark_stale(&mut self) {
+        if self.tone == Some(Tone::Good) {
+            self.tone = Some(Tone::Neutral);
+            self.text.push_str(" (stale)");
+        }
     }
 
     pub(crate) fn count(number: Option<impl Display>) -> Self {

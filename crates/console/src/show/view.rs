@@ -92,6 +92,24 @@ impl View {
         }
     }
 
+    /// Puts the warning about the quorum first, and calls no state good any more.
+    pub(crate) fn mark_stale(&mut self, broker: i32) {
+        for block in &mut self.blocks {
+            match block {
+                Block::Facts(facts) => facts.iter_mut().for_each(|it| it.1.mark_stale()),
+                Block::Table(table) => table.rows.iter_mut().flatten().for_each(Cell::mark_stale),
+                Block::Map(map) => map.is_stale = true,
+                _ => {}
+            }
+        }
+        let title = format!("Broker {broker} reaches no metadata quorum");
+        let effect = "Leaders, ISRs and the states of brokers are stale, and may be out of date. \
+            No leader can be elected, and nothing can be changed.";
+        let advice = "Start a majority of the controllers, or repair the network to them.";
+        let warning = Finding::new(Tone::Bad, title).detail(effect).detail(advice);
+        self.blocks.insert(0, Block::Findings(vec![warning]));
+    }
+
     pub(crate) fn add(&mut self, block: Block) {
         if !matches!(&block, Block::Findings(findings) if findings.is_empty()) {
             self.blocks.push(block);

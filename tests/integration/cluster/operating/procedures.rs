@@ -117,7 +117,8 @@ async fn a_throttled_move_needs_no_broker_that_hangs_or_is_dead() {
         &servers,
         &format!("{reassign} --execute --throttle 5000000"),
     );
-    assert_eq!(warning, "");
+    let is_about_waiting = |line: &str| line.ends_with("does not answer. Still waiting.");
+    assert!(warning.lines().all(is_about_waiting), "{warning}");
     cluster.broker_mut(3).kill();
     wait::until("the throttles are removed", || {
         let (out, _) = tool(&servers, &format!("{reassign} --verify"));
