@@ -221,7 +221,8 @@ impl SimulatedBroker {
         )
         .await?;
         node.fetched_bytes_max = fetched_bytes_max.unwrap_or(node.fetched_bytes_max);
-        let (clients, controllers) = (Tasks::default(), Tasks::default());
+        let clients = Tasks::default();
+        let controllers = Tasks::default();
         let name = controller.map_or("", |listener| &listener.name);
         accept(&node.services, &controllers, name, ports.controllers);
         let address = |listener: &Listener| ListenerAddress {
@@ -279,7 +280,8 @@ impl SimulatedBroker {
     /// the whole range.
     pub fn batches(&self, topic: &str, partition: i32, offsets: Range<i64>) -> io::Result<Bytes> {
         let view = self.view(topic, partition).ok_or(io::ErrorKind::NotFound)?;
-        let (mut offset, mut bytes) = (offsets.start, BytesMut::new());
+        let mut offset = offsets.start;
+        let mut bytes = BytesMut::new();
         while offset < offsets.end {
             let request = ReadRequest {
                 offset,
@@ -347,7 +349,8 @@ impl SimulatedBroker {
         let images = normal.map(|entry| {
             let records =
                 records::decode_batch(&entry.payload).expect("committed entries are read");
-            let (index, epoch) = (entry.id.index, entry.id.epoch);
+            let index = entry.id.index;
+            let epoch = entry.id.epoch;
             let next = image.after_entry(EntryId { index, epoch }, records);
             image = Arc::new(next.expect("committed entries fit each other"));
             Arc::clone(&image)
@@ -416,16 +419,19 @@ fn accept(
     listener: &str,
     mut port: mpsc::Receiver<DuplexStream>,
 ) {
-    let (Tasks { tracker, stop }, listener) = (connections, Arc::from(listener));
+    let Tasks { tracker, stop } = connections;
+    let listener = Arc::from(listener);
     let network = network::Network::new(services, usize::MAX, None, stop.clone());
-    let (each, stop) = (tracker.clone(), stop.clone());
+    let each = tracker.clone();
+    let stop = stop.clone();
     tracker.spawn(async move {
         let mut id = 0;
         while let Some(Some(stream)) = stop.run_until_cancelled(port.recv()).await {
             id += 1;
             let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
             let info = ConnectionInfo::new(id, peer, Arc::clone(&listener), None, None);
-            let (network, stop) = (Arc::clone(&network), stop.clone());
+            let network = Arc::clone(&network);
+            let stop = stop.clone();
             // Requests to the metadata quorum may need random numbers.
             each.spawn(seeded(id, async move {
                 let serving = in_memory::serve(network, info, stream);

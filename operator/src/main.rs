@@ -121,10 +121,8 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
     config.read_timeout = Some(std::time::Duration::from_mins(5));
     let client = Client::try_from(config).context("reach the API server")?;
     let metrics = Metrics::default();
-    let (mut terminate, mut interrupt) = (
-        signal(SignalKind::terminate())?,
-        signal(SignalKind::interrupt())?,
-    );
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     // The handler outlasts the stream, so the signal of a log rotation is ignored.
     drop(signal(SignalKind::hangup())?);
     let stop = async {

@@ -280,16 +280,20 @@ where
 /// Sets the tagged fields that only we have to their defaults.
 fn clear_own_fields(value: &mut dyn Any) {
     if let Some(request) = value.downcast_mut::<CreateTopicsRequest>() {
-        (request.restore, request.mirror) = (None, None);
+        request.restore = None;
+        request.mirror = None;
     }
     if let Some(response) = value.downcast_mut::<CreateTopicsResponse>() {
-        (response.restore, response.mirror) = (None, None);
+        response.restore = None;
+        response.mirror = None;
     }
     if let Some(request) = value.downcast_mut::<DescribeClusterRequest>() {
-        (request.backup, request.mirrors) = (None, None);
+        request.backup = None;
+        request.mirrors = None;
     }
     if let Some(response) = value.downcast_mut::<DescribeClusterResponse>() {
-        (response.backup, response.mirrors) = (None, None);
+        response.backup = None;
+        response.mirrors = None;
     }
     if let Some(request) = value.downcast_mut::<WriteTxnMarkersRequest>() {
         for marker in &mut request.markers {
@@ -306,7 +310,8 @@ fn clear_own_fields(value: &mut dyn Any) {
         beat.times.clear();
     }
     if let Some(request) = value.downcast_mut::<BrokerRegistrationRequest>() {
-        (request.is_controller_only, request.is_stopping) = (false, false);
+        request.is_controller_only = false;
+        request.is_stopping = false;
     }
     if let Some(response) = value.downcast_mut::<BrokerRegistrationResponse>() {
         response.error_message.clear();
@@ -315,7 +320,8 @@ fn clear_own_fields(value: &mut dyn Any) {
         request.with_outages = false;
     }
     if let Some(response) = value.downcast_mut::<MetadataResponse>() {
-        (response.lacks_quorum, response.lacks_coordinators) = (false, false);
+        response.lacks_quorum = false;
+        response.lacks_coordinators = false;
     }
     if let Some(request) = value.downcast_mut::<DescribeLogDirsRequest>() {
         request.with_load = false;
@@ -324,8 +330,10 @@ fn clear_own_fields(value: &mut dyn Any) {
         for dir in &mut response.results {
             dir.reserved_bytes = 0;
             for it in dir.topics.iter_mut().flat_map(|it| &mut it.partitions) {
-                (it.measured_ms, it.is_leader) = (-1, false);
-                (it.produced_per_second, it.consumed_per_second) = (0, 0);
+                it.measured_ms = -1;
+                it.is_leader = false;
+                it.produced_per_second = 0;
+                it.consumed_per_second = 0;
             }
         }
     }
@@ -340,7 +348,8 @@ fn clear_own_fields(value: &mut dyn Any) {
         {
             partition.compacted = Compacted::default();
             partition.history_state = Bytes::new();
-            (partition.first_batch_epoch, partition.is_verified) = (-1, false);
+            partition.first_batch_epoch = -1;
+            partition.is_verified = false;
         }
     }
     if let Some(alter) = value.downcast_mut::<AlterPartitionRequest>() {
@@ -372,7 +381,8 @@ fn clear_own_share_fields(value: &mut dyn Any) {
         for it in partitions {
             it.given_up = -1;
             for batch in &mut it.state_batches {
-                (batch.due_ms, batch.failed_ms) = (-1, -1);
+                batch.due_ms = -1;
+                batch.failed_ms = -1;
             }
         }
     }
@@ -381,7 +391,8 @@ fn clear_own_share_fields(value: &mut dyn Any) {
         for it in partitions {
             it.given_up = -1;
             for batch in &mut it.state_batches {
-                (batch.due_ms, batch.failed_ms) = (-1, -1);
+                batch.due_ms = -1;
+                batch.failed_ms = -1;
             }
         }
     }

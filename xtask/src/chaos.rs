@@ -154,7 +154,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         brokers: 3,
         settings: &[],
     };
-    let (seed, begin) = (arguments.seed, Instant::now());
+    let seed = arguments.seed;
+    let begin = Instant::now();
     let told = match weed {
         Some(weed) if arguments.relay => run_with_relay(arguments, &load, &tools, site, &weed),
         Some(weed) => run_with_bucket(arguments, &load, &tools, site, &weed),
@@ -201,7 +202,8 @@ fn run_with_bucket(
     let mut bucket = Bucket::start(weed, site.folder, load, topic, arguments.seed)?;
     let settings = &bucket.settings();
     let site = Site { settings, ..site };
-    let (mut cluster, configs) = (site.start()?, bucket::TOPIC_CONFIGS);
+    let mut cluster = site.start()?;
+    let configs = bucket::TOPIC_CONFIGS;
     let mut witness = Witness::begin_with(load.to_owned(), &cluster, arguments.rate, configs)?;
     let before = |cluster: &mut Cluster| bucket.before_strike(cluster);
     let told = kill(arguments, load, tools, &mut cluster, &mut witness, before)?;
@@ -384,7 +386,8 @@ impl Nemesis {
     }
 
     fn cut(&mut self, cluster: &Cluster, victim: i32, fault: Fault) -> anyhow::Result<()> {
-        let (is_outward, is_both) = (self.random.bool(), fault == Fault::CutBothWays);
+        let is_outward = self.random.bool();
+        let is_both = fault == Fault::CutBothWays;
         for other in cluster.ids().into_iter().filter(|id| *id != victim) {
             if is_both || is_outward {
                 cluster.cut(victim, other)?;

@@ -65,7 +65,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let folder = workspace::target_folder("exactly-once")?;
     for program in programs {
-        let (name, kills) = (program.name(), arguments.kills);
+        let name = program.name();
+        let kills = arguments.kills;
         fs::remove_dir_all(&folder)?;
         let Progress {
             lines,

@@ -27,7 +27,8 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let folder = workspace::target_folder("full-disk")?;
-    let (image, mount) = (folder.join("disk.img"), folder.join("mount"));
+    let image = folder.join("disk.img");
+    let mount = folder.join("mount");
     if let Err(missing) = prepare(&image, &mount) {
         ensure!(!arguments.require, "{missing:#}");
         println!("skipped the test of a full disk: {missing:#}");

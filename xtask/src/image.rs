@@ -112,7 +112,8 @@ pub(crate) fn build(name: &str, debug: bool, broker: Option<&Path>) -> anyhow::R
     let second = packing::empty_folder(folder.join("shell"))?;
     shell::fill(&second, &shell_programs, &libraries)?;
 
-    let (standard, distroless) = (folder.join("odradek.tar"), folder.join("distroless.tar"));
+    let standard = folder.join("odradek.tar");
+    let distroless = folder.join("distroless.tar");
     let mut layout = Layout::new(folder.join("oci"), debug)?;
     layout.add_layer(&root)?;
     layout.pack(
@@ -151,7 +152,8 @@ pub(crate) fn of_java_program(source: &Path, name: &str) -> anyhow::Result<PathB
     const MODULES: &str = "java.base,java.management,java.security.sasl,jdk.unsupported";
     let folder = workspace::target_folder("java-image")?;
     let root = empty_root(&folder)?;
-    let (java, classes) = (root.join("java"), root.join("classes"));
+    let java = root.join("java");
+    let classes = root.join("classes");
     let mut jlink = Command::new("jlink");
     workspace::run(
         jlink
@@ -250,7 +252,8 @@ fn settle(root: &Path) -> anyhow::Result<()> {
 
 /// Packs the folder `root` in `folder` as an image for tests, and returns the archive.
 fn pack(folder: &Path, name: &str) -> anyhow::Result<PathBuf> {
-    let (root, archive) = (folder.join("root"), folder.join("odradek.tar"));
+    let root = folder.join("root");
+    let archive = folder.join("odradek.tar");
     settle(&root)?;
     let mut layout = Layout::new(folder.join("oci"), true)?;
     layout.add_layer(&root)?;

@@ -82,7 +82,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             Outcome::DidNotCompile => "DOES NOT COMPILE",
         };
         missed += usize::from(outcome != Outcome::Failed);
-        let (name, seconds) = (&mutant.name, begin.elapsed().as_secs());
+        let name = &mutant.name;
+        let seconds = begin.elapsed().as_secs();
         println!(
             "{verdict}: {name} by cargo {} ({seconds} s)",
             mutant.test.join(" ")

@@ -68,8 +68,8 @@ impl Step {
             Self::Train => {
                 let broker = instrumented.join(BROKER);
                 ensure!(broker.exists(), "run `cargo xtask pgo instrument` first");
-                let (mut merge, counts) =
-                    (Command::new(profdata()?), packing::empty_folder(counts)?);
+                let mut merge = Command::new(profdata()?);
+                let counts = packing::empty_folder(counts)?;
                 bench::train(broker)?;
                 workspace::run(merge.args(["merge", "-o"]).arg(&profile).arg(counts))?;
                 Ok(profile)
@@ -85,7 +85,8 @@ impl Step {
 
 /// Builds the broker into the folder `out`, with one more flag for our own crates.
 fn build(folder: &Path, flag: &str, out: PathBuf) -> anyhow::Result<PathBuf> {
-    let (source, target) = (folder.join("source"), folder.join("build"));
+    let source = folder.join("source");
+    let target = folder.join("build");
     let program = packing::empty_folder(out)?.join(BROKER);
     workspace::copy_to(&source)?;
     let cargo = || workspace::cargo(&source, &target);

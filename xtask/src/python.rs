@@ -11,7 +11,8 @@ use crate::workspace;
 /// Installs its `requirements.txt`, lints its scripts, and returns the Python to run them with.
 pub(crate) fn prepare(name: &str, folder: &Path) -> anyhow::Result<PathBuf> {
     let venv = workspace::target_folder(name)?;
-    let (wanted, installed) = (folder.join("requirements.txt"), venv.join("installed.txt"));
+    let wanted = folder.join("requirements.txt");
+    let installed = venv.join("installed.txt");
     if fs::read(&installed).ok() != Some(fs::read(&wanted)?) {
         workspace::run(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
         let install = [

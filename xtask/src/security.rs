@@ -55,7 +55,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.only == Some(Part::Guide) {
         return Ok(());
     }
-    let (peer, port) = (Peer::fetch()?, arguments.port);
+    let peer = Peer::fetch()?;
+    let port = arguments.port;
     let folder = workspace::target_folder("security")?;
     let setup = Setup::new(&folder, port)?;
     let tools = [
@@ -81,7 +82,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             &our_settings,
         )?,
     ];
-    let (mut matrices, mut failures) = (Vec::new(), 0);
+    let mut matrices = Vec::new();
+    let mut failures = 0;
     let is_ours_alone = arguments.only == Some(Part::Audit);
     for broker in brokers.into_iter().skip(is_ours_alone.into()) {
         let name = broker.name();

@@ -86,7 +86,8 @@ mod tests {
         let folder = tempfile::tempdir()?;
         let calls = SlowCalls::build(folder.path(), 200)?;
         let duration_ms = |words: &[&str]| {
-            let (begin, mut command) = (Instant::now(), Command::new("env"));
+            let begin = Instant::now();
+            let mut command = Command::new("env");
             command.current_dir(&folder).args(calls.wrapper());
             workspace::output(command.args(words)).map(|_| begin.elapsed().as_millis())
         };

@@ -129,7 +129,8 @@ impl Witness {
 
     fn findings(self) -> anyhow::Result<Findings> {
         let findings: Findings = self.clients.finish()?;
-        let (acknowledged, anomalies) = (findings.acknowledged, &findings.anomalies);
+        let acknowledged = findings.acknowledged;
+        let anomalies = &findings.anomalies;
         println!("{acknowledged} records were acknowledged: {anomalies:?}");
         Ok(findings)
     }

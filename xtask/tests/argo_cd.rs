@@ -17,8 +17,10 @@ fn scripts() -> Vec<String> {
     let definitions = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../crds")).unwrap();
     let script = |file: fs::DirEntry| {
         let spec = &read_yaml(file.path())["spec"];
-        let (group, kind) = (spec["group"].as_str(), spec["names"]["kind"].as_str());
-        let (group, kind) = (group.unwrap(), kind.unwrap());
+        let group = spec["group"].as_str();
+        let kind = spec["names"]["kind"].as_str();
+        let group = group.unwrap();
+        let kind = kind.unwrap();
         let key = format!("resource.customizations.health.{group}_{kind}");
         let script = patch["data"][key].as_str();
         script.expect("each kind has a health check").to_owned()

@@ -134,7 +134,8 @@ fn dashboard() -> Value {
 fn the_alerts_use_only_metrics_and_labels_that_exist() {
     let alerts: Value = serde_yaml::from_str(&read("charts/odradek-operator/alerts.yaml")).unwrap();
     let rules = items(&alerts["groups"]).flat_map(|group| items(&group["rules"]));
-    let (series, rules): (_, Vec<_>) = (Series::read(), rules.collect());
+    let series = Series::read();
+    let rules: Vec<_> = rules.collect();
     assert!(!rules.is_empty());
     for rule in rules {
         let shown = find_all(r"\$labels\.(\w+)", &rule["annotations"].to_string());
@@ -145,7 +146,8 @@ fn the_alerts_use_only_metrics_and_labels_that_exist() {
 
 #[test]
 fn each_panel_shows_metrics_and_labels_that_exist_for_the_chosen_cluster() {
-    let (series, dashboard) = (Series::read(), dashboard());
+    let series = Series::read();
+    let dashboard = dashboard();
     let panels: Vec<_> = items(&dashboard["panels"]).collect();
     assert!(!panels.is_empty());
     for panel in panels.into_iter().filter(|it| it["type"] != "row") {
@@ -161,7 +163,8 @@ fn each_panel_shows_metrics_and_labels_that_exist_for_the_chosen_cluster() {
 
 #[test]
 fn the_variables_of_the_dashboard_come_from_labels_that_exist() {
-    let (series, dashboard) = (Series::read(), dashboard());
+    let series = Series::read();
+    let dashboard = dashboard();
     let variables = items(&dashboard["templating"]["list"]).filter(|it| it["type"] == "query");
     let mut names = Vec::new();
     for variable in variables {

@@ -190,10 +190,8 @@ fn route(services: &Arc<Services>, connection: &Arc<ConnectionInfo>, request: &R
             || key.key().is_some_and(forward::may_outlast_controller))
     {
         let ctx = context(services, connection, request);
-        let (asked, request) = (
-            configs::own_listeners::alterations(&ctx, request)?,
-            converted::for_controller(request)?,
-        );
+        let asked = configs::own_listeners::alterations(&ctx, request)?;
+        let request = converted::for_controller(request)?;
         return Ok(Box::pin(async move {
             for alteration in &asked {
                 if configs::alter_configs::check_listeners(&ctx, alteration)

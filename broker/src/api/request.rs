@@ -91,7 +91,8 @@ impl Request {
             topic_ids: Vec::new(),
             check: Check::Enforce,
         };
-        let (key, version) = (request.header.api_key, request.header.api_version);
+        let key = request.header.api_key;
+        let version = request.header.api_version;
         if key != Api::Key(ApiKey::ApiVersions) && !api_versions::is_served(key, version) {
             return Err(request.version_not_served());
         }
@@ -187,7 +188,8 @@ impl Request {
 
     /// Decodes the body. Trailing bytes are ignored, as in Kafka.
     pub(super) fn decode_body<R: Wire>(&self) -> Result<R, CloseConnection> {
-        let (key, version) = (self.header.api_key, self.header.api_version);
+        let key = self.header.api_key;
+        let version = self.header.api_version;
         let body = self.frame.slice(self.body_at..);
         let decoder = Decoder::new(&body);
         Wire::decode(

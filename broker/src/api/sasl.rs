@@ -113,10 +113,8 @@ pub(super) async fn authenticate(
         let message = "SaslAuthenticate request received after successful authentication";
         return refused(ErrorCode::IllegalSaslState, message.to_owned());
     };
-    let (mechanism, user) = (
-        exchange.mechanism(),
-        exchange.claimed_user(&request.auth_bytes),
-    );
+    let mechanism = exchange.mechanism();
+    let user = exchange.claimed_user(&request.auth_bytes);
     let is_reported = exchange.refused_token().is_some();
     match advance(ctx, session, exchange, &request.auth_bytes).await {
         Ok((reply, lifetime)) => SaslAuthenticateResponse {
@@ -156,7 +154,9 @@ async fn advance(
     exchange: Exchange,
     message: &[u8],
 ) -> Result<(Vec<u8>, Option<Duration>), Failure> {
-    let (services, rules, mechanism) = (&ctx.services, session.rules(), exchange.mechanism());
+    let services = &ctx.services;
+    let rules = session.rules();
+    let mechanism = exchange.mechanism();
     if !rules.config.mechanisms.contains(&mechanism) {
         return Err(Failure::Disabled);
     }
@@ -165,7 +165,8 @@ async fn advance(
     {
         keys.wait_for_key_of(login.token.reveal()).await;
     }
-    let (image, now_ms) = (services.metadata.image(), services.clock.wall_ms());
+    let image = services.metadata.image();
+    let now_ms = services.clock.wall_ms();
     let nonce = services.random.uuid().simple().to_string();
     let users = Users {
         ctx,
@@ -211,7 +212,8 @@ async fn advance(
 }
 
 fn report(ctx: &RequestContext, mechanism: &'static str, user: Option<&str>, reason: &str) {
-    let (services, connection) = (&ctx.services, &ctx.connection);
+    let services = &ctx.services;
+    let connection = &ctx.connection;
     let mut actor = ctx.actor();
     if let Some(user) = user {
         actor.principal = format!("User:{user}").into();

@@ -144,7 +144,8 @@ where
     };
     let may_refuse = matches!(excess, Excess::RefuseFrom(version) if version <= ctx.api_version);
     let image = ctx.services.metadata.image();
-    let (mut admitted, mut costs) = (Vec::new(), Vec::new());
+    let mut admitted = Vec::new();
+    let mut costs = Vec::new();
     for topic in topics {
         let cost = topic.partitions(&image, ctx.services.config.topics.partitions) as f64;
         if may_refuse && 0.0 < cost && meter.is_exceeded(ControllerMutation) {

@@ -160,12 +160,11 @@ async fn a_dropped_change_has_an_unknown_outcome_and_a_name_stays_one_string() {
 
 #[test]
 fn a_connection_counts_its_accesses_and_begins_again_in_the_next_interval() {
-    let (accesses, event) = (
-        Accesses::default(),
-        Event::new(Kind::Access, actor("a"), "Fetch"),
-    );
+    let accesses = Accesses::default();
+    let event = Event::new(Kind::Access, actor("a"), "Fetch");
     for _ in 0..2 {
-        let (mut merger, mut calls) = (Merger::default(), 0);
+        let mut merger = Merger::default();
+        let mut calls = 0;
         for _ in 0..10 {
             accesses.note("orders", || {
                 calls += 1;
@@ -261,7 +260,8 @@ async fn changes_that_keep_failing_are_counted_in_few_lines_and_a_success_has_it
 
 #[test]
 fn many_groups_and_many_addresses_leave_room_for_the_denials_of_others() {
-    let (mut merger, mut written) = (Merger::default(), Vec::new());
+    let mut merger = Merger::default();
+    let mut written = Vec::new();
     let mut refuse = |event: Event| {
         merger.add(event, |it| {
             written.push(it);

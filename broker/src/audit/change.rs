@@ -76,7 +76,8 @@ impl AuditLog {
 
     /// Writes the attempts. After an error the changes must not be made, and have their outcome.
     pub(crate) async fn attempt(&self, mut changes: Vec<&mut Change>) -> Result<(), NotAudited> {
-        let (mut awaited, began) = (Vec::new(), Instant::now());
+        let mut awaited = Vec::new();
+        let began = Instant::now();
         let is_large = BATCH_EVENTS_MAX < changes.len();
         for change in &mut changes {
             let Some(shared) = &change.log.0 else {
@@ -129,7 +130,8 @@ impl AuditLog {
 
 impl Change {
     pub(crate) fn end(&mut self, outcome: Outcome, detail: Option<&str>) {
-        (self.event.outcome, self.event.detail) = (outcome, detail.map(Into::into));
+        self.event.outcome = outcome;
+        self.event.detail = detail.map(Into::into);
         if outcome == Outcome::Denied {
             self.event.acl = None;
         }

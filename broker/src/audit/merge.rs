@@ -102,7 +102,8 @@ impl Merger {
             .into_values()
             .filter_map(move |(mut event, repeats)| {
                 let count = repeats.close();
-                (event.repeats, event.time_ms) = (Some((count, event.time_ms)), now_ms);
+                event.repeats = Some((count, event.time_ms));
+                event.time_ms = now_ms;
                 (0 < count).then_some(event)
             })
     }
@@ -147,7 +148,8 @@ impl Merger {
         if let Some((_, name)) = &mut event.resource {
             *name = MANY.into();
         }
-        (event.acl, event.detail) = (None, Some("too many different refusals".into()));
+        event.acl = None;
+        event.detail = Some("too many different refusals".into());
     }
 }
 

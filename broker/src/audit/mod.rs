@@ -74,7 +74,8 @@ impl AuditService {
         machine: &Machine,
         registry: &mut Registry,
     ) -> io::Result<Self> {
-        let (queue, (end, ended)) = (Queue::new(registry), mpsc::sync_channel(1));
+        let queue = Queue::new(registry);
+        let (end, ended) = mpsc::sync_channel(1);
         let start = Start::after_last_in(&config.storage.directory);
         let Some(audit) = &config.audit else {
             return Ok(Self {

@@ -80,7 +80,8 @@ impl Queue {
 
     /// Returns whether there was room.
     pub(super) fn push(&self, entry: Entry) -> bool {
-        let (kind, bytes) = (entry.0.kind, entry.0.bytes());
+        let kind = entry.0.kind;
+        let bytes = entry.0.bytes();
         let bytes_max = match kind {
             Kind::Change | Kind::Lifecycle => BYTES_MAX,
             Kind::Login | Kind::Denial | Kind::Access => SHARED_BYTES_MAX,

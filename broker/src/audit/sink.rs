@@ -33,7 +33,8 @@ impl Sink {
                 .metadata()
                 .and_then(|open| Ok((id(open), id(fs::metadata(path)?))));
             if !ids.is_ok_and(|(open, named)| open == named) {
-                (self.file, *done) = (None, 0);
+                self.file = None;
+                *done = 0;
             }
         }
         if *done == 0 {

@@ -50,8 +50,10 @@ impl Writer {
     /// Writes until the queue is closed. Fails if events are left then.
     pub(super) fn run(mut self) -> io::Result<()> {
         let shared = Arc::clone(&self.shared);
-        let (queue, interval) = (&shared.queue, shared.config.merge_interval);
-        let (mut merge_at, mut announce_at) = (Instant::now() + interval, Instant::now());
+        let queue = &shared.queue;
+        let interval = shared.config.merge_interval;
+        let mut merge_at = Instant::now() + interval;
+        let mut announce_at = Instant::now();
         loop {
             let deadline = if queue.has_gap() {
                 merge_at.min(announce_at)
@@ -127,7 +129,8 @@ impl Writer {
 
     fn write(&mut self, event: &Event) -> io::Result<()> {
         self.sequence += 1;
-        let (line, mut done) = (ocsf::line(event, self.origin, self.sequence), 0);
+        let line = ocsf::line(event, self.origin, self.sequence);
+        let mut done = 0;
         while let Err(error) = self.sink.write(line.as_bytes(), &mut done) {
             if error.kind() == io::ErrorKind::WouldBlock {
                 sleep(Duration::from_millis(5));

@@ -70,7 +70,8 @@ impl<T: Send + Sync + 'static> Renewed<T> {
     ) {
         let mut looks = tokio::time::interval(LOOK_INTERVAL);
         while stop.run_until_cancelled(looks.tick()).await.is_some() {
-            let (this, what) = (Arc::clone(self), what.to_owned());
+            let this = Arc::clone(self);
+            let what = what.to_owned();
             match disk.run(move || this.renew(&what)).await {
                 Ok(true) => renewed(&self.now()),
                 Ok(false) => {}

@@ -63,7 +63,8 @@ impl Newcomers {
         }
         waiting.arrived += 1;
         waiting.count += 1;
-        let (number, evicted) = (waiting.arrived, CancellationToken::new());
+        let number = waiting.arrived;
+        let evicted = CancellationToken::new();
         let of_address = waiting.by_address.entry(address).or_default();
         of_address.insert(number, evicted.clone());
         Place {

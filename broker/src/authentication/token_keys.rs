@@ -96,7 +96,8 @@ impl TokenKeys {
     pub(crate) async fn follow(&self, disk: &DiskPool, count: &Gauge) {
         let show = || count.set(self.keys.borrow().count() as i64);
         show();
-        let (url, mut has_failed) = (&self.config.keys, false);
+        let url = &self.config.keys;
+        let mut has_failed = false;
         loop {
             let fetched = self.fetch(disk).await;
             match &fetched {

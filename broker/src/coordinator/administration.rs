@@ -92,7 +92,8 @@ fn delete(shard: &Arc<Shard>, id: &str) -> Result<Appending, GroupError> {
     let mut records = offsets.tombstones(id).map_err(StateLogError::from)?;
     records.push(group_record(id, None).map_err(StateLogError::from)?);
     let doomed: Vec<_> = offsets.known().collect();
-    let (deleting, id) = (Arc::clone(shard), Arc::clone(group.id()));
+    let deleting = Arc::clone(shard);
+    let id = Arc::clone(group.id());
     Ok(shard.log().append_then(records, move |appended| {
         if appended.is_ok() {
             deleting.forget(&id, &doomed);

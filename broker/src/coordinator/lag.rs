@@ -75,7 +75,8 @@ impl Coordinator {
     /// The lag of all groups that this broker coordinates.
     pub(crate) fn lags(&self) -> Lags {
         let mut lags = Lags::default();
-        let (shards, image) = (self.shards(), self.metadata.image());
+        let shards = self.shards();
+        let image = self.metadata.image();
         for with_members in [true, false] {
             for shard in &shards {
                 let Ok(state) = shard.active() else {

@@ -71,13 +71,15 @@ struct Waiting<S> {
 /// Loads the shards, in their order, and opens each to requests when it is complete. Ends when
 /// every shard is loaded or given up.
 pub(super) async fn load<S: Load>(shards: Vec<Arc<S>>, pool: Arc<DiskPool>, chunk_bytes: u32) {
-    let (due, pause) = (Instant::now(), Duration::ZERO);
+    let due = Instant::now();
+    let pause = Duration::ZERO;
     let waiting = shards
         .into_iter()
         .map(|shard| Waiting { shard, due, pause });
     let mut waiting: Vec<_> = waiting.collect();
     loop {
-        let (began, mut report) = (Instant::now(), Report::default());
+        let began = Instant::now();
+        let mut report = Report::default();
         waiting.retain(|it| !it.shard.is_gone());
         let is_due = |it: &mut Waiting<S>| {
             it.due <= began && !it.shard.log().is_unconfirmed() && it.shard.may_begin()
@@ -112,7 +114,8 @@ impl<S: Load> Waiting<S> {
         let is_first = self.pause.is_zero();
         self.pause = (2 * self.pause).clamp(PAUSE_MIN, PAUSE_MAX);
         self.due = Instant::now() + self.pause;
-        let (partition, chain) = (self.shard.partition(), ErrorChain(error));
+        let partition = self.shard.partition();
+        let chain = ErrorChain(error);
         match error {
             _ if !is_first => {}
             // The partition has logged the cause.

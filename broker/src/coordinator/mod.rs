@@ -187,7 +187,8 @@ impl Coordinator {
     }
 
     fn state_log(&self, partition: i32, epoch: LeaderEpoch) -> StateLog {
-        let (replicas, clock) = (Arc::clone(&self.replicas), self.clock.clone());
+        let replicas = Arc::clone(&self.replicas);
+        let clock = self.clock.clone();
         let topic = offsets_log(&self.config.offsets);
         StateLog::new(replicas, clock, topic, partition, epoch)
     }

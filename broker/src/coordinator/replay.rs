@@ -186,7 +186,8 @@ mod tests {
         let staged = BatchBuilder::new().producer(1, 0, 0).transactional();
         let staged = staged.record(1, Some(b"a"), None);
         let plain = BatchBuilder::new().record(1, Some(b"b"), None);
-        let (mut keys, mut found) = (Keys::default(), Replayed::default());
+        let mut keys = Keys::default();
+        let mut found = Replayed::default();
         for batch in [staged, marker, plain] {
             give(&batch.build(), &mut keys, &mut found).unwrap();
         }

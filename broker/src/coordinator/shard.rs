@@ -180,7 +180,8 @@ impl Shard {
         };
         let mut effects = Effects::new();
         let outcome = event(group, self.now(), &mut effects);
-        let (id, is_blank) = (Arc::clone(group.id()), group.is_blank());
+        let id = Arc::clone(group.id());
+        let is_blank = group.is_blank();
         if is_blank && offsets.is_empty() {
             state.groups.remove(&id);
         }
@@ -222,7 +223,8 @@ impl Shard {
             Ok(record) => record,
             Err(error) => return self.stored(state, group, storing, Err(error.into())),
         };
-        let (shard, id) = (Arc::clone(self), Arc::clone(group));
+        let shard = Arc::clone(self);
+        let id = Arc::clone(group);
         let appended = self.log.append_then(vec![record], move |appended| {
             let outcome = appended.as_ref().map(|_| ()).map_err(Clone::clone);
             shard.stored(&mut shard.state(), &id, storing, outcome);

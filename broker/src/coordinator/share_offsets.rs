@@ -167,7 +167,9 @@ impl ShareOffsets<'_> {
         change: Change,
     ) -> impl Future<Output = Result<(Claimed, Outcomes), GroupError>> + use<> {
         let barrier = shard.barrier(state, group);
-        let (shard, states, group) = (Arc::clone(shard), Arc::clone(self.states), group.to_owned());
+        let shard = Arc::clone(shard);
+        let states = Arc::clone(self.states);
+        let group = group.to_owned();
         let steps = async move {
             barrier.passed().await?;
             let outcomes = change.apply(&states, &group, &claimed).await;

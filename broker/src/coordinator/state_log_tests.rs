@@ -239,7 +239,11 @@ async fn a_log_ends_with_its_leader_epoch_even_if_this_broker_leads_again() {
 #[tokio::test]
 async fn the_only_replica_gives_every_record_that_can_be_read() {
     odradek_logged_errors::allow("no replica has them");
-    let (base_offset, length, leader_epoch, magic, key) = (7, 10, 15, 16, 66);
+    let base_offset = 7;
+    let length = 10;
+    let leader_epoch = 15;
+    let magic = 16;
+    let key = 66;
     for (byte, expected) in [
         (base_offset, "abc"),
         (leader_epoch, "abc"),

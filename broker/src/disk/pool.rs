@@ -169,7 +169,8 @@ impl DiskPool {
         if let Some(fetcher) = slot {
             return Ok(fetcher.clone());
         }
-        let (name, stop) = (format!("fetcher-{number}"), self.closed.clone());
+        let name = format!("fetcher-{number}");
+        let stop = self.closed.clone();
         let (fetcher, thread) = FetcherThread::start(name, self.source.clone(), stop)?;
         self.threads.lock().extend(thread);
         Ok(slot.insert(fetcher).clone())
@@ -468,7 +469,8 @@ mod tests {
         let blocked = Arc::new(Mutex::new(blocked));
         let mut readers = Vec::new();
         for _ in 0..4 {
-            let (pool, blocked) = (Arc::clone(&pool), Arc::clone(&blocked));
+            let pool = Arc::clone(&pool);
+            let blocked = Arc::clone(&blocked);
             readers.push(tokio::spawn(async move {
                 pool.run(move || blocked.lock().recv().is_err()).await
             }));

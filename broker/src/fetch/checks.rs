@@ -35,7 +35,8 @@ pub(super) fn admit(
     nearest: &Nearest,
     reading: &mut Reading,
 ) -> Result<Option<Admitted>, ErrorCode> {
-    let (epoch, offset) = (partition.leader_epoch(), wanted.fetch_offset);
+    let epoch = partition.leader_epoch();
+    let offset = wanted.fetch_offset;
     if let Some(code) = stale_epoch(partition, wanted.current_leader_epoch) {
         return Err(code);
     }
@@ -111,7 +112,8 @@ fn count(
     follower: FollowerIdentity,
     wanted: &Wanted,
 ) -> Result<bool, ErrorCode> {
-    let (view, log) = (partition.view(), wanted.follower_log());
+    let view = partition.view();
+    let log = wanted.follower_log();
     let is_outside = log.end < view.local_start().0 || view.log_end_offset() < log.end;
     // An empty log after a history has an epoch, which was compared.
     if is_outside

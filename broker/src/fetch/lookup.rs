@@ -166,7 +166,8 @@ impl<'a> Lookup<'a> {
             }
             match partition.read_history(&request) {
                 Cold::Batches(slice, aborted) => {
-                    (reading.slice, reading.aborted) = (Some(slice), aborted);
+                    reading.slice = Some(slice);
+                    reading.aborted = aborted;
                 }
                 Cold::Empty => reading.starved = request.offset < request.upper_offset,
                 Cold::Pending => reading.is_pending = true,
@@ -239,7 +240,9 @@ impl<'a> Lookup<'a> {
             return Some(Err(ErrorCode::NotLeaderOrFollower));
         }
         if self.is_cold(offset) {
-            (reading.slice, reading.aborted, reading.starved) = (None, Vec::new(), false);
+            reading.slice = None;
+            reading.aborted = Vec::new();
+            reading.starved = false;
             return None;
         }
         Some(found)
@@ -253,7 +256,9 @@ impl<'a> Lookup<'a> {
         request: &ReadRequest,
         reading: &mut Reading,
     ) -> Result<(), ErrorCode> {
-        let (partition, view, offset) = (self.partition, self.partition.view(), request.offset);
+        let partition = self.partition;
+        let view = self.partition.view();
+        let offset = request.offset;
         let slice = match located {
             Located::Slice(slice) => slice,
             Located::Empty => {
@@ -396,10 +401,8 @@ async fn locate(
     if !matches!(located, Located::NeedsDisk) {
         return Ok(located);
     }
-    let (view, is_follower) = (
-        partition.view().clone(),
-        matches!(reader, Reader::Follower(_)),
-    );
+    let view = partition.view().clone();
+    let is_follower = matches!(reader, Reader::Follower(_));
     let job = pool.read(is_follower, move || view.locate_on_disk(&request));
     match job.await {
         Ok(Ok(located)) => Ok(located),

@@ -85,7 +85,8 @@ impl<'a> Pass<'a> {
                 if let Err(code) = may_read(&candidate.key.topic) {
                     candidate.partition = Err(code);
                 }
-                let (room, limits) = (self.room_for(token), &self.limits);
+                let room = self.room_for(token);
+                let limits = &self.limits;
                 let reading =
                     match lookup::read(&candidate, limits.reader, limits.nearest, room, pool) {
                         Read::Done(reading) => reading,

@@ -421,7 +421,8 @@ mod tests {
                 .open(SessionId(0), INITIAL_EPOCH, true, None, 0)
                 .unwrap()
         };
-        let (first, second) = (open(), open());
+        let first = open();
+        let second = open();
         assert!(cache.keep(&first, PARTITIONS_MAX - 10));
         assert!(cache.keep(&second, 10));
         assert!(!cache.keep(&second, 11));

@@ -208,7 +208,8 @@ mod tests {
     #[test]
     fn offsets_are_told_again_in_another_leader_epoch() {
         let mut subscription = Subscription::new(Arc::default());
-        let (topic, index) = (TopicKey::Id(Uuid::nil()), 0);
+        let topic = TopicKey::Id(Uuid::nil());
+        let index = 0;
         let key = PartitionKey { topic, index };
         let told = Some(Told {
             high_watermark: 5,

@@ -56,7 +56,8 @@ pub(super) async fn verify_gaps(
     if !may_have_gaps(partition, offset, slice) {
         return Ok(false);
     }
-    let (view, end) = (partition.view().clone(), slice.end_offset);
+    let view = partition.view().clone();
+    let end = slice.end_offset;
     let offsets = offset.min(slice.first_offset)..end.unwrap_or(i64::MAX);
     match pool.submit(move || view.verify(&offsets)).await {
         Ok(Ok(())) => Ok(true),

@@ -131,8 +131,10 @@ pub(crate) async fn watch(metadata: MetadataHandle, session_timeout: Duration) {
     loop {
         sleep(PAUSE).await;
         // A node is a member before it registers, so the members must not be older than the image.
-        let (image, status) = (metadata.image(), quorum.view().status());
-        let (now, before) = (Instant::now(), std::mem::take(&mut heard));
+        let image = metadata.image();
+        let status = quorum.view().status();
+        let now = Instant::now();
+        let before = std::mem::take(&mut heard);
         let Some(epoch) = status.active_epoch else {
             continue;
         };
@@ -166,7 +168,8 @@ pub(crate) async fn watch(metadata: MetadataHandle, session_timeout: Duration) {
 }
 
 async fn commit(metadata: &MetadataHandle, image: &MetadataImage, change: ControllerRecord) {
-    let (id, is_removed) = (change.node_id, change.is_removed);
+    let id = change.node_id;
+    let is_removed = change.is_removed;
     let cluster_id = image.cluster_id.as_deref().unwrap_or_default();
     match metadata.register_controller(cluster_id, change).await {
         Ok(()) if is_removed => tracing::info!("controller {id} has left the metadata quorum"),

@@ -157,7 +157,8 @@ impl Heartbeats {
     /// Resolves when another process has registered with the id of this broker. Call it after this
     /// process has registered. May be cancelled.
     pub(crate) async fn displaced(&self) {
-        let (mut images, mut rejection) = (self.metadata.watch(), self.rejection.subscribe());
+        let mut images = self.metadata.watch();
+        let mut rejection = self.rejection.subscribe();
         let has_other = |image: &Arc<MetadataImage>| {
             let known = image.brokers.get(&self.me.node_id);
             known.is_some_and(|it| it.incarnation_id != self.me.incarnation_id)

@@ -117,7 +117,8 @@ impl Isolation {
         listener: &str,
     ) {
         self.alive.lock().clear();
-        let (mut probes, mut asked) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut probes = FuturesUnordered::new();
+        let mut asked = BTreeSet::new();
         let mut looks = interval(self.session_timeout / 6);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -182,11 +183,9 @@ impl Isolation {
     /// fenced, and resigns if another controller may hear them.
     pub(super) async fn excuse(&self, overdue: &BTreeSet<BrokerId>) -> BTreeSet<BrokerId> {
         let mut unheard = &*self.alive.lock() & overdue;
-        let (voters, image, me) = (
-            self.voters(),
-            self.metadata.image(),
-            self.metadata.quorum().me(),
-        );
+        let voters = self.voters();
+        let image = self.metadata.image();
+        let me = self.metadata.quorum().me();
         let active = || {
             image
                 .brokers

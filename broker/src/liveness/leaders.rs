@@ -61,7 +61,8 @@ impl Leaders {
 
     /// Updates the probation, and returns the current reports.
     fn review(&self) -> Unreachable {
-        let (image, mut unreachable) = (self.metadata.image(), Unreachable::new());
+        let image = self.metadata.image();
+        let mut unreachable = Unreachable::new();
         let mut reports = self.reports.lock();
         reports.retain(|id, (_, at)| {
             image.is_active(*id) && at.elapsed() < self.config.session_timeout

@@ -302,7 +302,8 @@ impl Observer {
 
     /// Whether the process that last registered with the id of `newcomer` may be alive.
     async fn may_predecessor_live(&self, newcomer: &Registration) -> bool {
-        let (image, id) = (self.metadata.image(), BrokerId(newcomer.broker.broker_id));
+        let image = self.metadata.image();
+        let id = BrokerId(newcomer.broker.broker_id);
         let Some(registered) = image.brokers.get(&id) else {
             return false;
         };
@@ -491,7 +492,8 @@ impl Observer {
         let mut probes = JoinSet::new();
         mem::take(&mut *self.life_lines.lost.lock());
         let image = self.metadata.image();
-        let (timeout, now) = (self.config.session_timeout, Instant::now());
+        let timeout = self.config.session_timeout;
+        let now = Instant::now();
         let mut sessions = Sessions::new(timeout, LOOK_INTERVAL, epoch, now);
         for broker in image.brokers.values().filter(|broker| !broker.fenced) {
             sessions.expect(broker.id, broker.broker_epoch);

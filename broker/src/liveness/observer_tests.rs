@@ -55,7 +55,8 @@ impl Controller {
             pinned_leaders_interval: Duration::from_secs(10),
         };
         let observer = Observer::new(dialler(me), LISTENER.to_owned(), handle.clone(), config);
-        let (observer, stop) = (Arc::new(observer), CancellationToken::new());
+        let observer = Arc::new(observer);
+        let stop = CancellationToken::new();
         tokio::spawn(Arc::clone(&observer).run(stop.clone()));
         Self {
             metadata,

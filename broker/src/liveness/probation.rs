@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn each_failure_doubles_the_probation_until_the_broker_has_been_stable() {
-        let (mut probation, mut now) = (Probation::default(), Instant::now());
+        let mut probation = Probation::default();
+        let mut now = Instant::now();
         let mut seconds_after = |health, served| {
             now += served;
             for health in [health, Health::Serving { broker_epoch: 1 }] {

@@ -85,7 +85,8 @@ impl Reachability {
     }
 
     pub(super) fn report(&self) -> Report {
-        let (image, failures) = (self.metadata.image(), self.failures.lock());
+        let image = self.metadata.image();
+        let failures = self.failures.lock();
         let lasting = failures.iter().filter(|((id, epoch), count)| {
             FAILURES_TO_REPORT <= **count
                 && image
@@ -112,7 +113,8 @@ impl Reachability {
     }
 
     async fn probe(&self, dialler: &Dialler, listener: &str) {
-        let (image, leaders) = (&self.metadata.image(), &self.replicas.lost_leaders);
+        let image = &self.metadata.image();
+        let leaders = &self.replicas.lost_leaders;
         let probes = leaders.lost().into_iter().map(|(id, _)| async move {
             let broker = image.brokers.get(&id).filter(|it| it.is_active())?;
             let address = directory::address_of(broker, listener)?;

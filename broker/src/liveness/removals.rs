@@ -47,11 +47,13 @@ pub(crate) async fn run(metadata: MetadataHandle, mut disks: Disks, stop: Cancel
                 || image.brokers_staying().next().is_some()
                 || !unregistered_members(&metadata, image).is_empty()
         };
-        let (mut epoch, mut epoch_seen) = (None, Instant::now());
+        let mut epoch = None;
+        let mut epoch_seen = Instant::now();
         while images.wait_for(is_any).await.is_ok() {
             let active = metadata.quorum().active_epoch();
             if active != epoch {
-                (epoch, epoch_seen) = (active, Instant::now());
+                epoch = active;
+                epoch_seen = Instant::now();
             }
             if let Some(quorum) = metadata.voter().filter(|_| metadata.is_active_controller()) {
                 step(&metadata, quorum, &mut disks, epoch_seen.elapsed()).await;

@@ -120,7 +120,8 @@ impl Staleness {
 
     /// Asks another broker in each turn.
     async fn ask(&self, turn: usize, dialler: &Dialler, listener: &str) -> Option<u64> {
-        let (image, me) = (self.metadata.image(), dialler.me.node_id);
+        let image = self.metadata.image();
+        let me = dialler.me.node_id;
         let others: Vec<_> = image.brokers.values().filter(|it| it.id != me).collect();
         let other = others[turn.checked_rem(others.len())?];
         let address = directory::address_of(other, listener)?;

@@ -89,7 +89,9 @@ impl Controller {
         let epoch = self.quorum.view().active_epoch();
         let mut image = MetadataImage::clone(&self.images.borrow());
         let voters = self.voters();
-        let (mut payloads, mut answers, mut short) = (Vec::new(), Vec::new(), Vec::new());
+        let mut payloads = Vec::new();
+        let mut answers = Vec::new();
+        let mut short = Vec::new();
         let mut unclean = Vec::new();
         for request in group {
             let (request, told) = request.with_told_leaders();
@@ -190,7 +192,8 @@ impl Controller {
                 | Request::DeleteAccessRules { .. }
                 | Request::AlterQuotas { .. }
         );
-        let (topics, rules) = (&self.internal_topics, self.rules);
+        let topics = &self.internal_topics;
+        let rules = self.rules;
         let mut decided = match request {
             Request::Tier(request) => decide_tier(image, request, topics, &self.random),
             Request::ChangeMirrors { changes, reply } => {

@@ -62,7 +62,8 @@ impl Noted {
     /// Writes the file durably. If the disk is full and the file is too short, the next start
     /// reports no previous epoch.
     fn write(self, dir: &LogDir) -> io::Result<()> {
-        let (disk, path) = (&**dir.disk(), dir.path().join(FILE_NAME));
+        let disk = &**dir.disk();
+        let path = dir.path().join(FILE_NAME);
         let text = format!("{:020}\n{}\n", self.epoch, self.incarnation_id.simple());
         let written = match write_file_atomically(disk, &path, text.as_bytes()) {
             Err(error) if is_no_space(&error) => replace(disk, &path, text.as_bytes()),
@@ -200,7 +201,8 @@ mod tests {
             drop(dir);
             let dir = open(&disk);
             let first = incarnation(&dir, &Random::System).unwrap();
-            let (path, topic_id) = (dir.path().join(folder), Uuid::from_u128(7));
+            let path = dir.path().join(folder);
+            let topic_id = Uuid::from_u128(7);
             disk.create_dir(&path).unwrap();
             PartitionMetadata { topic_id }.write(&disk, &path).unwrap();
             let offsets = [(partition.clone(), 3)].into();

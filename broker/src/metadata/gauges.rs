@@ -7,7 +7,8 @@ use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
 pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 11] {
-    let (is_active, image) = (metadata.is_active_controller(), metadata.image());
+    let is_active = metadata.is_active_controller();
+    let image = metadata.image();
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let offline = partitions.filter(|partition| partition.leader.is_none());
     let fenced = image.brokers.values().filter(|it| it.fenced).count();

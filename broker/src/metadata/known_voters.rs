@@ -40,7 +40,8 @@ pub(crate) struct KnownVoters {
 impl KnownVoters {
     /// Blocks. A file that cannot be read counts as missing.
     pub(crate) fn read(dir: &LogDir, configured: Vec<Address>) -> Self {
-        let (disk, path) = (Arc::clone(dir.disk()), dir.path().join(FILE_NAME));
+        let disk = Arc::clone(dir.disk());
+        let path = dir.path().join(FILE_NAME);
         let bytes = read_file(&*disk, &path).unwrap_or_default();
         let stored = parse(&bytes, &configured).unwrap_or_default();
         Self {
@@ -59,7 +60,8 @@ impl KnownVoters {
         {
             let voters = directory::voters(&status);
             let text = format!("{}{}\n", head(&self.configured), joined(&voters));
-            let (disk, path) = (Arc::clone(&self.disk), self.path.clone());
+            let disk = Arc::clone(&self.disk);
+            let path = self.path.clone();
             match pool
                 .run(move || write_file_atomically(&*disk, &path, text.as_bytes()))
                 .await

@@ -166,7 +166,8 @@ impl LogReader {
             let request = self.copy.request(WAIT_MS);
             let answer = peer.connection.call_within(&request, time_max).await?;
             self.copy.take(answer)?;
-            (self.pause, self.misses) = (PAUSE_MIN, 0);
+            self.pause = PAUSE_MIN;
+            self.misses = 0;
             if mem::take(&mut is_new) {
                 tracing::info!("reading the metadata from controller {}", peer.node_id);
             }

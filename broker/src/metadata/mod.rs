@@ -209,7 +209,8 @@ impl Metadata {
             InitialLevels::read(&*machine.disk, log_directory),
             machine.random.clone(),
         );
-        let (voter, stopped) = (quorum.clone(), stop.clone());
+        let voter = quorum.clone();
+        let stopped = stop.clone();
         let controlling = async move {
             if !voters.is_empty()
                 && let Err(error) = voter.bootstrap(voters).await
@@ -221,7 +222,8 @@ impl Metadata {
         let thread = machine.threads.start("controller", controlling);
         let thread = thread.map_err(StartError::Thread)?;
         let known = KnownQuorum::FromWithin(quorum.view().clone());
-        let (health, voter) = (quorum.health().clone(), quorum.clone());
+        let health = quorum.health().clone();
+        let voter = quorum.clone();
         let local = LocalController { voter, requests };
         Ok(Self {
             handle: MetadataHandle::new(dialler, images, known, health, Some(local)),
@@ -240,7 +242,8 @@ impl Metadata {
     ) -> Result<Self, StartError> {
         let (publisher, images) = Publisher::new();
         let (copy, status) = LogCopy::new(publisher);
-        let (health, stop) = (QuorumHealth::default(), CancellationToken::new());
+        let health = QuorumHealth::default();
+        let stop = CancellationToken::new();
         let reader = LogReader::new(dialler.clone(), controllers, copy, health.clone());
         let thread = machine.threads.start("metadata", reader.run(stop.clone()));
         let thread = thread.map_err(StartError::Thread)?;

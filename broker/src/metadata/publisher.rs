@@ -37,7 +37,8 @@ impl Publisher {
         payload: &Bytes,
     ) -> Result<(), StateMachineError> {
         let records = records::decode_batch(payload)?;
-        let (index, epoch) = (id.index, id.epoch);
+        let index = id.index;
+        let epoch = id.epoch;
         self.image = Arc::new(before.after_entry(EntryId { index, epoch }, records)?);
         self.images.send_replace(Arc::clone(&self.image));
         Ok(())

@@ -33,10 +33,8 @@ pub(super) struct Receiver {
 }
 
 pub(super) fn channel() -> (Sender, Receiver) {
-    let (urgent, ordinary) = (
-        mpsc::channel(QUEUE_REQUESTS_MAX),
-        mpsc::channel(QUEUE_REQUESTS_MAX),
-    );
+    let urgent = mpsc::channel(QUEUE_REQUESTS_MAX);
+    let ordinary = mpsc::channel(QUEUE_REQUESTS_MAX);
     let sender = Sender {
         urgent: urgent.0,
         ordinary: ordinary.0,
@@ -122,14 +120,16 @@ mod tests {
     async fn fencing_passes_a_full_queue_of_clients_without_starving_them() {
         let (sender, mut receiver) = channel();
         for _ in 0..QUEUE_REQUESTS_MAX {
-            let (topics, reply) = (Vec::new(), oneshot::channel().0);
+            let topics = Vec::new();
+            let reply = oneshot::channel().0;
             sender
                 .send(Request::DeleteTopics { topics, reply })
                 .await
                 .unwrap();
         }
         for round in 0..=URGENT_GROUPS_MAX {
-            let (brokers, reply) = (Vec::new(), oneshot::channel().0);
+            let brokers = Vec::new();
+            let reply = oneshot::channel().0;
             sender
                 .send(Request::Fence { brokers, reply })
                 .await

@@ -233,7 +233,8 @@ impl RemoteController {
         broker: BrokerId,
         keys: &[(&str, Option<&str>)],
     ) -> Result<(), Refusal> {
-        let (set, delete) = (0, 1);
+        let set = 0;
+        let delete = 1;
         let configs = keys.iter().map(|(key, value)| AlterableConfig {
             name: (*key).to_owned(),
             config_operation: if value.is_some() { set } else { delete },

@@ -250,7 +250,8 @@ async fn producer_ids_are_unique_across_blocks_and_askers() {
 async fn a_registration_that_never_reaches_the_image_is_sent_again() {
     let directory = tempfile::tempdir().unwrap();
     let metadata = start_alone(directory.path(), VOTER).await.unwrap();
-    let (handle, replaced) = (metadata.handle(), std::sync::OnceLock::new());
+    let handle = metadata.handle();
+    let replaced = std::sync::OnceLock::new();
     let register = |it| -> Registering<'_> {
         match replaced.set(()) {
             Ok(()) => Box::pin(async { Ok(()) }),

@@ -122,7 +122,8 @@ impl PolicyGuard {
         rules: ElectionRules,
     ) -> Vec<Decision> {
         let policy = TopicPolicy::new(image, &self.file);
-        let (mut checks, mut allowed) = (Vec::new(), Vec::new());
+        let mut checks = Vec::new();
+        let mut allowed = Vec::new();
         for reassignment in wanted {
             let checked = self.report(policy.check_reassignment(&reassignment));
             checks.push(checked.map(|()| allowed.push(reassignment)));
@@ -138,7 +139,8 @@ impl PolicyGuard {
     /// A Metadata response has no message, so only the log explains a refused automatic creation.
     fn report(&self, checked: Result<(), Violation>) -> Result<(), Refusal> {
         checked.map_err(|violation| {
-            let (rule, reason) = (violation.rule.key(), violation.message.as_str());
+            let rule = violation.rule.key();
+            let reason = violation.message.as_str();
             self.refusals.get_or_create(&RuleLabels { rule }).inc();
             if let Some(left_out) = self.lines.permit(reason) {
                 tracing::warn!(reason, "the topic policy refused a change{left_out}");

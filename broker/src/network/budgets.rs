@@ -70,7 +70,8 @@ pub(crate) enum Until {
 impl Budgets {
     /// The budgets that all clients share.
     pub(crate) fn of_clients(config: &Config) -> Self {
-        let (memory, produce) = (&config.memory, config.network.request_bytes_budget);
+        let memory = &config.memory;
+        let produce = config.network.request_bytes_budget;
         let unless_unlimited = |bytes| MemoryBudget::new(produce.map_or(usize::MAX, |_| bytes));
         Self {
             produce: MemoryBudget::new(produce.unwrap_or(usize::MAX)),

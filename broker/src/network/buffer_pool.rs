@@ -14,7 +14,8 @@ use tokio::sync::Notify;
 /// The buffer sizes in the pool: 1 KiB, 1.5 KiB, 2 KiB, 3 KiB and so on, so that at most a third of
 /// a buffer is unused. 16 MiB is for producers that send a megabyte per partition in one request.
 const SIZES: [usize; 29] = {
-    let (mut sizes, mut number) = ([0; 29], 0);
+    let mut sizes = [0; 29];
+    let mut number = 0;
     while number < sizes.len() {
         sizes[number] = (2 + number % 2) << (9 + number / 2);
         number += 1;

@@ -149,7 +149,8 @@ impl Connection {
         chain: ClientChain,
         closing: CancellationToken,
     ) {
-        let (network, peer) = (Arc::clone(&self.network), self.info.peer);
+        let network = Arc::clone(&self.network);
+        let peer = self.info.peer;
         let listener = Arc::clone(&self.info.listener);
         // Dropping `serving` would not end a connection that has moved to other threads.
         let closing = closing.child_token();
@@ -238,7 +239,8 @@ impl Connection {
 
     /// Starts the requests that have arrived, as many as may run concurrently.
     fn start_requests(&mut self, resources: &Resources) -> Result<(), Closed> {
-        let (services, budgets) = (&self.network.services, &resources.budgets);
+        let services = &self.network.services;
+        let budgets = &resources.budgets;
         loop {
             // A request that has begun to arrive is read to its end, to free its memory.
             let is_amid_frame = self.reader.is_amid_frame();
@@ -325,7 +327,8 @@ impl Connection {
         repeatable: Option<Request>,
         resources: &Resources,
     ) -> Result<Option<EncodedResponse>, Closed> {
-        let (budget, bytes) = (&resources.budgets.responses, response.frame.bytes.len());
+        let budget = &resources.budgets.responses;
+        let bytes = response.frame.bytes.len();
         let Some(request) = repeatable else {
             self.writer.hold(budget.charge(bytes));
             return Ok(Some(response));
@@ -372,7 +375,8 @@ impl Connection {
 
     fn close(&self, closed: &Closed) {
         self.transport.say_goodbye();
-        let (peer, connection) = (self.info.peer, self.info.id);
+        let peer = self.info.peer;
+        let connection = self.info.id;
         match closed {
             Closed::OverLimit(limit) => self.network.refuse(peer, *limit),
             Closed::Write(error) if error.is_peer_gone() => {

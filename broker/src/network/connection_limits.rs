@@ -161,7 +161,8 @@ impl Admission {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let (mut open, ip) = (self.limits.open.lock(), self.arrival.ip);
+        let mut open = self.limits.open.lock();
+        let ip = self.arrival.ip;
         open.total -= 1;
         open.encrypted -= usize::from(self.arrival.is_encrypted);
         if let Some(from_ip) = open.by_ip.get_mut(&ip) {

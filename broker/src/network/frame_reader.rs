@@ -322,7 +322,8 @@ impl FrameReader {
                 until,
                 len,
             } => {
-                let (reserved, len) = ((reserving.await, *until), *len);
+                let reserved = (reserving.await, *until);
+                let len = *len;
                 self.stage = self.begin_body(len, Some(reserved), resources);
                 return Ok(Input::More);
             }

@@ -302,7 +302,8 @@ async fn entries_that_the_metadata_log_keeps_do_not_stop_the_next_ones() {
         ..resources(0)
     };
     let (mut client, server) = connected().await;
-    let (mut reader, mut sent) = (FrameReader::default(), produce_frame(20_000));
+    let mut reader = FrameReader::default();
+    let mut sent = produce_frame(20_000);
     let key = odradek_protocol::ApiKey::QuorumMessage.number();
     sent[4..6].copy_from_slice(&key.to_be_bytes());
     let mut kept = Vec::new();

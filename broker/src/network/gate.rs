@@ -135,7 +135,8 @@ impl Gate {
             tls.send_replace(Arc::new(new));
         }
         if let (Some(sasl), Some(new)) = (&self.sasl, &security.sasl) {
-            let (old, new) = (Arc::clone(&sasl.borrow()), SaslRules::new(new.clone()));
+            let old = Arc::clone(&sasl.borrow());
+            let new = SaslRules::new(new.clone());
             if let (Some(old), Some(new)) = (&old.token_keys, &new.token_keys) {
                 new.inherit(old);
             }
@@ -215,8 +216,10 @@ impl Gate {
         services: Arc<Services>,
         stopping: CancellationToken,
     ) {
-        let (listener, services) = (&*listener, &*services);
-        let (disk, metrics) = (&*services.disk, &*services.metrics);
+        let listener = &*listener;
+        let services = &*services;
+        let disk = &*services.disk;
+        let metrics = &*services.metrics;
         let follow = |rules: Arc<SaslRules>| async move {
             token_groups::announce(services, listener, &rules);
             if let Some(keys) = &rules.token_keys {
@@ -245,7 +248,8 @@ impl Gate {
         if !tls.as_ref().is_some_and(|tls| tls.accepts_plaintext) {
             return Ok(tls);
         }
-        let (place, mut first) = (newcomers.enter(peer), [0]);
+        let place = newcomers.enter(peer);
+        let mut first = [0];
         tokio::select! {
             peeked = socket.peek(&mut first) => peeked.map_err(NotAdmitted::Handshake)?,
             () = place.lost() => return Err(NotAdmitted::Late),
@@ -269,8 +273,12 @@ impl Gate {
             expiry.set(tls.expires_at.cast_signed());
         };
         let what = format!("of the listener {listener}");
-        let (what, disk, stopping) = (&what, &disk, &stopping);
-        let (revocations, listener, metrics) = (&self.revocations, &*listener, &*metrics);
+        let what = &what;
+        let disk = &disk;
+        let stopping = &stopping;
+        let revocations = &self.revocations;
+        let listener = &*listener;
+        let metrics = &*metrics;
         let follow = |tls: Arc<ListenerCertificates>| async move {
             tell(&tls.own.now());
             let crls = revocations.follow(tls.crls.as_ref(), listener, disk, metrics);

@@ -51,8 +51,10 @@ async fn exchange(
     stream: DuplexStream,
 ) -> Result<(), Closed> {
     let (mut reader, mut writer) = tokio::io::split(stream);
-    let (mut pipeline, mut received) = (Pipeline::default(), BytesMut::new());
-    let (services, mut next) = (&network.services, None::<BoxFuture<'_, Frame>>);
+    let mut pipeline = Pipeline::default();
+    let mut received = BytesMut::new();
+    let services = &network.services;
+    let mut next = None::<BoxFuture<'_, Frame>>;
     loop {
         let resources = info
             .broker
@@ -112,7 +114,8 @@ async fn whole_frame(response: EncodedResponse, pool: &DiskPool) -> Result<Bytes
 
 fn fill_gaps(frame: &EncodedFrame, ranges: Vec<LogSlice>) -> io::Result<Bytes> {
     let mut whole = Vec::with_capacity(frame.total_len());
-    let (mut ranges, mut copied) = (ranges.into_iter(), 0);
+    let mut ranges = ranges.into_iter();
+    let mut copied = 0;
     for gap in &frame.gaps {
         whole.extend_from_slice(&frame.bytes[copied..gap.at]);
         copied = gap.at;

@@ -189,7 +189,8 @@ impl Listener {
         let id = network.next_id.fetch_add(1, Ordering::Relaxed);
         let open = network.services.metrics.connections(&self.name);
         open.inc();
-        let (gate, listener) = (Arc::clone(&self.gate), Arc::clone(&self.name));
+        let gate = Arc::clone(&self.gate);
+        let listener = Arc::clone(&self.name);
         let network = Arc::clone(network);
         tasks.spawn(async move {
             let admitting = async {

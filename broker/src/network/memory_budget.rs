@@ -108,7 +108,8 @@ impl MemoryBudget {
         let _waiting = Waiting::begin(&self.waiting);
         let unrated = &self.pools[Priority::Unrated as usize];
         let is_unrated = |pool: &Pool| ptr::eq(pool, unrated);
-        let (pools, turn) = (self.pools_for(bytes, priority), &self.unrated_turn);
+        let pools = self.pools_for(bytes, priority);
+        let turn = &self.unrated_turn;
         // Fast peers would always be the newest.
         let pools = pools.filter(|pool| priority == Priority::Unrated || !is_unrated(pool));
         let queues = pools.map(|pool| {

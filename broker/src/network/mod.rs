@@ -125,7 +125,8 @@ impl Network {
         broker_threads: Option<Handle>,
         stopping: CancellationToken,
     ) -> Arc<Self> {
-        let (config, memory) = (&services.config.network, &services.config.memory);
+        let config = &services.config.network;
+        let memory = &services.config.memory;
         let pool = BufferPool::new(memory.idle_buffers);
         let resources = |budgets, is_for_brokers| Resources {
             budgets,
@@ -158,7 +159,8 @@ impl Network {
 
     /// The peers of this listener.
     fn audience(&self, listener: &str) -> Audience {
-        let (config, image) = (&self.services.config, self.services.metadata.image());
+        let config = &self.services.config;
+        let image = self.services.metadata.image();
         let is_alone = config.quorum == QuorumRole::Alone && image.brokers.len() <= 1;
         if !config.listeners.is_for_clients(listener) {
             Audience::Brokers
@@ -193,7 +195,8 @@ impl Network {
     fn refuse(&self, peer: SocketAddr, Limit { name, refusal }: Limit) {
         self.services.metrics.connection_refused(refusal);
         if let Some(left_out) = self.refusals.permit() {
-            let (ip, open) = (peer.ip().to_canonical(), self.limits.clients());
+            let ip = peer.ip().to_canonical();
+            let open = self.limits.clients();
             tracing::warn!(%ip, open, "refused a connection: {name} is reached{left_out}");
         }
     }
@@ -217,7 +220,8 @@ impl Network {
 
     /// Delays a new connection as `max.connection.creation.rate` demands. Cancellation safe.
     async fn keep_creation_rate(&self, listener: &str) {
-        let (services, config) = (&self.services, self.services.replicas.live_config().now());
+        let services = &self.services;
+        let config = self.services.replicas.live_config().now();
         let Some(rate) = config.network.connections_per_second_max else {
             return;
         };
@@ -250,10 +254,8 @@ impl Network {
             NotAdmitted::Crl { user, .. } | NotAdmitted::NoRule(user) => user.as_str(),
             _ => "ANONYMOUS",
         };
-        let (actor, reason) = (
-            Actor::new(&format!("User:{subject}"), peer, listener),
-            ErrorChain(error).to_string(),
-        );
+        let actor = Actor::new(&format!("User:{subject}"), peer, listener);
+        let reason = ErrorChain(error).to_string();
         self.services
             .audit
             .record(Event::login(actor, "TLS", Some(&reason)));
@@ -297,9 +299,11 @@ impl Network {
 
     /// The same for each other budget that has waiters. `served` changes only if all of them move.
     pub(crate) fn other_queues(self: Arc<Self>) -> impl FnMut() -> QueueSample + Send {
-        let (mut previous, mut served) = ([0; 5], 0);
+        let mut previous = [0; 5];
+        let mut served = 0;
         move || {
-            let (clients, brokers) = (&self.clients.budgets, &self.brokers.budgets);
+            let clients = &self.clients.budgets;
+            let brokers = &self.brokers.budgets;
             let budgets = [
                 &clients.requests,
                 &clients.responses,

@@ -83,8 +83,11 @@ impl Pipeline {
         budgets: &Budgets,
         start: impl FnOnce(&Request) -> Result<Answer, CloseConnection>,
     ) -> Result<(), CloseConnection> {
-        let (api_key, bytes, kind) = (request.api(), request.bytes(), request.kind());
-        let (began, answer) = (Instant::now(), start(&request)?);
+        let api_key = request.api();
+        let bytes = request.bytes();
+        let kind = request.kind();
+        let began = Instant::now();
+        let answer = start(&request)?;
         if !self.is_empty() {
             reservation = Some(
                 budgets

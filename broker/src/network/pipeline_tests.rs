@@ -32,7 +32,8 @@ fn metadata() -> Request {
 
 /// Starts a request if it may start, and returns a sender for its response.
 fn start(pipeline: &mut Pipeline, request: Request) -> Option<oneshot::Sender<u8>> {
-    let (mut sender, budgets) = (None, Budgets::for_test(usize::MAX));
+    let mut sender = None;
+    let budgets = Budgets::for_test(usize::MAX);
     if !pipeline.may_start(request.kind(), &budgets) {
         return None;
     }
@@ -112,7 +113,8 @@ async fn requests_and_bytes_under_way_are_bounded() {
 
 #[test]
 fn without_memory_to_read_ahead_requests_run_one_at_a_time() {
-    let (mut pipeline, budgets) = (Pipeline::default(), Budgets::for_test(0));
+    let mut pipeline = Pipeline::default();
+    let budgets = Budgets::for_test(0);
     assert!(pipeline.may_start(Kind::Produce, &budgets));
     start(&mut pipeline, produce()).unwrap();
     assert!(!pipeline.may_start(Kind::Produce, &budgets));

@@ -238,17 +238,17 @@ impl ResponseWriter {
     /// How many bytes at the front are best sent from one buffer: ranges that have to be copied
     /// anyway or are short, and the headers between them. `None` if they include no range.
     fn gatherable_bytes(&self) -> Option<usize> {
-        let (room, is_encrypted) = (
-            self.affordable(WRITE_BYTES_MAX),
-            self.transport.is_encrypted(),
-        );
-        let (mut bytes, mut has_range) = (0, false);
+        let room = self.affordable(WRITE_BYTES_MAX);
+        let is_encrypted = self.transport.is_encrypted();
+        let mut bytes = 0;
+        let mut has_range = false;
         for part in &self.parts {
             match part {
                 _ if room <= bytes => break,
                 Part::Memory(it) if it.len() <= COPIED_RANGE_BYTES_MAX => bytes += it.len(),
                 Part::Range(it) if it.is_worth_copying() || it.hot && is_encrypted => {
-                    (bytes, has_range) = (bytes + it.bytes, has_range || 0 < it.bytes);
+                    bytes += it.bytes;
+                    has_range |= 0 < it.bytes;
                 }
                 _ => break,
             }
@@ -327,7 +327,8 @@ impl ResponseWriter {
         // The kernel's buffer takes a response quickly even from a slow reader.
         self.rating
             .note(mem::take(&mut self.queued_bytes), pace.duration(), true);
-        (self.held, self.buffers) = (SmallVec::new(), None);
+        self.held = SmallVec::new();
+        self.buffers = None;
         self.parts.shrink_to(PIECES_MAX);
         Ok(())
     }
@@ -410,7 +411,8 @@ impl ResponseWriter {
         range: Range,
         resources: &Resources,
     ) -> Result<(), WriteError> {
-        let (pool, bytes_max) = (Arc::clone(&resources.pool), self.affordable(READ_BYTES));
+        let pool = Arc::clone(&resources.pool);
+        let bytes_max = self.affordable(READ_BYTES);
         let read = if range.hot {
             range.read(&pool, bytes_max)
         } else {

@@ -275,8 +275,12 @@ async fn a_response_with_many_short_ranges_is_copied_step_by_step() {
 #[tokio::test]
 async fn a_step_may_end_inside_a_header_or_a_range_and_between_hot_and_cold_ranges() {
     let directory = tempfile::tempdir().unwrap();
-    let (file, content) = (file(directory.path(), 30_000), content(30_000));
-    let (mut headers, mut gaps, mut ranges, mut expected) = (vec![], vec![], vec![], vec![]);
+    let file = file(directory.path(), 30_000);
+    let content = content(30_000);
+    let mut headers = vec![];
+    let mut gaps = vec![];
+    let mut ranges = vec![];
+    let mut expected = vec![];
     for number in 0..400 {
         let header = vec![number as u8; number * 3001 % 16_500];
         let len = 1 + number * 7919 % 16_600;

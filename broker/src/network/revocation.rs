@@ -72,11 +72,14 @@ impl RevocationFeed {
             return;
         };
         let (expiry, unusable) = metrics.crls.gauges(listener, file.now().expires_at());
-        let (mut known, mut read_at) = (Vec::new(), Instant::now());
-        let (mut problems, mut logged_at) = (Problems::default(), Instant::now());
+        let mut known = Vec::new();
+        let mut read_at = Instant::now();
+        let mut problems = Problems::default();
+        let mut logged_at = Instant::now();
         loop {
             let is_due = problems.of_file.is_some() && RETRY_INTERVAL <= read_at.elapsed();
-            let (reader, before) = (Arc::clone(file), problems.clone());
+            let reader = Arc::clone(file);
+            let before = problems.clone();
             // Handshakes use this clock too.
             let has_expired = file.now().expiring(UnixTime::now()) != problems.expiring;
             let looking = disk.run(move || {

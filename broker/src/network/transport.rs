@@ -313,7 +313,8 @@ impl Chunk {
     /// The rest may wait for a long time, so it must not keep a large buffer.
     fn shrink(&mut self, pool: &BufferPool) {
         if buffer_pool::capacity_for(self.rest().len()) <= self.buffer.capacity() / 2 {
-            (self.buffer, self.used) = (pool.copy(self.rest()), 0);
+            self.buffer = pool.copy(self.rest());
+            self.used = 0;
         }
     }
 

@@ -221,7 +221,8 @@ pub fn format_if_empty(
     wanted: &FirstStart,
 ) -> Result<Option<String>, FormatError> {
     let cluster_id = wanted.cluster_id.as_deref();
-    let (machine, folder) = (Machine::real(), &config.storage.directory);
+    let machine = Machine::real();
+    let folder = &config.storage.directory;
     if let Some(DirIdentity {
         cluster_id: found, ..
     }) = identity(&*machine.disk, folder)?
@@ -292,7 +293,8 @@ pub(crate) fn format_on(
     config: &Config,
     options: FormatOptions,
 ) -> Result<String, FormatError> {
-    let (disk, path) = (&machine.disk, &config.storage.directory);
+    let disk = &machine.disk;
+    let path = &config.storage.directory;
     let shown = path.display().to_string();
     if log_dir::is_formatted(&**disk, path) {
         return if options.ignore_formatted {
@@ -309,7 +311,8 @@ pub(crate) fn format_on(
     if options.standalone && !votes {
         return Err(FormatError::Follower);
     }
-    let (levels, note) = (options.levels(), options.note_on_levels());
+    let levels = options.levels();
+    let note = options.note_on_levels();
     let needs_voters = config.quorum == QuorumRole::WithPeers && !options.standalone;
     // If this node becomes a voter later, it must not form its own quorum.
     let initial_controllers = if options.no_initial_controllers || !votes {

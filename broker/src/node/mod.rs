@@ -110,7 +110,9 @@ impl Node {
         recovered.map_err(StartError::state("recover the quorum"))?;
         let dir = Arc::new(open_directory(config, machine)?);
         let dialler = dialler(config, machine, &dir)?;
-        let (mut joins_later, mut static_quorum, mut known_voters) = (false, None, None);
+        let mut joins_later = false;
+        let mut static_quorum = None;
+        let mut known_voters = None;
         let metadata = if let QuorumRole::Follower(controllers) = &config.quorum {
             let controllers = controllers.iter();
             let controllers = controllers.map(|it| Address::new(it.host.clone(), it.port));
@@ -130,7 +132,8 @@ impl Node {
                 internal_topics: internal_topic::all(config),
                 policy: PolicyGuard::new(config.topic_policy(), has_relay_store, registry),
             };
-            let (path, dialler) = (dir.path(), dialler.clone());
+            let path = dir.path();
+            let dialler = dialler.clone();
             Metadata::start(machine, path, dialler, founders, addresses, rules).await
         };
         let metadata = metadata.map_err(StartError::state("open the metadata"))?;
@@ -175,7 +178,8 @@ impl Node {
         addresses: &[ListenerAddress],
         replication: &Handle,
     ) -> Result<(), StartError> {
-        let (services, background) = (&self.services, &self.background);
+        let services = &self.services;
+        let background = &self.background;
         open_logs(services, &self.replicas, &self.dir, addresses).await?;
         let budget = Arc::new(ResponseBudget::new(self.fetched_bytes_max));
         let endpoints = Endpoints::over_connections(
@@ -214,7 +218,8 @@ impl Node {
 
     /// Starts the background work of every role. This node must have caught up with the metadata.
     fn start_upkeep(&self) {
-        let (services, background) = (&self.services, &self.background);
+        let services = &self.services;
+        let background = &self.background;
         if let Some(authorizer) = &services.authorizer {
             authorizer.metadata_is_loaded();
         }
@@ -246,7 +251,8 @@ impl Node {
 
     /// Applies the dynamic values of `audit.events`, now and after each change.
     fn follow_audit_events(&self) {
-        let (services, Tasks { tracker, stop }) = (Arc::clone(&self.services), &self.background);
+        let services = Arc::clone(&self.services);
+        let Tasks { tracker, stop } = &self.background;
         let Some(config) = services.config.audit.clone() else {
             return;
         };
@@ -266,16 +272,19 @@ impl Node {
 
     /// Keeps the addresses of other nodes at hand.
     fn prefetch_names(&self) {
-        let (metadata, Tasks { tracker, stop }) = (&self.services.metadata, &self.background);
+        let metadata = &self.services.metadata;
+        let Tasks { tracker, stop } = &self.background;
         let listener = self.services.config.listeners.inter_broker.clone();
-        let (images, quorum) = (metadata.watch(), metadata.quorum().clone());
+        let images = metadata.watch();
+        let quorum = metadata.quorum().clone();
         let resolving = directory::prefetch_names(self.dialler.clone(), listener, images, quorum);
         tracker.spawn(stop.clone().run_until_cancelled_owned(resolving));
     }
 
     /// Checks that the leaders on other brokers can be reached.
     fn watch_peers(&self) {
-        let (dialler, listener) = (&self.dialler, &self.services.config.listeners.inter_broker);
+        let dialler = &self.dialler;
+        let listener = &self.services.config.listeners.inter_broker;
         let Tasks { tracker, stop } = &self.background;
         let probing =
             Arc::clone(&self.heartbeats.reachability).run(dialler.clone(), listener.clone());

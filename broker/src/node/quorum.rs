@@ -32,7 +32,8 @@ impl Node {
         else {
             return;
         };
-        let (config, dialler) = (Arc::clone(&self.services.config), self.dialler.clone());
+        let config = Arc::clone(&self.services.config);
+        let dialler = self.dialler.clone();
         let entering = async move { listed.enter(&config, &dialler, &voter).await };
         let Tasks { tracker, stop } = &self.liveness;
         tracker.spawn_on(stop.clone().run_until_cancelled_owned(entering), runtime);
@@ -70,7 +71,8 @@ impl Node {
             .static_quorum
             .as_ref()
             .map_or(address, |it| it.own_address());
-        let (config, dialler) = (Arc::clone(&self.services.config), self.dialler.clone());
+        let config = Arc::clone(&self.services.config);
+        let dialler = self.dialler.clone();
         let following = admission::follow(config, dialler, view.clone(), address.to_owned());
         let Tasks { tracker, stop } = &self.presence;
         tracker.spawn_on(stop.clone().run_until_cancelled_owned(following), runtime);
@@ -85,7 +87,8 @@ impl Node {
     /// Registers this controller-only node, and starts its background work. Returns when it has
     /// caught up. `report` gets the reasons for a delay.
     pub(crate) async fn join_as_controller(&self, report: impl Fn(&str)) -> Result<(), StartError> {
-        let (services, Tasks { tracker, stop }) = (&self.services, &self.background);
+        let services = &self.services;
+        let Tasks { tracker, stop } = &self.background;
         tracker.spawn(
             stop.clone()
                 .run_until_cancelled_owned(apply_configs(Arc::clone(services))),
@@ -106,7 +109,8 @@ impl Node {
 
 /// The part of the replica manager's work that is left without partitions.
 async fn apply_configs(services: Arc<Services>) {
-    let (mut images, mut applied) = (services.metadata.watch(), Arc::<MetadataImage>::default());
+    let mut images = services.metadata.watch();
+    let mut applied = Arc::<MetadataImage>::default();
     images.mark_changed();
     while images.changed().await.is_ok() {
         let image = Arc::clone(&images.borrow_and_update());

@@ -56,7 +56,8 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
 
 fn log_context(config: &Config, machine: &Machine, dir: &LogDir, files_max: usize) -> LogContext {
     let positions = PositionBudget::new(config.memory.batch_positions);
-    let (disk, health) = (Arc::clone(dir.disk()), Arc::clone(dir.health()));
+    let disk = Arc::clone(dir.disk());
+    let health = Arc::clone(dir.health());
     let id = machine.random.uuid().as_u64_pair().1;
     LogContext {
         journal: Journal::new(disk, dir.path(), health, config.storage.journal_bytes, id),

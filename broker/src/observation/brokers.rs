@@ -21,8 +21,11 @@ pub(crate) fn answers(
     permission: Permission,
     runtime: &Handle,
 ) -> Brokers {
-    let (of_duty, of_recovery) = (Arc::clone(observed), Arc::clone(observed));
-    let (of_change, changing, asking) = (Arc::clone(observed), runtime.clone(), runtime.clone());
+    let of_duty = Arc::clone(observed);
+    let of_recovery = Arc::clone(observed);
+    let of_change = Arc::clone(observed);
+    let changing = runtime.clone();
+    let asking = runtime.clone();
     Brokers {
         permission,
         duty: Box::new(move |id| {

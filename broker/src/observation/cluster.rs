@@ -25,7 +25,8 @@ pub(super) fn status(
     min_in_sync: impl Fn(&TopicImage) -> usize,
 ) -> ClusterStatus {
     let mut leaders = BTreeMap::<BrokerId, usize>::new();
-    let (mut partitions, mut troubled) = (PartitionCounts::default(), Vec::new());
+    let mut partitions = PartitionCounts::default();
+    let mut troubled = Vec::new();
     for topic in image.topics.iter() {
         let min_in_sync = min_in_sync(topic);
         for (index, partition) in (0..).zip(topic.partitions.iter()) {
@@ -103,7 +104,8 @@ pub(super) fn state(broker: &BrokerImage) -> BrokerState {
 }
 
 fn trouble(partition: &PartitionImage, min_in_sync: usize) -> Option<Trouble> {
-    let (replicas, in_sync) = (partition.replication_factor(), partition.isr.len());
+    let replicas = partition.replication_factor();
+    let in_sync = partition.isr.len();
     if partition.leader.is_none() {
         Some(Trouble::Offline)
     } else if in_sync < min_in_sync.min(replicas) {

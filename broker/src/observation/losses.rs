@@ -73,7 +73,9 @@ pub(super) fn routes(
     permission: Permission,
     runtime: &Handle,
 ) -> Router {
-    let (reading, changing, runtime) = (metadata.clone(), metadata.clone(), runtime.clone());
+    let reading = metadata.clone();
+    let changing = metadata.clone();
+    let runtime = runtime.clone();
     let list = move || async move { Json(document(&reading.image(), usize::MAX)) };
     let dismiss = move |RawQuery(query): RawQuery, headers: HeaderMap| async move {
         if let Err(refusal) = permission.check(&headers) {
@@ -91,7 +93,8 @@ pub(super) fn routes(
 
 /// The topic and the partition in a query; `None` if it has anything else.
 fn selection(query: &str) -> Option<(Option<&str>, Option<i32>)> {
-    let (mut topic, mut partition) = (None, None);
+    let mut topic = None;
+    let mut partition = None;
     for pair in query.split('&').filter(|it| !it.is_empty()) {
         match pair.split_once('=')? {
             ("topic", name) if topic.is_none() => topic = Some(name),
@@ -117,7 +120,9 @@ async fn dismiss(metadata: MetadataHandle, query: String) -> Response {
     for losses in selected.chunks(CHANGES_MAX) {
         let mut changes = Vec::new();
         for &(topic, partition, loss) in losses {
-            let (topic_id, step, loss) = (topic.id, Step::Dismiss, loss.clone());
+            let topic_id = topic.id;
+            let step = Step::Dismiss;
+            let loss = loss.clone();
             changes.push(LossChange {
                 topic_id,
                 partition,

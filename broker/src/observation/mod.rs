@@ -129,15 +129,19 @@ impl Observed {
         registry.register_collector(Box::new(Arc::clone(&watchdog)));
         let readiness = Arc::clone(&observed.readiness);
         let of_failure = Arc::clone(&observed);
-        let (of_lags, on) = (Arc::clone(&observed.services), runtime.clone());
+        let of_lags = Arc::clone(&observed.services);
+        let on = runtime.clone();
         let lags = Box::new(move || lags(Arc::clone(&of_lags), on.clone()));
-        let (of_group, on) = (Arc::clone(&observed.services), runtime.clone());
-        let (of_cluster, of_restarts) = (Arc::clone(&observed), Arc::clone(&observed));
+        let of_group = Arc::clone(&observed.services);
+        let on = runtime.clone();
+        let of_cluster = Arc::clone(&observed);
+        let of_restarts = Arc::clone(&observed);
         let failure = Box::new(move || of_failure.failure());
         let group = Box::new(move |id| group(Arc::clone(&of_group), on.clone(), id));
         let cluster = Box::new(move || of_cluster.cluster());
         let restart_safety = Box::new(move |ids| of_restarts.restart_safety(ids));
-        let (services, permission) = (Arc::clone(&observed.services), port.permission.clone());
+        let services = Arc::clone(&observed.services);
+        let permission = port.permission.clone();
         let membership = membership::routes(permission.clone(), observed.membership(), None);
         let losses = losses::routes(&services.metadata, permission.clone(), runtime);
         let brokers = brokers::answers(&observed, permission, runtime);
@@ -158,7 +162,8 @@ impl Observed {
                 .merge(losses),
         };
         let expiry = |_| services.metrics.certificate_expiry(ADMIN_LISTENER);
-        let (metrics, clock) = (Arc::clone(&services.metrics), services.clock.clone());
+        let metrics = Arc::clone(&services.metrics);
+        let clock = services.clock.clone();
         let deletions =
             move || async move { Json(metrics.record_deletions.recent(clock.now_ms())) };
         let site = Site {
@@ -213,14 +218,13 @@ impl Observed {
     /// so that these can be corrected. A listener that was added later does not count: one wrong
     /// port must not take all brokers out of their load balancer.
     fn closed_listener(&self) -> Option<String> {
-        let (file, image) = (&self.services.config, self.services.metadata.image());
+        let file = &self.services.config;
+        let image = self.services.metadata.image();
         if file.is_controller_only() || file.listener_values(&image.configs).is_empty() {
             return None;
         }
-        let (wanted, open) = (
-            file.with_listeners(&image.configs).ok()?,
-            self.addresses.borrow(),
-        );
+        let wanted = file.with_listeners(&image.configs).ok()?;
+        let open = self.addresses.borrow();
         let names = wanted.listeners.open.iter().map(|it| &it.name);
         let mut names = names.filter(|name| file.listeners.open.iter().any(|it| it.name == **name));
         let name = names.find(|name| open.iter().all(|it| it.name != **name))?;
@@ -307,7 +311,8 @@ impl Observed {
     }
 
     pub(crate) fn status_with_names(&self, runtime: Handle) -> Soon<BrokerStatus> {
-        let (mut status, services) = (self.status(), Arc::clone(&self.services));
+        let mut status = self.status();
+        let services = Arc::clone(&self.services);
         Box::pin(async move {
             transaction_names::add(&mut status.held_back_partitions, &services, &runtime).await;
             status
@@ -391,7 +396,8 @@ async fn share_lags(
     id: &str,
 ) -> Result<Vec<PartitionLag>, GroupError> {
     let partitions = services.share_offsets().partitions(id)?;
-    let (services, id) = (Arc::clone(services), id.to_owned());
+    let services = Arc::clone(services);
+    let id = id.to_owned();
     let reading =
         runtime.spawn(async move { services.share_offsets().read(&id, &partitions).await });
     let Ok(Ok(read)) = tokio::time::timeout(ANSWER_TIME_MAX, reading).await else {

@@ -67,7 +67,8 @@ pub(crate) fn watchdog(
 ) -> Arc<Watchdog> {
     let timeout = services.config.monitoring.stall_timeout;
     let mut watchdog = Watchdog::new(timeout, runtime.clone());
-    let (disk, readiness) = (Arc::clone(&services.disk), Arc::clone(readiness));
+    let disk = Arc::clone(&services.disk);
+    let readiness = Arc::clone(readiness);
     watchdog.watch(DISK_THREADS, move || match readiness.stage() {
         Stage::Ready => QueueSample {
             waiting: disk.queued() as u64,

@@ -50,7 +50,8 @@ fn rows<K>(usages: &[Usage<K>], key: fn(&K) -> Value) -> Value {
 
 /// The existing topics, the busiest first.
 pub(super) fn topics(services: &Services) -> Vec<Usage<TopicKey>> {
-    let (image, mut topics) = (services.metadata.image(), services.metrics.topics.busiest());
+    let image = services.metadata.image();
+    let mut topics = services.metrics.topics.busiest();
     topics.retain(|Usage { key, .. }| image.topic(&key.0).is_some_and(|it| it.id == key.1));
     topics
 }
@@ -144,7 +145,8 @@ fn by_client(
 /// A topic has either a series for each partition or one for their sum, so that the sum by topic is
 /// right in both cases.
 fn encode_log_sizes(services: &Services, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (limits, online) = (services.config.monitoring, services.replicas.online());
+    let limits = services.config.monitoring;
+    let online = services.replicas.online();
     let topics = online.chunk_by(|one, other| one.topic() == other.topic());
     let sized = topics.map(|partitions| {
         let bytes: u64 = partitions.iter().map(|it| it.view().size_bytes()).sum();
@@ -168,7 +170,8 @@ fn encode_log_sizes(services: &Services, encoder: &mut DescriptorEncoder<'_>) ->
         }
         room -= partitions.len();
         for partition in partitions {
-            let (index, bytes) = (partition.index().to_string(), partition.view().size_bytes());
+            let index = partition.index().to_string();
+            let bytes = partition.view().size_bytes();
             let labels = [("topic", topic), ("partition", &index)];
             ConstGauge::new(bytes).encode(family.encode_family(&labels)?)?;
         }

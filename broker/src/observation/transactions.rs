@@ -16,7 +16,8 @@ const GRACE_MS: i64 = 5 * 60 * 1000;
 
 /// The values for `/metrics`.
 pub(super) fn gauges(broker: &Observed) -> [Gauge; 4] {
-    let (started, now_ms) = (started(broker), broker.services.clock.now_ms());
+    let started = started(broker);
+    let now_ms = broker.services.clock.now_ms();
     let oldest_ms = started.iter().min().map_or(0, |at| (now_ms - at).max(0));
     [
         Gauge {

@@ -154,7 +154,8 @@ impl Acl {
         else {
             return None;
         };
-        let (is_prefixed, denies) = (pattern.pattern_type == PREFIXED, rule.permission == DENY);
+        let is_prefixed = pattern.pattern_type == PREFIXED;
+        let denies = rule.permission == DENY;
         Some(Self {
             resource_type: resource_type.name(),
             name: pattern.name.to_string(),

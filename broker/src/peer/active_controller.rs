@@ -120,7 +120,8 @@ impl ActiveController {
         {
             return Ok((leader, peer.clone()));
         }
-        let (to, timeout) = (Some(BrokerId(leader.node_id)), self.request_timeout);
+        let to = Some(BrokerId(leader.node_id));
+        let timeout = self.request_timeout;
         let dialled = self.dialler.dial(to, &address, self.purpose, timeout);
         // The same controller may come back at another address, and the old one may be silent.
         let moved = self.quorum.wait_for(|now| {
@@ -188,7 +189,8 @@ mod tests {
         let address = silent.local_addr().unwrap().to_string();
         for next in [led_from("127.0.0.1:1", 1), led_from(&address, 2)] {
             let (teller, status) = watch::channel(led_from(&address, 1));
-            let (me, patience) = (key(2), Duration::from_hours(1));
+            let me = key(2);
+            let patience = Duration::from_hours(1);
             let dialler = Dialler {
                 setup_timeout: patience,
                 ..dialler(me)

@@ -107,7 +107,8 @@ pub(super) async fn claim_vote(config: &Config, dialler: &Dialler, own_address: 
     let Some(request) = request.filter(|_| !config.admin_bootstrap) else {
         return future::pending().await;
     };
-    let (controllers, mut last_refusal) = (configured(config), String::new());
+    let controllers = configured(config);
+    let mut last_refusal = String::new();
     while !ask_each(dialler, &controllers, &request, &mut last_refusal).await {
         sleep(PAUSE).await;
     }

@@ -76,7 +76,8 @@ impl<L: Copy + Ord> BrokerConnections<L> {
         {
             return Ok(known.connection.clone());
         }
-        let (purpose, timeout) = (self.purpose, self.request_timeout);
+        let purpose = self.purpose;
+        let timeout = self.request_timeout;
         let dialled = self.dialler.dial(None, &address, purpose, timeout).await;
         let peer = dialled.map_err(|error| Unreachable(ErrorChain(&error).to_string()))?;
         if (peer.node_id, peer.incarnation_id) != (broker, incarnation) {

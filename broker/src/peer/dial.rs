@@ -90,10 +90,8 @@ impl Dialler {
         purpose: i8,
         request_timeout: Duration,
     ) -> Result<PeerConnection, DialError> {
-        let (hello, options) = (
-            self.me.hello(purpose),
-            self.options(to, purpose, request_timeout),
-        );
+        let hello = self.me.hello(purpose);
+        let options = self.options(to, purpose, request_timeout);
         let (connection, greeting) = self.greet(address, &options, &hello).await?;
         let peer = PeerConnection {
             connection,

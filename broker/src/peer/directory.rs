@@ -38,7 +38,8 @@ pub(crate) async fn prefetch_names(
     mut images: watch::Receiver<Arc<MetadataImage>>,
     quorum: KnownQuorum,
 ) {
-    let (mut known, mut refreshes) = (BTreeSet::new(), interval(REFRESH_INTERVAL));
+    let mut known = BTreeSet::new();
+    let mut refreshes = interval(REFRESH_INTERVAL);
     while dialler.uses_dns() {
         tokio::select! {
             _ = refreshes.tick() => known.clear(),

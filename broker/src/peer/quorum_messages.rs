@@ -179,7 +179,8 @@ pub(crate) fn encode_response(response: &PeerResponse) -> QuorumMessageResponse 
 pub(crate) fn decode_response(
     table: &QuorumMessageResponse,
 ) -> Result<PeerResponse, UnknownMessage> {
-    let (vote, last) = (decode_vote(&table.vote), decode_id(&table.last));
+    let vote = decode_vote(&table.vote);
+    let last = decode_id(&table.last);
     Ok(match table.kind {
         wire::APPENDED => PeerResponse::Appended,
         wire::APPENDED_UP_TO => PeerResponse::AppendedUpTo(last),

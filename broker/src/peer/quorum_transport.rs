@@ -94,7 +94,8 @@ impl QuorumTransport {
     /// Opens a connection for one question. An older connection may lead to a process that has
     /// lost the address.
     async fn connect_once(&self, address: &Bytes) -> io::Result<PeerConnection> {
-        let (address, purpose) = (parse(address)?, peer_hello::QUORUM);
+        let address = parse(address)?;
+        let purpose = peer_hello::QUORUM;
         let dialled = self.dialler.dial(None, &address, purpose, REQUEST_TIMEOUT);
         dialled.await.map_err(|error| match error {
             DialError::Refused {
@@ -110,7 +111,8 @@ impl QuorumTransport {
 
     fn connect(&self, text: &Bytes) -> io::Result<Attempt> {
         let address = parse(text)?;
-        let (dialler, complaints) = (self.dialler.clone(), Arc::clone(&self.complaints));
+        let dialler = self.dialler.clone();
+        let complaints = Arc::clone(&self.complaints);
         let (sender, outcome) = watch::channel(None);
         let task = tokio::spawn(async move {
             let dialled = dialler

@@ -100,7 +100,9 @@ impl Resolver {
         }
         let name = names.entry(host.to_owned()).or_default();
         if name.send_if_modified(|name| name.begin(host)) {
-            let (lookup, asked, result) = (self.lookup, host.to_owned(), name.clone());
+            let lookup = self.lookup;
+            let asked = host.to_owned();
+            let result = name.clone();
             let started = thread::Builder::new().name("dns".into()).spawn(move || {
                 let found = lookup(&asked);
                 result.send_modify(|name| name.end(&asked, found));
@@ -133,7 +135,8 @@ impl Name {
             self.warn(host);
             return false;
         }
-        (self.began, self.is_running) = (Some(Instant::now()), true);
+        self.began = Some(Instant::now());
+        self.is_running = true;
         true
     }
 

@@ -44,10 +44,8 @@ enum Verdict {
 impl StaticQuorum {
     /// `None` unless `controller.quorum.voters` lists this node.
     pub(crate) fn of(config: &Config) -> Option<Self> {
-        let (me, voters) = (
-            config.node_id.0,
-            odradek_config::quorum::voters(&config.settings),
-        );
+        let me = config.node_id.0;
+        let voters = odradek_config::quorum::voters(&config.settings);
         voters.contains_key(&me).then_some(Self { me, voters })
     }
 
@@ -131,7 +129,8 @@ impl StaticQuorum {
         if answers.values().any(|answer| !answer.is_blank) {
             return Verdict::Exists;
         }
-        let (mut found, mut silent) = (BTreeMap::new(), Vec::new());
+        let mut found = BTreeMap::new();
+        let mut silent = Vec::new();
         for (node_id, address) in &self.voters {
             match answers.get(node_id) {
                 Some(answer) if answer.key.node_id == *node_id => {

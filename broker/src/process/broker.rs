@@ -98,7 +98,8 @@ impl Broker {
     /// Starts a broker, and returns when it is ready. `began` is the start of the process, for the
     /// log.
     pub fn start(config: Config, began: Instant) -> Result<Self, StartError> {
-        let (config, descriptors) = (Arc::new(config), descriptors::raise_limit());
+        let config = Arc::new(config);
+        let descriptors = descriptors::raise_limit();
         let files_max = descriptors::files_max(descriptors);
         let connections_max = descriptors::connections_max(descriptors, files_max);
         let [runtime, replication] = start_runtimes(&config)?;
@@ -106,8 +107,11 @@ impl Broker {
         let mut signals =
             StopSignals::listen().map_err(StartError::system("listen for signals"))?;
         let bound = preflight::check(&config)?;
-        let (mut listeners, controller, admin) = (bound.listeners, bound.controller, bound.admin);
-        let (machine, mut registry) = (machine(&config, bound.stores), Registry::default());
+        let mut listeners = bound.listeners;
+        let controller = bound.controller;
+        let admin = bound.admin;
+        let machine = machine(&config, bound.stores);
+        let mut registry = Registry::default();
         let port = admin.as_ref();
         let waiting = prepare(&config, &machine, port, &mut signals, &mut registry);
         let audit = runtime.block_on(waiting)?;
@@ -115,12 +119,15 @@ impl Broker {
             addresses(&config, &listeners, controller.as_ref())
                 .map_err(StartError::system("get the address of a listener"))?;
 
-        let (own, log) = (controller_address.clone(), audit.log.clone());
+        let own = controller_address.clone();
+        let log = audit.log.clone();
         let opened = Node::open(&config, &machine, own, files_max, &mut registry, log);
         let node = runtime.block_on(opened)?;
         audit.count_start();
-        let (services, connections) = (&node.services, Tasks::default());
-        let (threads, stop) = (replication.handle().clone(), connections.stop.clone());
+        let services = &node.services;
+        let connections = Tasks::default();
+        let threads = replication.handle().clone();
+        let stop = connections.stop.clone();
         let network = Network::new(services, connections_max, Some(threads), stop);
         let ports = client_ports(services, network, &connections, &addresses);
         let readiness = Arc::new(Readiness::default());
@@ -140,7 +147,8 @@ impl Broker {
         let joining = join(&node, &mut listeners, &addresses, own, &readiness, apart);
         let joined = node.unless_disk_fails(joining);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
-        let (open, entrances) = (ports.addresses.subscribe(), ports.entrances.subscribe());
+        let open = ports.addresses.subscribe();
+        let entrances = ports.entrances.subscribe();
         if !config.is_controller_only() {
             runtime.block_on(ports.start(listeners));
         }
@@ -283,7 +291,8 @@ impl Control {
         if let Some(port) = port {
             let network = Network::new(services, connections_max, None, tasks.stop.clone());
             let _inside = runtime.enter();
-            let (port, Tasks { tracker, stop }) = (port.move_here()?, tasks.clone());
+            let port = port.move_here()?;
+            let Tasks { tracker, stop } = tasks.clone();
             tracker.spawn(port.accept(Arc::clone(&network), tracker.clone(), stop));
             tracker.spawn(async move { network.trim_memory().await });
         }
@@ -482,7 +491,8 @@ async fn join(
     readiness: &Readiness,
     [apart, replication]: [&Runtime; 2],
 ) -> Result<(), StartError> {
-    let (budget, disk) = (node.services.config.memory.budget, &node.services.disk);
+    let budget = node.services.config.memory.budget;
+    let disk = &node.services.disk;
     apart.spawn(heap::trim_regularly(budget, Arc::clone(disk)));
     node.watch_over_others(apart.handle());
     node.enter_static_quorum(apart.handle()).await;

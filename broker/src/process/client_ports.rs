@@ -74,14 +74,13 @@ impl ClientPorts {
     /// Accepts clients until the tasks are stopped. `listeners` are the listeners in the file, in
     /// the same order.
     pub(crate) async fn start(self, listeners: Vec<Listener>) {
-        let (file, image) = (
-            Arc::clone(&self.services.config),
-            self.services.metadata.image(),
-        );
+        let file = Arc::clone(&self.services.config);
+        let image = self.services.metadata.image();
         let mut wanted = self
             .wanted(&image)
             .unwrap_or_else(|| Arc::new(file.only_for_peers(&image.configs)));
-        let (addresses, mut open) = (self.addresses.borrow().clone(), Vec::new());
+        let addresses = self.addresses.borrow().clone();
+        let mut open = Vec::new();
         for ((configured, listener), at) in file.listeners.open.iter().zip(listeners).zip(addresses)
         {
             if let Some(configured) = with_same_socket(&wanted, configured)
@@ -175,7 +174,8 @@ impl ClientPorts {
 
     /// Applies the TLS and SASL settings in `config` to a gate. Returns whether that succeeded.
     async fn protect(&self, gate: &Arc<Gate>, config: &Config, name: &str) -> bool {
-        let (gate, security) = (Arc::clone(gate), config.security[name].clone());
+        let gate = Arc::clone(gate);
+        let security = config.security[name].clone();
         let error = match self.services.disk.run(move || gate.change(&security)).await {
             Ok(Ok(())) => {
                 tracing::info!("changed TLS and SASL of the listener {name}");
@@ -193,7 +193,9 @@ impl ClientPorts {
         config: Arc<Config>,
         configured: Configured,
     ) -> Result<Open, Box<dyn Error + Send + Sync>> {
-        let (runtime, wanted, new) = (Handle::current(), Arc::clone(&config), configured.clone());
+        let runtime = Handle::current();
+        let wanted = Arc::clone(&config);
+        let new = configured.clone();
         let opening = self.services.disk.run(move || {
             let _inside = runtime.enter();
             preflight::open_listener(&wanted, &new)
@@ -212,7 +214,8 @@ impl ClientPorts {
         bound: SocketAddr,
     ) -> Open {
         let network = Arc::clone(&self.network);
-        let (tracker, closing) = (&self.tasks.tracker, self.tasks.stop.child_token());
+        let tracker = &self.tasks.tracker;
+        let closing = self.tasks.stop.child_token();
         let gate = Arc::clone(&listener.gate);
         let accepting = listener.accept(network, tracker.clone(), closing.clone());
         Open {

@@ -156,7 +156,8 @@ fn admin_port(config: &Config, problems: &mut Vec<Problem>) -> Option<AdminPort>
     let is_loopback = bound.is_some_and(|bound| bound.ip().is_loopback());
     let permission = Permission::new(config.admin_token_file.as_ref(), is_loopback);
     let permission = permission.map_err(|error| {
-        let (key, remedy) = ("admin.token.file", "write a secret into that file");
+        let key = "admin.token.file";
+        let remedy = "write a secret into that file";
         problems.push(config.settings.problem(key, error.to_string(), remedy));
     });
     Some(AdminPort {
@@ -290,7 +291,8 @@ fn directory_problem(config: &Config) -> Option<Problem> {
         );
     }
     if rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).is_err() {
-        let (uid, existing) = (rustix::process::getuid().as_raw(), existing.display());
+        let uid = rustix::process::getuid().as_raw();
+        let existing = existing.display();
         return problem(
             format!("this user (UID {uid}) has no permission to write to {existing}"),
             "give it to that UID with chown (for a bind mount, on the host), or use another \

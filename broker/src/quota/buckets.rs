@@ -125,7 +125,8 @@ mod tests {
     fn a_client_that_waits_as_told_gets_its_rate_with_requests_of_any_size() {
         for size in [1, 50, 5000] {
             let start = Instant::now();
-            let (mut buckets, mut now) = (Buckets::new(start), start);
+            let mut buckets = Buckets::new(start);
+            let mut now = start;
             for _ in 0..10_000 / size {
                 now += buckets.take(&allowance(1), f64::from(size), now);
             }

@@ -229,7 +229,8 @@ impl Meter {
         });
         if !wait.is_zero() {
             self.mute.extend(wait);
-            let (user, id) = (&self.user, &self.client_id);
+            let user = &self.user;
+            let id = &self.client_id;
             self.quotas
                 .report(kind, wait, &format_args!("user {user:?}, client id {id:?}"));
         }

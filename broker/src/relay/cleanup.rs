@@ -56,7 +56,8 @@ pub(super) async fn sweep(transfers: &Transfers) {
         garbage,
         ..
     } = transfers;
-    let (mut sweeps_left, mut transferred) = (1, 0);
+    let mut sweeps_left = 1;
+    let mut transferred = 0;
     loop {
         sleep(SWEEP_WAITS * relay.config.relay.wait).await;
         let before = std::mem::replace(&mut transferred, relay.report.transfers());
@@ -73,7 +74,8 @@ pub(super) async fn sweep(transfers: &Transfers) {
             Ok(listing) => {
                 sweeps_left -= 1;
                 let mut leftovers = garbage.lock().leftovers(&listing);
-                let (count, me) = (leftovers.len(), relay.config.node_id.0 as usize);
+                let count = leftovers.len();
+                let me = relay.config.node_id.0 as usize;
                 leftovers.rotate_left(me * 3 * SWEPT_MAX % count.max(1));
                 delete(transfers, &leftovers, SWEPT_MAX).await;
             }

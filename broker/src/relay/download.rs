@@ -87,7 +87,8 @@ impl Downloader {
     }
 
     async fn download(&self, leader: BrokerId, objects: Vec<RelayObject>) -> Downloaded {
-        let (wait, (reply, answer)) = (self.relay.config.relay.wait, oneshot::channel());
+        let wait = self.relay.config.relay.wait;
+        let (reply, answer) = oneshot::channel();
         let began = Instant::now();
         let downloaded = within(wait, async {
             // A job that is refused drops its reply.

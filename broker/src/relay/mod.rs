@@ -126,7 +126,8 @@ impl Relay {
             budget: Arc::clone(budget),
             garbage: Mutex::default(),
         };
-        let (relay, stop) = (Arc::clone(self), tasks.stop.clone());
+        let relay = Arc::clone(self);
+        let stop = tasks.stop.clone();
         let life = async move {
             tokio::select! {
                 biased; // The simulation must be repeatable.

@@ -25,7 +25,9 @@ pub(super) struct Object {
 impl Object {
     /// Claims and reads up to `bytes_max` bytes, in the order of `partitions`. Blocks.
     pub(super) fn read(id: Uuid, partitions: Vec<Arc<Partition>>, bytes_max: u32) -> Self {
-        let (mut object, mut located, mut room) = (Self::default(), Vec::new(), bytes_max);
+        let mut object = Self::default();
+        let mut located = Vec::new();
+        let mut room = bytes_max;
         for partition in partitions {
             let Some(offsets) = partition.update(|it| it.claim_upload(id)) else {
                 continue;
@@ -90,7 +92,8 @@ fn locate(
     offsets: Range<i64>,
     mut room: u32,
 ) -> Option<(Vec<LogSlice>, i64)> {
-    let (mut slices, mut offset) = (Vec::new(), offsets.start);
+    let mut slices = Vec::new();
+    let mut offset = offsets.start;
     while offset < offsets.end {
         let request = ReadRequest {
             offset,

@@ -63,12 +63,14 @@ impl Collector<'_> {
             garbage,
             ..
         } = self.transfers;
-        let (outbox, config) = (relay.replicas.outbox(), &relay.config.relay);
+        let outbox = relay.replicas.outbox();
+        let config = &relay.config.relay;
         let bytes_max = OBJECT_BYTES_MAX.min(budget.loan_max());
         outbox.due.has_work().await;
         let _ = timeout_at(self.due, outbox.has(bytes_max as u64)).await;
         let mut loan = budget.lend(bytes_max).await;
-        let (id, now) = (self.next_id(), Instant::now());
+        let id = self.next_id();
+        let now = Instant::now();
         let due = std::mem::replace(&mut self.due, now + config.interval);
         if outbox.bypass(now).is_none() && garbage.lock().is_full(now) {
             outbox.pause(Bypass::Deletion, now + LIFE_WAITS * config.wait);
@@ -128,11 +130,13 @@ async fn store(
         garbage,
         ..
     } = transfers;
-    let (report, wait) = (&relay.report, relay.config.relay.wait);
+    let report = &relay.report;
+    let wait = relay.config.relay.wait;
     let began = Instant::now();
     garbage.lock().add(id, began + LIFE_WAITS * wait);
     report.count_objects(garbage.lock().own_count());
-    let (key, len) = (key(id), object.bytes.len());
+    let key = key(id);
+    let len = object.bytes.len();
     let write = async {
         match store.create(&key, object.bytes.into()).await {
             // The client has repeated a request whose answer was lost.
@@ -145,7 +149,8 @@ async fn store(
         Ok(()) => report.count_uploaded(len),
         Err(error) => report.explain(Bypass::Upload, error),
     }
-    let (mut breaker, now) = (breaker.lock(), Instant::now());
+    let mut breaker = breaker.lock();
+    let now = Instant::now();
     breaker.note(written.is_ok(), began..now, relay.config.relay.pause());
     if let Some(until) = breaker.open_until(now) {
         relay.replicas.outbox().pause(Bypass::Upload, until);

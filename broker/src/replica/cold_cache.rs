@@ -172,7 +172,8 @@ impl ColdCache {
 
     /// Finds the batches of `request`. Nothing is read ahead at or above `cold_end`.
     pub(crate) fn read(&self, folder: Folder, request: &ReadRequest, cold_end: i64) -> Cold {
-        let (state, mut place) = (&mut *self.state.lock(), (folder, request.offset));
+        let state = &mut *self.state.lock();
+        let mut place = (folder, request.offset);
         let Some((end, slot)) = state.slot_with(place) else {
             return match state.failures.get(&place) {
                 Some((_, true)) => Cold::Lost,
@@ -202,7 +203,8 @@ impl ColdCache {
         while 0 < ahead
             && let Some((end, _)) = state.slot_with(place)
         {
-            (place.1, ahead) = (end, ahead - 1);
+            place.1 = end;
+            ahead = ahead - 1;
         }
         if 0 < ahead {
             self.add_wish(
@@ -260,8 +262,10 @@ impl ColdCache {
     /// Reserves memory for the block with these offsets. A block that is read ahead uses only half
     /// of the cache, and is worth no guess.
     pub(crate) fn admit(&self, wish: Wish, offsets: &Range<i64>, bytes: u64) -> Admission {
-        let (state, now) = (&mut *self.state.lock(), Instant::now());
-        let (key, is_ahead) = ((wish.place.0, offsets.end), 0 < wish.ahead);
+        let state = &mut *self.state.lock();
+        let now = Instant::now();
+        let key = (wish.place.0, offsets.end);
+        let is_ahead = 0 < wish.ahead;
         if let Some(slot) = state.slots.get_mut(&key) {
             slot.start = slot.start.min(offsets.start);
             return Admission::Known(slot.block.is_some());
@@ -301,7 +305,8 @@ impl ColdCache {
         let mut state = self.state.lock();
         match (state.slots.get_mut(&key), block) {
             (Some(slot), Some(block)) => {
-                (slot.block, slot.used_at) = (Some(Arc::new(block)), Instant::now());
+                slot.block = Some(Arc::new(block));
+                slot.used_at = Instant::now();
             }
             _ => drop(state.slots.remove(&key)),
         }
@@ -318,7 +323,8 @@ impl ColdCache {
 
     /// Drops idle blocks and old failures. Returns when to call this again, if anything is left.
     pub(crate) fn expire(&self) -> Option<Instant> {
-        let (state, now) = (&mut *self.state.lock(), Instant::now());
+        let state = &mut *self.state.lock();
+        let now = Instant::now();
         state.failures.retain(|_, (at, _)| now - *at < SHORT_STAY);
         state.displaced.retain(|(_, at)| now - *at < LONG_STAY);
         if state
@@ -384,7 +390,8 @@ impl State {
 
 impl ColdBlock {
     fn new(bytes: Bytes, index: Arc<SegmentIndex>, permit: Permit) -> Self {
-        let (mut ends, mut position) = (Vec::new(), 0);
+        let mut ends = Vec::new();
+        let mut position = 0;
         while let Some(header) = bytes
             .get(position..)
             .and_then(|it| BatchHeader::parse(it).ok())

@@ -117,7 +117,8 @@ async fn slow_readers_of_more_blocks_than_the_cache_holds_download_few_twice() {
     const READERS: i64 = 16;
     const BLOCKS: i64 = 8;
     for pause_seconds in [1, 3, 20] {
-        let (cache, mut downloads) = (ColdCache::new(4 * BYTES), 0);
+        let cache = ColdCache::new(4 * BYTES);
+        let mut downloads = 0;
         let mut left: Vec<_> = (0..READERS)
             .map(|it| 100 * it..100 * it + 2 * BLOCKS)
             .collect();

@@ -25,7 +25,8 @@ pub(crate) type PlannedCut<'a> = (&'a Partition, &'a TruncationPermit, i64);
 /// Announces the cuts, and writes each file at most once. After a failure the cuts are cancelled,
 /// and the result is `false`.
 pub(crate) async fn prepare_cuts(replicas: &Arc<Replicas>, cuts: &[PlannedCut<'_>]) -> bool {
-    let (mut lowers_start, mut lowers_high_watermark) = (false, false);
+    let mut lowers_start = false;
+    let mut lowers_high_watermark = false;
     let mut lowers_cleaned = false;
     for &(partition, permit, end) in cuts {
         partition.update(|it| it.announce_truncation(permit, end));
@@ -66,7 +67,8 @@ pub(crate) async fn end_after_truncation(
         // A crash may leave any prefix of the old log.
         return cut.offset().min(partition.local_start().0);
     };
-    let (view, pool) = (partition.view().clone(), &replicas.services.pool);
+    let view = partition.view().clone();
+    let pool = &replicas.services.pool;
     match pool.submit(move || view.end_after_truncation(offset)).await {
         Ok(Ok(end)) => end,
         Ok(Err(_)) | Err(_) => offset,
@@ -94,7 +96,8 @@ pub(crate) async fn empty_mirror(
     if !prepare_cuts(replicas, &[(partition, &permit, end)]).await {
         return Err(FollowError::from(LogError::Offline).into());
     }
-    let (partition, pool) = (Arc::clone(partition), &replicas.services.pool);
+    let partition = Arc::clone(partition);
+    let pool = &replicas.services.pool;
     let emptied = pool.upkeep(move || partition.truncate(permit, None)).await;
     emptied.map_err(|_| MirrorError::Outdated)??;
     Ok(())

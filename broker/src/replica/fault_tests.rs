@@ -245,7 +245,8 @@ async fn each_operation_fails(fail: Fail, error: io::ErrorKind) -> usize {
                 result.expect_err("nothing is appended to a directory that has failed");
             }
         }
-        let (mut died, mut lost_power) = (None, None);
+        let mut died = None;
+        let mut lost_power = None;
         let events = memory.event_count();
         memory.history().for_each_point(None, |point| {
             if point.events() == events {

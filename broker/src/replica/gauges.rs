@@ -12,7 +12,8 @@ pub(crate) fn gauges(replicas: &Replicas) -> impl Iterator<Item = Gauge> {
 }
 
 fn of_replication(replicas: &Replicas) -> [Gauge; 6] {
-    let (online, offline) = (replicas.online(), replicas.offline().len());
+    let online = replicas.online();
+    let offline = replicas.offline().len();
     let led: Vec<_> = online.iter().filter_map(|it| it.replica_counts()).collect();
     let count = |is_so: fn(&&ReplicaCounts) -> bool| led.iter().filter(is_so).count() as u64;
     let lag_max = online.iter().map(|it| it.replica_lag()).max();

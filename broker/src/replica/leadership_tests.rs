@@ -292,7 +292,8 @@ async fn records_fetched_in_an_ended_epoch_change_nothing() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);
-    let (old, expired) = (partition.leader_epoch(), permit(&partition, Cut::From(0)));
+    let old = partition.leader_epoch();
+    let expired = permit(&partition, Cut::From(0));
     broker.elect("t", 0, ME, &[ME]);
     let told = LeaderOffsets {
         high_watermark: 0,

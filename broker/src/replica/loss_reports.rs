@@ -23,14 +23,17 @@ const CHANGES_MAX: usize = 500;
 
 /// Runs until it is dropped. The logs must be open.
 pub(crate) async fn report_losses(replicas: Arc<Replicas>, metadata: MetadataHandle) {
-    let (mut images, mut known) = (metadata.watch(), Arc::<MetadataImage>::default());
-    let (mut waiting, mut found) = (BTreeSet::<(Uuid, i32)>::new(), Vec::new());
+    let mut images = metadata.watch();
+    let mut known = Arc::<MetadataImage>::default();
+    let mut waiting = BTreeSet::<(Uuid, i32)>::new();
+    let mut found = Vec::new();
     let short = replicas
         .online()
         .into_iter()
         .filter(|it| it.state(ReplicaState::has_lost_end));
     waiting.extend(short.map(|it| (it.identity().topic_id, it.index())));
-    let (me, mut pause) = (Some(replicas.config.node_id), PAUSES[0]);
+    let me = Some(replicas.config.node_id);
+    let mut pause = PAUSES[0];
     loop {
         let image = Arc::clone(&images.borrow_and_update());
         image.topics.diff(&known.topics, |_, topic| {

@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn more_failed_fetches_prolong_neither_the_wait_nor_the_listing() {
-        let (lost, now) = (LostLeaders::default(), Instant::now());
+        let lost = LostLeaders::default();
+        let now = Instant::now();
         lost.lose(LEADER, now);
         lost.lose(LEADER, now + LISTED_FOR / 4);
         assert_eq!(lost.lost(), [(LEADER, now)]);
@@ -91,7 +92,8 @@ mod tests {
 
     #[test]
     fn a_leader_that_fails_soon_after_its_return_is_awaited_but_not_listed() {
-        let (lost, mut now) = (LostLeaders::default(), Instant::now());
+        let lost = LostLeaders::default();
+        let mut now = Instant::now();
         lost.lose(LEADER, now);
         for (served, expected) in [(STABLE_AFTER / 2, 0), (STABLE_AFTER, 1)] {
             lost.find(LEADER, now);

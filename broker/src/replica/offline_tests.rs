@@ -126,7 +126,8 @@ async fn checkpoint_files_keep_the_entries_of_logs_that_are_not_open_yet() {
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     append(&broker, "t", 0, "x").await;
-    let (replicas, dir) = (broker.replicas(), broker.replicas().log_dir());
+    let replicas = broker.replicas();
+    let dir = broker.replicas().log_dir();
     // The start has failed to remove old entries, because the disk was full.
     let name = TopicPartition::new("closed", 0);
     let offsets = [(name.clone(), 7)].into_iter().collect();

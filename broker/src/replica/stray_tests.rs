@@ -82,7 +82,8 @@ async fn start_after(
 ) -> TestBroker {
     broker.manager.stop().await;
     broker.pool.stop();
-    let (disk, mut image) = (broker.disk.clone(), image.clone());
+    let disk = broker.disk.clone();
+    let mut image = image.clone();
     drop(broker);
     for record in missed {
         image.apply(record, image.applied_index).unwrap();
@@ -120,7 +121,9 @@ async fn the_only_copy_of_a_moved_replica_stays_until_its_topic_is_deleted() {
     broker.create("t", 1, &[]).await;
     append(&broker, "x").await;
     let mut moved = broker.partition_record("t", 0);
-    (moved.replicas, moved.isr, moved.leader) = (vec![2], vec![2], -1);
+    moved.replicas = vec![2];
+    moved.isr = vec![2];
+    moved.leader = -1;
     let image = Arc::clone(&broker.image);
     let mut broker = start_after(broker, &image, vec![moved.into()], "").await;
     let running = broker.run();

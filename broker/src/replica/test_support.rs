@@ -119,7 +119,8 @@ impl TestBroker {
             new_directory_id: Uuid::new_v4(),
         };
         let dir = Arc::new(LogDir::open(shared, path, &expected)?);
-        let (files, health) = (Arc::clone(dir.disk()), Arc::clone(dir.health()));
+        let files = Arc::clone(dir.disk());
+        let health = Arc::clone(dir.health());
         let id = Uuid::new_v4().as_u64_pair().1;
         let context = LogContext {
             journal: Journal::new(files, path, health, config.storage.journal_bytes, id),
@@ -480,7 +481,8 @@ pub(crate) fn permit(follower: &Partition, cut: Cut) -> TruncationPermit {
     match cut {
         Cut::From(offset) => data.diverging_epoch.end_offset = offset,
         Cut::RestartAt(offset) => {
-            (data.error_code, data.log_start_offset) = (ErrorCode::OffsetOutOfRange, offset);
+            data.error_code = ErrorCode::OffsetOutOfRange;
+            data.log_start_offset = offset;
         }
     }
     match follower.update(|it| it.leader_answered(it.leader_epoch(), &data, follower.view())) {

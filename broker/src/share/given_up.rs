@@ -52,10 +52,8 @@ impl GivenUpLog {
                 last if last == it.start => last.to_string(),
                 last => format!("{}-{last}", it.start),
             });
-            let (group, offsets) = (
-                format!("{group:.255}"),
-                ranges.collect::<Vec<_>>().join(","),
-            );
+            let group = format!("{group:.255}");
+            let offsets = ranges.collect::<Vec<_>>().join(",");
             tracing::warn!(
                 group, %partition, cause, records, %offsets,
                 "a share group has given up records"

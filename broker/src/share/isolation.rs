@@ -62,7 +62,8 @@ impl Queues {
 }
 
 async fn run(parts: Arc<Parts>, session: Arc<Session>) {
-    let (member, mut state) = (session.member.clone(), session.isolation.subscribe());
+    let member = session.member.clone();
+    let mut state = session.isolation.subscribe();
     tokio::select! {
         biased; // The end first.
         () = session.ended.cancelled() => {}
@@ -79,7 +80,9 @@ async fn run(parts: Arc<Parts>, session: Arc<Session>) {
 
 /// Completes the isolation, and renews it while it is in use.
 async fn maintain(parts: &Parts, session: &Session) {
-    let (mut was_idle, mut interval, mut used_at) = (false, RETRY_INTERVAL, Instant::now());
+    let mut was_idle = false;
+    let mut interval = RETRY_INTERVAL;
+    let mut used_at = Instant::now();
     while used_at.elapsed() < UNUSED_MAX {
         let is_idle = pause_everywhere(parts, &session.member, LEASE).await;
         // One answer is not enough, because a fetch may be acquiring records at that moment.
@@ -89,7 +92,8 @@ async fn maintain(parts: &Parts, session: &Session) {
             (_, false) => (Isolation::Pending, interval),
         };
         session.advance(&Isolation::ACTIVE, state);
-        (was_idle, interval) = (is_idle, RENEW_INTERVAL.min(2 * interval));
+        was_idle = is_idle;
+        interval = RENEW_INTERVAL.min(2 * interval);
         tokio::time::sleep(wait).await;
         if !is_idle || session.attempt() == Some(Attempt::Last) {
             used_at = Instant::now();
@@ -99,7 +103,8 @@ async fn maintain(parts: &Parts, session: &Session) {
 
 /// Returns whether the member is paused for this broker, and holds no record of another one.
 async fn pause_everywhere(parts: &Parts, member: &Member, lease: Duration) -> bool {
-    let (image, me) = (parts.metadata.image(), parts.config().node_id);
+    let image = parts.metadata.image();
+    let me = parts.config().node_id;
     let mut is_idle = true;
     for (&id, _) in image.brokers.iter().filter(|(_, it)| !it.fenced) {
         let paused = if id == me {

@@ -162,7 +162,8 @@ impl Queues {
         let queue = Queue::new(key.clone(), partition, &self.parts);
         let seat = Seat::new(&queue, holder)?;
         all.insert(key, Arc::clone(&queue));
-        let (by_key, stop) = (Arc::clone(&self.by_key), self.tasks.stop.clone());
+        let by_key = Arc::clone(&self.by_key);
+        let stop = self.tasks.stop.clone();
         self.tasks.tracker.spawn(async move {
             task::run(&queue, &stop).await;
             let mut all = by_key.lock();

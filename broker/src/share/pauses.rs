@@ -38,7 +38,8 @@ impl Pauses {
         lease: Duration,
         is_busy: bool,
     ) -> Paused {
-        let (now, mut all) = (Instant::now(), self.0.lock());
+        let now = Instant::now();
+        let mut all = self.0.lock();
         all.retain(|_, it| now < it.until);
         let pause = all.entry(member).or_insert(Pause { owner, until: now });
         if pause.owner != owner {

@@ -146,7 +146,8 @@ impl Queue {
 
     /// Changes records, with the current settings. Then wakes the loops that have new work.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut Inner, Now) -> T) -> T {
-        let (mut inner, now) = (self.inner.lock(), self.parts.now());
+        let mut inner = self.inner.lock();
+        let now = self.parts.now();
         let index = self.parts.metadata.image().applied_index;
         if std::mem::replace(&mut inner.settings_index, index) != index {
             inner.configure(&self.parts, &self.key.group);
@@ -193,7 +194,8 @@ impl Queue {
 
     /// See [`GivenUpLog::write`].
     pub(super) fn log_given_up(&self, now_ms: i64) {
-        let (group, partition) = (&self.key.group, self.partition.identity());
+        let group = &self.key.group;
+        let partition = self.partition.identity();
         self.given_up.lock().write(group, &partition, now_ms);
     }
 

@@ -50,7 +50,8 @@ impl Queues {
         let deadline = Instant::now() + self.parts.config().share_groups.write_timeout;
         let each = verdicts.into_iter().map(|(id, verdicts)| async move {
             let stored = async {
-                let (verdicts, replicas) = (verdicts?, &self.parts.replicas);
+                let verdicts = verdicts?;
+                let replicas = &self.parts.replicas;
                 replicas.partition_by_id(id.topic_id, id.partition)?;
                 let seat = session.seat(id).ok_or(ShareError::NotHeld)?;
                 seat.acknowledge(&verdicts).await
@@ -74,7 +75,8 @@ impl Queues {
             bytes_min,
             deadline,
         } = wanted;
-        let (ids, mut results) = (session.fetched(), Results::new());
+        let ids = session.fetched();
+        let mut results = Results::new();
         let waiter = Arc::new(Waiter {
             may_decline: 1 < bytes_min,
             ..Waiter::default()

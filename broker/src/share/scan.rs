@@ -145,7 +145,8 @@ impl Scan {
         hides_aborted: bool,
         pool: &DiskPool,
     ) -> Result<Option<Self>, ShareError> {
-        let (from, view) = (request.offset, partition.view().clone());
+        let from = request.offset;
+        let view = partition.view().clone();
         let of = move |view: &LogView, slice| {
             Self::of(slice, from, hides_aborted, |it| {
                 view.aborted_transactions(&it)
@@ -285,8 +286,11 @@ impl Scan {
 /// The first headers of a slice, with their positions. A damaged header ends the list, and is an
 /// error only if it is the first.
 fn headers(slice: &LogSlice) -> io::Result<Vec<(u64, BatchHeader)>> {
-    let (mut position, end) = (slice.position, slice.position + u64::from(slice.len));
-    let (mut window, mut used, mut wanted) = (Vec::new(), 0, HEADER_LEN);
+    let mut position = slice.position;
+    let end = slice.position + u64::from(slice.len);
+    let mut window = Vec::new();
+    let mut used = 0;
+    let mut wanted = HEADER_LEN;
     let mut headers = Vec::new();
     while position < end && headers.len() < BATCHES_MAX {
         let left = (end - position) as usize;
@@ -303,7 +307,8 @@ fn headers(slice: &LogSlice) -> io::Result<Vec<(u64, BatchHeader)>> {
         };
         headers.push((position, header));
         let len = header.total_len();
-        (position, used) = (position + len as u64, used + len);
+        position = position + len as u64;
+        used = used + len;
         wanted = if len < SMALL_BATCH_BYTES {
             WINDOW_BYTES
         } else {

@@ -117,8 +117,10 @@ impl Seat {
     /// Acquires the records that are available now. If the future is dropped, records may stay
     /// locked until the seat is dropped.
     pub(super) async fn acquire(&self, room: &mut Room) -> Result<Delivery, ShareError> {
-        let (queue, mut claim) = (&self.queue, Claim::new(self.holder, *room));
-        let (mut slices, mut scans) = (Vec::new(), 0..SCANS_MAX);
+        let queue = &self.queue;
+        let mut claim = Claim::new(self.holder, *room);
+        let mut slices = Vec::new();
+        let mut scans = 0..SCANS_MAX;
         while !claim.room.is_full()
             && let Some(from) = self.first_available(claim.next_offset)
         {

@@ -181,8 +181,10 @@ impl Sessions {
 
     /// Whether a member of this name, as any user, holds records or has just left.
     pub(super) fn is_busy(&self, name: &MemberName) -> bool {
-        let ((group, id), user) = (name.clone(), String::new());
-        let (all, left) = (self.by_member.lock(), self.left.lock());
+        let (group, id) = name.clone();
+        let user = String::new();
+        let all = self.by_member.lock();
+        let left = self.left.lock();
         let mut own = all
             .range(Member { group, id, user }..)
             .take_while(|(member, _)| member.name() == *name);
@@ -254,7 +256,8 @@ impl Session {
 
     /// The partitions to read, in an order in which each gets its turn.
     pub(super) fn fetched(&self) -> Vec<SharePartitionId> {
-        let (last, entries) = (*self.last_served.lock(), self.entries.lock());
+        let last = *self.last_served.lock();
+        let entries = self.entries.lock();
         let fetched = entries.iter().filter(|(_, entry)| entry.is_fetched);
         let mut ids: Vec<_> = fetched.map(|(id, _)| *id).collect();
         let served = ids.partition_point(|id| Some(*id) <= last);

@@ -29,7 +29,8 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Runs until the queue must end.
 pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
-    let ((state_epoch, mut given_up), leader_epoch) = (load(queue).await?, queue.epoch.0);
+    let (state_epoch, mut given_up) = load(queue).await?;
+    let leader_epoch = queue.epoch.0;
     loop {
         queue.has_changes.notified().await;
         let (number, (start_offset, mut batches), newly_given_up) = {
@@ -89,10 +90,8 @@ async fn load(queue: &Queue) -> Result<(i32, i64), ShareError> {
     }
     let before = call(queue, Operation::Summarize, &State::default()).await?;
     // The last leader cannot have delivered a record of a later epoch.
-    let (view, last_epoch) = (
-        partition.view(),
-        LeaderEpoch::from_wire(before.leader_epoch),
-    );
+    let view = partition.view();
+    let last_epoch = LeaderEpoch::from_wire(before.leader_epoch);
     let end = last_epoch.and_then(|it| view.end_offset_for_epoch(it));
     let asked = State {
         leader_epoch: queue.epoch.0,
@@ -104,7 +103,9 @@ async fn load(queue: &Queue) -> Result<(i32, i64), ShareError> {
     if state.start_offset < 0 {
         state.start_offset = first_offset(queue).await?;
     } else if state.start_offset < before.start_offset {
-        let (group, partition, to) = (&*queue.key.group, partition.identity(), state.start_offset);
+        let group = &*queue.key.group;
+        let partition = partition.identity();
+        let to = state.start_offset;
         tracing::warn!(group, %partition, to, "a share group goes back: the log lacks its offsets");
     }
     let progress = Progress::new(state.start_offset, &state.state_batches);
@@ -114,7 +115,8 @@ async fn load(queue: &Queue) -> Result<(i32, i64), ShareError> {
 
 /// Where a group begins, by `share.auto.offset.reset`.
 async fn first_offset(queue: &Queue) -> Result<i64, ShareError> {
-    let (parts, partition) = (&queue.parts, &queue.partition);
+    let parts = &queue.parts;
+    let partition = &queue.partition;
     let end = async {
         loop {
             match partition.latest_offset() {
@@ -158,10 +160,8 @@ async fn call(queue: &Queue, operation: Operation, asked: &State) -> Result<Stat
         }
         // Without a coordinator many groups fail together, so they share one limit.
         if let Some(left_out) = queue.parts.warnings.permit(()) {
-            let (group, partition) = (
-                format!("{:.255}", queue.key.group),
-                queue.partition.identity(),
-            );
+            let group = format!("{:.255}", queue.key.group);
+            let partition = queue.partition.identity();
             tracing::warn!(group, %partition, %code, "a share group waits for its state{left_out}");
         }
     }

@@ -173,7 +173,8 @@ async fn metrics(State(admin): State<Arc<Admin>>, headers: HeaderMap) -> Respons
     let accept: Vec<_> = accept.filter_map(|value| value.to_str().ok()).collect();
     let format = Format::accepted(&accept.join(","));
     let content_type = [(header::CONTENT_TYPE, format.content_type())];
-    let (lags, mut text) = ((admin.lags)().await, String::new());
+    let lags = (admin.lags)().await;
+    let mut text = String::new();
     match encode_registry(&mut text, &admin.registry).and_then(|()| encode(&mut text, &lags)) {
         Ok(()) => (content_type, format.render(text)).into_response(),
         Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),

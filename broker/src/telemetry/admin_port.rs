@@ -92,7 +92,8 @@ impl AdminPort {
         self.socket.set_nonblocking(true)?;
         let listener = TcpListener::from_std(self.socket.try_clone()?)?;
         let places = Newcomers::new(CONNECTIONS_MAX, CONNECTION_TIME_MAX);
-        let (site, mut connections) = (Arc::new(site), JoinSet::new());
+        let site = Arc::new(site);
+        let mut connections = JoinSet::new();
         let mut looks = interval(LOOK_INTERVAL);
         loop {
             let accepted = tokio::select! {
@@ -112,7 +113,8 @@ impl AdminPort {
                     continue;
                 }
             };
-            let (port, site) = (Arc::clone(&self), Arc::clone(&site));
+            let port = Arc::clone(&self);
+            let site = Arc::clone(&site);
             let place = places.enter(peer.ip());
             connections.spawn(async move {
                 tokio::select! {
@@ -136,7 +138,8 @@ impl AdminPort {
     }
 
     async fn serve_connection(&self, stream: TcpStream, site: &Site) -> io::Result<()> {
-        let (mut first, peer) = ([0], stream.peer_addr()?);
+        let mut first = [0];
+        let peer = stream.peer_addr()?;
         stream.peek(&mut first).await?;
         match &self.tls {
             Some(tls) if first == [TLS_HANDSHAKE] => {
@@ -158,7 +161,8 @@ impl AdminPort {
     ) -> io::Result<()> {
         let routes = TowerToHyperService::new(site.routes.clone());
         let service = service_fn(|request: Request<Incoming>| {
-            let (refusal, routes) = (self.refusal(&request, is_encrypted, site), routes.clone());
+            let refusal = self.refusal(&request, is_encrypted, site);
+            let routes = routes.clone();
             let event = (site.audit.is_on() && !OPEN_PATHS.contains(&request.uri().path()))
                 .then(|| admin_audit::event(&request, peer, &self.permission, refusal.is_some()));
             let cluster_id = [(CLUSTER_ID_HEADER, site.cluster_id.clone())];

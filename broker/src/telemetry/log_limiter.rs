@@ -83,7 +83,8 @@ impl KeyedLogLimiter {
     pub(crate) fn permit(&self, key: impl Hash) -> Option<LeftOut> {
         let mut hasher = DefaultHasher::new();
         key.hash(&mut hasher);
-        let (hash, now) = (hasher.finish(), Instant::now());
+        let hash = hasher.finish();
+        let now = Instant::now();
         let mut logged = self.logged.lock();
         if logged.forget_at.is_none_or(|at| at <= now) {
             logged.forget_at = Some(now + KEYS_INTERVAL);

@@ -70,7 +70,8 @@ pub fn begin(format: Format, filter: &Filter, mask: Mask) -> Result<(), TryInitE
 
 /// The message of a panic can contain text of a client. `RUST_BACKTRACE=1` adds the backtrace.
 fn log_panic(info: &str) {
-    let (thread, backtrace) = (thread::current(), Backtrace::capture());
+    let thread = thread::current();
+    let backtrace = Backtrace::capture();
     let name = thread.name().unwrap_or("<unnamed>");
     let is_captured = backtrace.status() == BacktraceStatus::Captured;
     let backtrace = is_captured.then(|| backtrace.to_string());

@@ -63,7 +63,8 @@ mod tests {
             ("waiters left", [(0, 9, 5), (2, 9, 5), (4, 0, 5)], 0),
             ("paused process", [(0, 1, 4), (2, 1, 5), (600, 1, 5)], 4),
         ] {
-            let (began, mut detector) = (Instant::now(), StallDetector::default());
+            let began = Instant::now();
+            let mut detector = StallDetector::default();
             for (second, waiting, served) in samples {
                 let now = began + Duration::from_secs(second);
                 detector.observe(QueueSample { waiting, served }, now);

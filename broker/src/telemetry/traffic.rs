@@ -200,7 +200,8 @@ impl<K: Ord + Clone> TrafficTable<K> {
         if now < table.current_window + WINDOW {
             return false;
         }
-        (table.previous_window, table.current_window) = (table.current_window, now);
+        table.previous_window = table.current_window;
+        table.current_window = now;
         table.entries.retain(|_, entry| {
             entry.before_previous_window = entry.before_current_window;
             entry.before_current_window = entry.traffic.counts();
@@ -245,7 +246,8 @@ mod tests {
     fn old_traffic_loses_its_rank_and_a_gone_client_its_entry() {
         let began = Instant::now();
         let table = TrafficTable::new(began);
-        let (old, new) = (table.counters("old"), table.counters("new"));
+        let old = table.counters("old");
+        let new = table.counters("new");
         old.count_produced(1000, 1);
         table.counters("gone").count_fetched(500);
         table.advance(began + WINDOW);

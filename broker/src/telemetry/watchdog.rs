@@ -132,7 +132,8 @@ impl Watchdog {
 /// A runtime as a queue. Its threads publish their busy time between tasks, so that time stands
 /// still only if they are idle or blocked. An empty task tells these two cases apart.
 fn tasks_of(runtime: Handle) -> impl FnMut() -> QueueSample + Send {
-    let (mut probe, mut probes) = (None::<JoinHandle<()>>, 0_u64);
+    let mut probe = None::<JoinHandle<()>>;
+    let mut probes = 0_u64;
     move || {
         // A runtime that has shut down cancels the task, which counts as finished.
         if probe.as_ref().is_none_or(JoinHandle::is_finished) {
@@ -182,7 +183,8 @@ mod tests {
 
     fn watched() -> (Runtime, Watchdog, impl Iterator<Item = Instant>) {
         let runtime = Builder::new_multi_thread().worker_threads(1).build();
-        let (runtime, began) = (runtime.unwrap(), Instant::now());
+        let runtime = runtime.unwrap();
+        let began = Instant::now();
         let watchdog = Watchdog::new(BLOCKED_MAX, runtime.handle().clone());
         let times = (0..10).map(move |step| began + step * SAMPLE_INTERVAL);
         (runtime, watchdog, times)
@@ -238,7 +240,8 @@ mod tests {
             assert_eq!(watchdog.fatal_stall(now), None);
         }
         let duration_ms = 18_000;
-        let (reason, message) = (cause.reason.to_owned(), cause.message.to_owned());
+        let reason = cause.reason.to_owned();
+        let message = cause.message.to_owned();
         assert_eq!(
             watchdog.stalls(),
             [Stall {

@@ -123,7 +123,8 @@ async fn audit_tails(tier: &Tier, last: &mut Option<Instant>) -> Result<(), Tier
             audited.next = None;
         }
     }
-    (losses.tail, *last) = (lost, Some(Instant::now()));
+    losses.tail = lost;
+    *last = Some(Instant::now());
     Ok(())
 }
 
@@ -136,7 +137,8 @@ async fn audit_partitions(tier: &Tier) -> Result<(), TierError> {
             .is_some_and(|it| partition.local_start().0 < it.end);
         (leads || has_tiered).then(|| (folder_of(&pointer), (partition, leads)))
     });
-    let (replicas, mut result) = (replicas.collect::<BTreeMap<_, _>>(), Ok(()));
+    let replicas = replicas.collect::<BTreeMap<_, _>>();
+    let mut result = Ok(());
     // A follower's tiered records come and go, and must not cost an audit each time.
     tier.losses
         .lock()
@@ -161,7 +163,8 @@ async fn audit_if_due(
     partition: &Arc<Partition>,
     leads: bool,
 ) -> Result<(), TierError> {
-    let (bucket, began) = (tier.bucket()?, Instant::now());
+    let bucket = tier.bucket()?;
+    let began = Instant::now();
     let (suspect, repeats) = match tier.losses.lock().partitions.entry(folder).or_default() {
         last if Some(began) < last.next => return Ok(()),
         last => (last.suspect, last.repeats),
@@ -173,7 +176,8 @@ async fn audit_if_due(
         audit = Audit::of(bucket, &*pointer()?, suspect).await?;
         tier.check_place().await?;
     }
-    let (config, has_loss) = (&tier.config.tier, !audit.is_clean());
+    let config = &tier.config.tier;
+    let has_loss = !audit.is_clean();
     let repeats = if has_loss { repeats + 1 } else { 0 };
     let audited = Audited {
         next: Some(began + pause(repeats, config.interval, config.fold_after)),
@@ -221,10 +225,13 @@ fn names(partition: &Partition, folder: Folder, audit: &Audit) -> Vec<String> {
 
 /// The losses of the led partitions.
 fn report(tier: &Tier) -> Result<(), TierError> {
-    let (led, mut names, mut count) = (tier.all_led(), Vec::new(), 0);
+    let led = tier.all_led();
+    let mut names = Vec::new();
+    let mut count = 0;
     let losses = tier.losses.lock();
     for led in led {
-        let (before, pointer) = (names.len(), &led.pointer);
+        let before = names.len();
+        let pointer = &led.pointer;
         if let Some(audited) = losses.partitions.get(&led.folder()) {
             names.extend_from_slice(&audited.names);
         }

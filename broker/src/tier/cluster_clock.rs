@@ -42,14 +42,17 @@ impl Reading {
 }
 
 fn floor_ms(from: Instant, to: Instant) -> i64 {
-    let (after, before) = (to.duration_since(from), from.duration_since(to));
+    let after = to.duration_since(from);
+    let before = from.duration_since(to);
     after.as_millis() as i64 - before.as_nanos().div_ceil(1_000_000) as i64
 }
 
 impl Tier {
     /// The last reading. After a start it comes from the wall clock and this broker's last report.
     pub(super) fn cluster_clock(&self) -> Reading {
-        let (image, now, kept) = (self.metadata.image(), Instant::now(), *self.reading.lock());
+        let image = self.metadata.image();
+        let now = Instant::now();
+        let kept = *self.reading.lock();
         let reports = image.tier.bucket().map_or(&[][..], |it| &it.reports);
         let newest_ms = reports.iter().map(|it| it.time_ms).max().unwrap_or(0);
         kept.filter(|it| newest_ms <= it.latest_ms(now))
@@ -101,7 +104,8 @@ impl Tier {
 
     /// Whether this broker has ever compared its clock with the cluster clock.
     pub(super) fn knows_time(&self, claim: &BucketRecord) -> bool {
-        let (me, has_asked) = (self.config.node_id.0, self.reading.lock().is_some());
+        let me = self.config.node_id.0;
+        let has_asked = self.reading.lock().is_some();
         has_asked && !self.cluster_clock().is_guess
             || claim.reports.iter().any(|it| it.broker_id == me)
     }
@@ -137,7 +141,8 @@ impl Tier {
     /// The time by the last reading, if the controller's clock is behind it. The wall clock of a
     /// controller may have been set back while it was down.
     fn time_after(&self, answer: &Reading) -> Option<i64> {
-        let (kept, now) = (*self.reading.lock(), Instant::now());
+        let kept = *self.reading.lock();
+        let now = Instant::now();
         let known_ms = kept.filter(|it| !it.is_guess)?.earliest_ms(now);
         (answer.latest_ms(now) + DRIFT_MS_MAX < known_ms).then_some(known_ms)
     }

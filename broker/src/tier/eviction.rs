@@ -87,7 +87,8 @@ pub(super) async fn release_followers(tier: &Tier) {
 async fn release_strays(tier: &Tier) -> bool {
     let mut are_gone = true;
     for stray in tiered_strays(&tier.replicas, tier.metadata.image()).await {
-        let (mut seen_end, end) = (stray.offsets.start, stray.offsets.end);
+        let mut seen_end = stray.offsets.start;
+        let end = stray.offsets.end;
         let is_seen = stray.is_spare
             && tier.is_owner()
             && see(tier, &stray.pointer, &mut seen_end, end).await.is_ok();
@@ -105,10 +106,8 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
     let pointer = partition.pointer().filter(|it| offsets.end <= it.end)?;
     let mut seen_end = offsets.start;
     let look = async {
-        let (bucket, mut next) = (
-            tier.bucket()?,
-            partition.high_watermark().max(offsets.start),
-        );
+        let bucket = tier.bucket()?;
+        let mut next = partition.high_watermark().max(offsets.start);
         while next < offsets.end
             && let Some(object) = bucket.find(&pointer, next, i64::MIN).await?
         {
@@ -175,7 +174,8 @@ async fn see(
     let Some(manifest) = pointer.manifest.as_ref().filter(|_| *seen_end < end) else {
         return Ok(());
     };
-    let (bucket, folder) = (tier.bucket()?, folder_of(pointer));
+    let bucket = tier.bucket()?;
+    let folder = folder_of(pointer);
     let key = folder.key(manifest, Kind::Manifest);
     bucket.check_page(folder, manifest).await?;
     while *seen_end < end {

@@ -31,8 +31,9 @@ pub(super) async fn run(tier: &Tier) {
         sleep(tier.config.storage.retention_check_interval).await;
         let mut led = tier.all_led();
         led.retain(|it| it.pointer.rules_log_start() && !it.is_held);
-        let (mut known, mut changes, mut result) =
-            (std::mem::take(&mut oldest), Vec::new(), Ok(()));
+        let mut known = std::mem::take(&mut oldest);
+        let mut changes = Vec::new();
+        let mut result = Ok(());
         for led in &led {
             oldest.extend(known.remove_entry(&led.folder()));
             let has_store = result
@@ -84,7 +85,8 @@ async fn check(
 
 /// Blocks.
 fn local(led: &Led, limits: Limits) -> Result<Local, TierError> {
-    let (view, committed) = (led.partition.view(), Offset(led.partition.high_watermark()));
+    let view = led.partition.view();
+    let committed = Offset(led.partition.high_watermark());
     let Limits { retention, now_ms } = limits.of_log(&led.pointer, view.local_start().0);
     Ok(Local {
         expired_end: view.expired_end(retention, committed, now_ms)?,
@@ -101,7 +103,8 @@ async fn walk(
     local: Local,
     oldest: &mut Oldest,
 ) -> Result<Option<Walk>, TierError> {
-    let (pointer, folder) = (&*led.pointer, led.folder());
+    let pointer = &*led.pointer;
+    let folder = led.folder();
     let known = oldest
         .get(&folder)
         .filter(|(start, _)| *start == pointer.start);

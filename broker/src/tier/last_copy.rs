@@ -83,7 +83,8 @@ impl Drop for Repair<'_> {
 impl Repair<'_> {
     /// Answers the replica's question about `offset`, unless the store or the disk fails.
     async fn at(&self, offset: i64) -> Result<(), TierError> {
-        let (partition, view) = (self.partition, self.partition.view());
+        let partition = self.partition;
+        let view = self.partition.view();
         let lost_end = if self.patch(offset).await? {
             None
         } else if let Some(room) = view.restorable(offset) {
@@ -132,10 +133,8 @@ impl Repair<'_> {
         };
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, range.offsets().start);
         while let Some(block) = blocks.next().await? {
-            let (mut batches, fits) = (
-                self.batches(block.bytes),
-                block.offsets.start <= range.offsets().start,
-            );
+            let mut batches = self.batches(block.bytes);
+            let fits = block.offsets.start <= range.offsets().start;
             batches.retain(|it| range.offsets().start <= it.header().base_offset);
             let patch = move |it: &Partition| Ok((fits && it.patch(&mut range, &batches)?, range));
             let is_patched;
@@ -168,7 +167,8 @@ impl Repair<'_> {
 
     /// The first offset of each transaction that is open at the end of the segment objects.
     async fn open_in_objects(&self) -> Result<BTreeMap<i64, i64>, TierError> {
-        let (tier, bucket) = (self.tier, self.tier.bucket()?);
+        let tier = self.tier;
+        let bucket = self.tier.bucket()?;
         let named = tier
             .unless_lost(|| bucket.named(&self.pointer))
             .await?
@@ -190,7 +190,8 @@ impl Repair<'_> {
     /// The transactions that began before `offset`, and end in the tails. The segment objects list
     /// their own aborts.
     async fn open_at(&self, offset: i64) -> Result<Transactions, TierError> {
-        let (mut transactions, mut next) = (Transactions::default(), self.pointer.end);
+        let mut transactions = Transactions::default();
+        let mut next = self.pointer.end;
         transactions.inherited = (next, Box::pin(self.open_in_objects()).await?);
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
         while next < offset
@@ -209,9 +210,11 @@ impl Repair<'_> {
     /// bucket may have.
     async fn restore(&self, room: Range<i64>) -> Result<Option<i64>, TierError> {
         let mut next = room.start.max(self.pointer.start);
-        let (mut new, mut transactions) = (None::<RestoredSegment>, self.open_at(next).await?);
+        let mut new = None::<RestoredSegment>;
+        let mut transactions = self.open_at(next).await?;
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
-        let (now_ms, mut resumes_at) = (self.tier.clock.now_ms(), self.pointer.backup_end());
+        let now_ms = self.tier.clock.now_ms();
+        let mut resumes_at = self.pointer.backup_end();
         while next < room.end
             && let Some(block) = blocks.next().await?
         {
@@ -225,7 +228,8 @@ impl Repair<'_> {
             batches.retain(|it| (next + 1..=room.end).contains(&it.header().next_offset()));
             transactions.note_all(&batches);
             next = block.offsets.end.min(room.end);
-            let (begun, start) = (new.take(), room.start);
+            let begun = new.take();
+            let start = room.start;
             let write = move |partition: &Partition| {
                 // A log start can be inside a batch.
                 let base = batches
@@ -266,7 +270,8 @@ impl Transactions {
 
     fn note(&mut self, batch: &RecordBatch) {
         let header = batch.header();
-        let (producer, offset) = (header.producer_id, header.base_offset);
+        let producer = header.producer_id;
+        let offset = header.base_offset;
         if self.inherited.0 <= offset {
             self.open.append(&mut self.inherited.1);
         }

@@ -62,7 +62,8 @@ impl Tier {
     fn led_in(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<Led> {
         let leads = partition.serves(Purpose::Upload).ok();
         let epoch = leads.or_else(|| partition.state(ReplicaState::restores_in))?;
-        let (topic_id, index) = (partition.identity().topic_id, partition.index());
+        let topic_id = partition.identity().topic_id;
+        let index = partition.index();
         let state = image.topic_by_id(topic_id)?.partition(index)?;
         if state.leader_epoch != epoch {
             return None;

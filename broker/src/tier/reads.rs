@@ -26,8 +26,10 @@ const ROOM_TIME_MAX: Duration = Duration::from_secs(2);
 const FAILURE_SHOWN: Duration = Duration::from_mins(1);
 
 pub(super) async fn run(tier: &Tier) {
-    let (cache, mut running) = (tier.replicas.cold(), FuturesUnordered::new());
-    let (mut expire_at, mut forget_at) = (None, None);
+    let cache = tier.replicas.cold();
+    let mut running = FuturesUnordered::new();
+    let mut expire_at = None;
+    let mut forget_at = None;
     loop {
         while running.len() < DOWNLOADS_MAX
             && let Some(wish) = cache.begin_next()
@@ -54,7 +56,8 @@ pub(super) async fn run(tier: &Tier) {
 }
 
 async fn fulfil(tier: &Tier, wish: Wish) {
-    let (cache, folder) = (tier.replicas.cold(), wish.place.0);
+    let cache = tier.replicas.cold();
+    let folder = wish.place.0;
     let Ok(partition) = tier
         .replicas
         .replica_by_id(folder.topic_id, folder.partition)
@@ -81,15 +84,15 @@ async fn fulfil(tier: &Tier, wish: Wish) {
 
 /// Returns whether the block is new in the cache.
 async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool, TierError> {
-    let (bucket, cache, (folder, offset)) = (tier.bucket()?, tier.replicas.cold(), wish.place);
+    let bucket = tier.bucket()?;
+    let cache = tier.replicas.cold();
+    let (folder, offset) = wish.place;
     let pointer = partition.pointer().filter(|it| it.start <= offset);
     let pointer = pointer.ok_or(TierError::Outdated)?;
     let object = bucket.find(&pointer, offset, i64::MIN).await?;
     let object = object.ok_or(TierError::Outdated)?;
-    let (index, key) = (
-        bucket.index(folder, &object).await?,
-        folder.key(&object.id, Kind::Segment),
-    );
+    let index = bucket.index(folder, &object).await?;
+    let key = folder.key(&object.id, Kind::Segment);
     let later = index.blocks_from(offset);
     let block = later
         .first()
@@ -108,7 +111,8 @@ async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool
         }
     };
     if 1 < wish.ahead {
-        let (place, ahead) = ((folder, block.end), wish.ahead - 1);
+        let place = (folder, block.end);
+        let ahead = wish.ahead - 1;
         cache.wish(Wish {
             place,
             ahead,

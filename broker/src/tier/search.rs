@@ -104,7 +104,8 @@ async fn find(
     mut timestamp: i64,
     wants_largest: bool,
 ) -> Result<Option<TimestampOffset>, TierError> {
-    let (bucket, folder) = (tier.bucket()?, folder_of(pointer));
+    let bucket = tier.bucket()?;
+    let folder = folder_of(pointer);
     if wants_largest {
         let objects = bucket.named(pointer).await?.objects;
         timestamp = objects
@@ -115,10 +116,8 @@ async fn find(
     let mut next = pointer.start;
     // The matching record of an object may be below the start.
     while let Some(object) = bucket.find(pointer, next, timestamp).await? {
-        let (index, key) = (
-            bucket.index(folder, &object).await?,
-            folder.key(&object.id, Kind::Segment),
-        );
+        let index = bucket.index(folder, &object).await?;
+        let key = folder.key(&object.id, Kind::Segment);
         for block in index.blocks_from(next) {
             if block.max_timestamp < timestamp {
                 continue;

@@ -98,7 +98,8 @@ impl Tier {
 
     /// `None` if this broker has no bucket, and no partition needs one. Does not block.
     pub(crate) fn status(&self) -> Option<TierStatus> {
-        let (image, config) = (self.metadata.image(), &self.config.tier);
+        let image = self.metadata.image();
+        let config = &self.config.tier;
         let claim = image.tier.bucket();
         if self.bucket.is_none() && !image.tier.is_in_use() {
             return None;
@@ -159,8 +160,10 @@ impl Tier {
 
     fn add_sizes(&self, status: &mut TierStatus) {
         for led in self.all_led() {
-            let (view, pointer) = (led.partition.view(), &led.pointer);
-            let (in_bucket, local_start) = (pointer.bytes as u64, view.local_start().0);
+            let view = led.partition.view();
+            let pointer = &led.pointer;
+            let in_bucket = pointer.bytes as u64;
+            let local_start = view.local_start().0;
             status.partitions_restoring += usize::from(led.is_held);
             status.local_bytes += view.size_bytes();
             status.bucket_bytes += in_bucket;

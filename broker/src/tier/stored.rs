@@ -62,7 +62,8 @@ impl<'a> Blocks<'a> {
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<Stored>, TierError> {
-        let (tier, bucket) = (self.tier, self.tier.bucket()?);
+        let tier = self.tier;
+        let bucket = self.tier.bucket()?;
         loop {
             let Some((key, start, block)) = self.listed.pop_front() else {
                 if self.pointer.backup_end() <= self.listed_to {
@@ -89,8 +90,10 @@ impl<'a> Blocks<'a> {
 
     /// Lists the blocks of the next object, or of all tails.
     async fn list(&mut self) -> Result<(), TierError> {
-        let (tier, bucket, pointer, from) =
-            (self.tier, self.tier.bucket()?, self.pointer, self.listed_to);
+        let tier = self.tier;
+        let bucket = self.tier.bucket()?;
+        let pointer = self.pointer;
+        let from = self.listed_to;
         if pointer.end <= from {
             let chunks = chunks(tier, self.image, pointer).await?.into_iter();
             self.listed
@@ -107,7 +110,8 @@ impl<'a> Blocks<'a> {
         };
         self.listed_to = object.end;
         if let Some(index) = tier.unless_lost(|| bucket.index(folder, &object)).await? {
-            let (key, mut start) = (folder.key(&object.id, Kind::Segment), index.start);
+            let key = folder.key(&object.id, Kind::Segment);
+            let mut start = index.start;
             for block in &index.blocks {
                 self.listed.push_back((key.clone(), start, block.clone()));
                 start = block.end;
@@ -125,7 +129,8 @@ pub(super) async fn chunks(
     image: &MetadataImage,
     pointer: &Pointer,
 ) -> Result<Vec<(String, Chunk)>, TierError> {
-    let (bucket, first) = (tier.bucket()?, pointer.first_tail().unwrap_or(i64::MAX));
+    let bucket = tier.bucket()?;
+    let first = pointer.first_tail().unwrap_or(i64::MAX);
     let reads = image.tier.tails_from(first).map(|(_, tail)| async move {
         (
             names::tail(&tail.id),
@@ -133,14 +138,13 @@ pub(super) async fn chunks(
         )
     });
     let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(INDEXES_AHEAD);
-    let (mut chunks, mut end) = (Vec::new(), pointer.end);
+    let mut chunks = Vec::new();
+    let mut end = pointer.end;
     while end < pointer.backup_end()
         && let Some((key, index)) = reads.next().await
     {
-        let (index, own) = (
-            index?.unwrap_or_default(),
-            (pointer.topic_id, pointer.partition),
-        );
+        let index = index?.unwrap_or_default();
+        let own = (pointer.topic_id, pointer.partition);
         if let Some(chunk) = index
             .chunks
             .iter()

@@ -30,7 +30,8 @@ pub(crate) struct TracedBroker {
 impl TracedBroker {
     /// Returns `None` and prints the reason if this machine cannot trace.
     pub(crate) fn start(directory: &Path, settings: &[String]) -> Option<Self> {
-        let (trace, log) = (directory.join("trace"), directory.join("log"));
+        let trace = directory.join("trace");
+        let log = directory.join("log");
         let probe = Command::new("strace").arg("true").output();
         if !probe.as_ref().is_ok_and(|probe| probe.status.success()) {
             crate::skip::skip(&format!(

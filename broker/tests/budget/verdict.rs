@@ -99,7 +99,8 @@ impl fmt::Display for Verdict {
         )?;
         writeln!(out, "request      kind              count  budget")?;
         for (key @ (api, kind), named) in &self.cheapest {
-            let (count, budget) = (per_request(named, self.case), self.budget[key]);
+            let count = per_request(named, self.case);
+            let budget = self.budget[key];
             let mark = if budget < count { "OVER" } else { "" };
             let api = format!("{api:?}");
             write!(out, "{api:<12} {kind:<17} {count:>5} {budget:>7} {mark:<4}")?;

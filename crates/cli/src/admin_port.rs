@@ -249,7 +249,8 @@ impl Port {
     }
 
     fn without_answer(&self, error: &Unanswered) -> String {
-        let (broker, address) = (self.broker, &self.server.address);
+        let broker = self.broker;
+        let address = &self.server.address;
         let host: Option<IpAddr> = address.host.parse().ok();
         let has_answered = matches!(error, Unanswered::Http(HttpError::Tls(_)));
         let hint = if !has_answered && host.is_some_and(|host| host.is_loopback()) {

@@ -100,7 +100,8 @@ impl ClientSettings {
         self,
         read: impl FnOnce(Properties) -> Result<T, ConfigError>,
     ) -> Result<T, String> {
-        let (mut warnings, mut errors) = (Vec::new(), Vec::new());
+        let mut warnings = Vec::new();
+        let mut errors = Vec::new();
         for (key, Setting { written, place, .. }) in &self.0 {
             match client_keys::judge(key, written) {
                 Verdict::Accepted => {}
@@ -199,7 +200,8 @@ impl ClientSettings {
     /// Puts the place of a problem's key before it, and shows values as they were written.
     fn explained(&self, mut problem: String) -> String {
         for setting in self.0.values() {
-            let (value, shown) = (setting.value(), Excerpt(&setting.written).to_string());
+            let value = setting.value();
+            let shown = Excerpt(&setting.written).to_string();
             problem = problem.replace(&format!("\"{value}\""), &format!("\"{shown}\""));
             let Some(secret) = &setting.resolved else {
                 continue;

@@ -4,7 +4,8 @@ use std::fmt::{Debug, LowerExp};
 
 /// Formats an `f32` or an `f64`: `1024.0`, but `1.0E7`.
 pub(crate) fn java_number(number: impl Into<f64> + Debug + LowerExp) -> String {
-    let (plain, with_exponent) = (format!("{number:?}"), format!("{number:e}"));
+    let plain = format!("{number:?}");
+    let with_exponent = format!("{number:e}");
     let number: f64 = number.into();
     if number.is_infinite() {
         return plain.replace("inf", "Infinity");

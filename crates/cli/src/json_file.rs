@@ -123,7 +123,9 @@ impl<'a> Node<'a> {
         read: impl Fn(Self) -> Result<(K, V), JsonError>,
         twice: impl Fn(BTreeSet<K>) -> String,
     ) -> Result<BTreeMap<K, V>, JsonError> {
-        let (mut map, mut again, mut first) = (BTreeMap::new(), BTreeSet::new(), None);
+        let mut map = BTreeMap::new();
+        let mut again = BTreeSet::new();
+        let mut first = None;
         for raw in self.parse::<Vec<&RawValue>>("Array")? {
             let entry = Self { raw, ..self };
             let (key, value) = read(entry)?;

@@ -89,7 +89,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("logs");
         let started = StartedBrokers { folder };
-        let (this_test, nobody) = (std::process::id(), u32::MAX);
+        let this_test = std::process::id();
+        let nobody = u32::MAX;
         assert!(living_program(this_test).is_some());
         started.add(this_test).unwrap();
         started.add(nobody).unwrap();

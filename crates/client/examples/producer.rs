@@ -36,10 +36,8 @@ async fn run(
     mut arguments: impl Iterator<Item = String>,
 ) -> Result<usize, Box<dyn std::error::Error>> {
     let usage = "usage: producer HOST:PORT TOPIC [KEY=VALUE...]";
-    let (servers, topic) = (
-        arguments.next().ok_or(usage)?,
-        arguments.next().ok_or(usage)?,
-    );
+    let servers = arguments.next().ok_or(usage)?;
+    let topic = arguments.next().ok_or(usage)?;
     let mut properties = Properties::default().with("bootstrap.servers", servers);
     for setting in arguments {
         let (key, value) = setting.split_once('=').ok_or(usage)?;

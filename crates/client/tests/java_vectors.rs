@@ -213,7 +213,8 @@ fn sticky_is_as_even_and_as_sticky_as_javas() {
     let vectors = vectors(STICKY);
     assert_eq!(vectors.len(), 200);
     for vector in vectors {
-        let (demand, javas) = (&vector.demand, vector.of("sticky"));
+        let demand = &vector.demand;
+        let javas = vector.of("sticky");
         assert_valid_and_balanced(demand, &javas);
         let ours = sticky::assign(demand);
         assert_valid_and_balanced(demand, &ours);
@@ -233,7 +234,8 @@ fn sticky_is_as_even_and_as_sticky_as_javas() {
 #[test]
 fn cooperatively_only_what_is_nobodys_is_handed_out() {
     for vector in vectors(STICKY) {
-        let (demand, javas) = (&vector.demand, vector.of("cooperative-sticky"));
+        let demand = &vector.demand;
+        let javas = vector.of("cooperative-sticky");
         let ours = sticky::assign_cooperatively(demand);
         for assignments in [&javas, &ours] {
             for (id, share) in assignments {

@@ -77,7 +77,8 @@ pub(super) fn security(
     known: &[Entry],
     problems: &mut Vec<Problem>,
 ) -> Vec<Entry> {
-    let (mut entries, mut uses_tls) = (Vec::new(), false);
+    let mut entries = Vec::new();
+    let mut uses_tls = false;
     if protocols(known)
         .iter()
         .any(|(_, it)| it.starts_with("SASL_"))

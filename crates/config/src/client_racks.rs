@@ -36,7 +36,8 @@ impl ClientRacks {
         // An entry is named by its number, because its text may come from a config provider.
         for (entry, number) in entries.zip(1_usize..) {
             let (rack, cidr) = entry.rsplit_once('=').unwrap_or_default();
-            let (rack, cidr) = (rack.trim(), cidr.trim());
+            let rack = rack.trim();
+            let cidr = cidr.trim();
             if rack.is_empty() || rack.contains('=') {
                 return Err(format!("entry {number} is not RACK=CIDR"));
             }

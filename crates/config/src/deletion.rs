@@ -79,10 +79,8 @@ impl Config {
     /// A sentence about the first key in which the active controller's file differs from this one,
     /// unless a dynamic value replaces both.
     pub fn controller_mismatch(&self, image: &MetadataImage) -> Option<String> {
-        let (dynamic, theirs) = (
-            image.configs.of(&ConfigResource::all_brokers()),
-            published(image)?,
-        );
+        let dynamic = image.configs.of(&ConfigResource::all_brokers());
+        let theirs = published(image)?;
         let is_delay_equal = self.deletion(image).delay == self.deletion_in_force(image).delay;
         let shown = |value: &str| {
             if value.is_empty() {
@@ -98,7 +96,8 @@ impl Config {
                 let is_moot = dynamic.contains_key(&*name)
                     || is_delay_equal && [BACKUP_RETENTION, DELETE_DELAY].contains(&&*name);
                 (*other != value && !is_moot).then(|| {
-let (value, other) = (shown(&value), shown(other));
+let value = shown(&value);
+let other = shown(other);
 format!(
 "{name} is {value} on this node, but {other} on the active controller. Set the \
                      same value on all nodes"

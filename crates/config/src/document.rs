@@ -207,7 +207,8 @@ fn topic_row(out: &mut String, key: &TopicKey) -> fmt::Result {
 }
 
 fn group_row(out: &mut String, key: &GroupKey) -> fmt::Result {
-    let (name, doc) = (key.name, key.documentation());
+    let name = key.name;
+    let doc = key.documentation();
     let settings = Settings::defaults();
     match key.broker_key().unwrap_or_else(|| key.default(&settings)) {
         "" => writeln!(out, "| `{name}` | empty | {doc} |"),

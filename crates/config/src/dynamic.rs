@@ -60,7 +60,8 @@ impl Config {
     /// As [`overlaid`](Self::overlaid), and with the listeners that `configs` asks for. The error
     /// is the first problem of these listeners.
     pub fn with_listeners(&self, configs: &ConfigsImage) -> Result<Self, Problem> {
-        let (mut config, mut problems) = (self.overlaid(configs), Vec::new());
+        let mut config = self.overlaid(configs);
+        let mut problems = Vec::new();
         if let Some(listeners) = listeners::resolve(&config.settings, &mut problems) {
             config.listeners = listeners;
         }
@@ -135,7 +136,8 @@ impl Config {
     /// have been removed or protected since, so it stays closed.
     #[must_use]
     pub fn only_for_peers(&self, configs: &ConfigsImage) -> Self {
-        let (name, mut stored) = (&self.listeners.inter_broker, self.overlaid(configs));
+        let name = &self.listeners.inter_broker;
+        let mut stored = self.overlaid(configs);
         // A single broker may change every key of this listener, so it keeps that protection.
         if self.quorum == QuorumRole::Alone && stored.keep_only_peer_listener() {
             return stored;
@@ -163,7 +165,8 @@ impl Config {
     /// Drops the other listeners, and reads the protection of the inter-broker listener from the
     /// settings. Returns false, and keeps the old protection, if the settings are invalid.
     fn keep_only_peer_listener(&mut self) -> bool {
-        let (open, mut problems) = (&mut self.listeners.open, Vec::new());
+        let open = &mut self.listeners.open;
+        let mut problems = Vec::new();
         open.retain(|it| it.name == self.listeners.inter_broker);
         for listener in &*open {
             if let Some(security) = security::resolve(&self.settings, listener, &mut problems) {
@@ -330,7 +333,8 @@ mod tests {
 
     #[test]
     fn invalid_stored_listeners_bring_no_removed_user_back() {
-        let (file, valid) = (in_cluster(), users("user_me=a user_new=b"));
+        let file = in_cluster();
+        let valid = users("user_me=a user_new=b");
         let key = "listener.name.sasl_plaintext.sasl.enabled.mechanisms";
         for mechanism in ["SCRAM-SHA-512", "OAUTHBEARER"] {
             for (jaas, expected) in [(&*valid, &["me=a", "new=b"][..]), ("broken", &["me=a"])] {

@@ -427,7 +427,8 @@ fn unbounded_and_automatic_values_become_none() {
 
 #[test]
 fn the_relay_borrows_the_store_of_the_backup_except_in_a_rehearsal() {
-    let (tier, own) = ("tier.url=file:///a\n", "tier.relay.url=file:///b\n");
+    let tier = "tier.url=file:///a\n";
+    let own = "tier.relay.url=file:///b\n";
     let rehearsal = "tier.restore.cluster.id=x\ntier.restore.rehearsal=true\n";
     for (lines, expected) in [
         (["", "", ""], None),

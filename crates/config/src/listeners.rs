@@ -145,7 +145,8 @@ pub(super) fn resolve(settings: &Settings, problems: &mut Vec<Problem>) -> Optio
     let protocols = protocols(settings, problems);
     check_ports(settings, &bound, problems);
 
-    let (mut open, mut controller) = (Vec::new(), None);
+    let mut open = Vec::new();
+    let mut controller = None;
     for (name, bind) in &bound {
         let protocol = protocols.get(name).copied();
         if protocol.is_none() {

@@ -167,7 +167,8 @@ pub(super) fn build(
     surroundings: &Surroundings,
 ) -> Result<Loaded, Problems> {
     let checked = check_each(entries, checked, surroundings);
-    let (mut settings, mut problems) = (checked.settings, checked.problems);
+    let mut settings = checked.settings;
+    let mut problems = checked.problems;
     let mut warnings = checked.warnings;
 
     let node_id = node_id(&settings, &mut problems);
@@ -177,7 +178,8 @@ pub(super) fn build(
     let mut listeners = listeners::resolve(&settings, &mut problems);
     let quorum = quorum::resolve(&settings, node_id, listeners.as_ref(), &mut problems);
     let add_jaas = |it| secrets::add_jaas_file(&mut settings, it, surroundings).err();
-    let (jaas, mut found) = (listeners.as_ref().and_then(add_jaas), Vec::new());
+    let jaas = listeners.as_ref().and_then(add_jaas);
+    let mut found = Vec::new();
     let (security, peers) = security(&settings, listeners.as_mut(), &quorum, &mut found);
     match jaas {
         // The keys name all users, so the file is not needed.
@@ -242,7 +244,8 @@ fn check_each(
     if let Some(name) = &surroundings.host_name {
         checked.settings.host_name.clone_from(name);
     }
-    let (problems, warnings) = (&mut checked.problems, &mut checked.warnings);
+    let problems = &mut checked.problems;
+    let warnings = &mut checked.warnings;
     let mut entries = secrets::resolve_providers(entries, surroundings, problems, warnings);
     roles::adapt(&mut entries);
     let folder = raw::last(&entries, "log.dirs").or_else(|| raw::last(&entries, "log.dir"));
@@ -383,7 +386,8 @@ fn security(
     quorum: &QuorumRole,
     problems: &mut Vec<Problem>,
 ) -> (BTreeMap<String, ListenerSecurity>, Peers) {
-    let (mut found, mut peers) = (BTreeMap::new(), Peers::default());
+    let mut found = BTreeMap::new();
+    let mut peers = Peers::default();
     let Some(listeners) = listeners else {
         return (found, peers);
     };

@@ -33,9 +33,11 @@ impl Default for MachineSize {
 impl MachineSize {
     /// Reads `proc` and `sys` below `root`. `request` is the value of [`REQUEST_VARIABLE`].
     pub(super) fn read(root: &Path, request: Option<&str>) -> Self {
-        let (unknown, text) = (Self::default(), |path| read(&root.join(path)));
+        let unknown = Self::default();
+        let text = |path| read(&root.join(path));
         let ram_bytes = ram_bytes(&text("proc/meminfo")).unwrap_or(unknown.ram_bytes);
-        let (mut limits, mut request_bytes) = (Vec::new(), request.and_then(positive));
+        let mut limits = Vec::new();
+        let mut request_bytes = request.and_then(positive);
         for line in text("proc/self/cgroup").lines() {
             let [_, controllers, own] = line.splitn(3, ':').collect::<Vec<_>>()[..] else {
                 continue;
@@ -118,7 +120,8 @@ mod tests {
 
     #[test]
     fn version_1_is_read_inside_a_container_and_a_huge_limit_is_none() {
-        let (cgroup, file) = ("4:memory:/docker/1f\n0::/", "memory/memory.limit_in_bytes");
+        let cgroup = "4:memory:/docker/1f\n0::/";
+        let file = "memory/memory.limit_in_bytes";
         assert_eq!(memory(cgroup, &[(file, "600")], ""), [Some(600), None]);
         assert_eq!(
             memory(cgroup, &[(file, "9223372036854771712")], ""),

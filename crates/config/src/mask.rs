@@ -65,10 +65,12 @@ fn without(text: &str, place: &str) -> String {
     let is_one_word = |left: &str, right: &str| {
         left.ends_with(char::is_alphanumeric) && right.starts_with(char::is_alphanumeric)
     };
-    let (mut shown, mut copied) = (String::new(), 0);
+    let mut shown = String::new();
+    let mut copied = 0;
     for (start, _) in text.match_indices(place) {
         let end = start + place.len();
-        let (before, after) = (text.split_at(start).0, text.split_at(end).1);
+        let before = text.split_at(start).0;
+        let after = text.split_at(end).1;
         // In JSON, `"key":9092` is no port.
         let is_number = before.ends_with('"') && place.starts_with(':');
         if !is_number && !is_one_word(before, place) && !is_one_word(place, after) {

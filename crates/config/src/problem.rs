@@ -136,7 +136,9 @@ mod tests {
     #[test]
     fn very_many_findings_take_few_lines() {
         let text = || "x".to_owned();
-        let (place, what, remedy) = (text(), text(), text());
+        let place = text();
+        let what = text();
+        let remedy = text();
         let problems = Problems(vec![
             Problem {
                 place,
@@ -148,7 +150,8 @@ mod tests {
         .to_string();
         assert_eq!(problems.lines().count(), SHOWN_MAX + 2);
         assert!(problems.ends_with("and 200 more"), "{problems}");
-        let (place, what) = (text(), text());
+        let place = text();
+        let what = text();
         let warnings = vec![Warning { place, what }; 3 * SHOWN_MAX];
         assert_eq!(Warning::lines(&warnings).count(), SHOWN_MAX + 1);
     }

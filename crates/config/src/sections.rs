@@ -188,10 +188,8 @@ impl QuotaWindows {
 
 impl Transactions {
     pub(super) fn new(settings: &Settings) -> Self {
-        let (timed_out, expired) = (
-            "transaction.abort.timed.out.transaction.cleanup.interval.ms",
-            "transaction.remove.expired.transaction.cleanup.interval.ms",
-        );
+        let timed_out = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
+        let expired = "transaction.remove.expired.transaction.cleanup.interval.ms";
         Self {
             timeout_max: settings.milliseconds("transaction.max.timeout.ms"),
             timeout_check_interval: settings.milliseconds(timed_out),

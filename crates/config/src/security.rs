@@ -237,9 +237,11 @@ pub(super) fn resolve(
     problems: &mut Vec<Problem>,
 ) -> Option<ListenerSecurity> {
     let before = problems.len();
-    let (name, protocol) = (&*listener.name, listener.protocol);
+    let name = &*listener.name;
+    let protocol = listener.protocol;
     let keys = KeysOfListener { settings, name };
-    let (uses_tls, uses_sasl) = (protocol.uses_tls(), protocol.uses_sasl());
+    let uses_tls = protocol.uses_tls();
+    let uses_sasl = protocol.uses_sasl();
     let security = ListenerSecurity {
         tls: uses_tls.then(|| keys.tls(protocol, problems)).flatten(),
         sasl: uses_sasl.then(|| keys.sasl(problems)).flatten(),
@@ -277,7 +279,8 @@ pub(super) fn resolve_to_brokers(
 /// The same on a controller-only node; `None` if keys are missing. Kafka's controllers never
 /// connect to brokers, so their files need not have these keys.
 pub(super) fn resolve_probes(settings: &Settings, name: &str) -> Option<Peer> {
-    let (keys, mut problems) = (KeysOfListener { settings, name }, Vec::new());
+    let keys = KeysOfListener { settings, name };
+    let mut problems = Vec::new();
     let protocol = *listeners::protocols(settings, &mut problems).get(name)?;
     let peer = resolve_to_brokers(settings, name, protocol, &mut problems);
     let mut truststores = ["ssl.truststore.location", "ssl.truststore.certificates"].into_iter();

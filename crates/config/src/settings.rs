@@ -223,7 +223,8 @@ impl Settings {
             .expect("the code only names keys of its own table");
         setting.derived_default = Some(default.to_string());
         if setting.value.is_none() || setting.origin == Origin::Default {
-            (setting.value, setting.origin) = (Some(default.to_string().into()), Origin::Default);
+            setting.value = Some(default.to_string().into());
+            setting.origin = Origin::Default;
         }
     }
 

@@ -77,7 +77,8 @@ pub struct Memory {
 
 impl Memory {
     pub(super) fn new(settings: &Settings) -> Self {
-        let (budget, machine) = (settings.number(BUDGET_KEY), settings.machine);
+        let budget = settings.number(BUDGET_KEY);
+        let machine = settings.machine;
         let hard_limit = machine.limit_bytes.unwrap_or(machine.ram_bytes);
         Self {
             budget,

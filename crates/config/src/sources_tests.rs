@@ -95,7 +95,8 @@ fn only_the_image_listens_on_every_interface_by_default() {
         assert_eq!(addresses(&of_variables(variables).config), [expected]);
     }
     let folder = |variables| of_variables(variables).config.storage.directory;
-    let (plain, bitnami) = ([image], [image, ("KAFKA_CFG_NODE_ID", "0")]);
+    let plain = [image];
+    let bitnami = [image, ("KAFKA_CFG_NODE_ID", "0")];
     assert_eq!(folder(&plain[..]), PathBuf::from("/var/lib/kafka/data"));
     assert_eq!(folder(&bitnami[..]), PathBuf::from("/bitnami/kafka/data"));
 }
@@ -188,10 +189,8 @@ fn bitnamis_variables_name_the_users() {
 
 #[test]
 fn only_variables_choose_the_listener_between_brokers_by_its_name() {
-    let (listeners, map) = (
-        "HOST://h:1,PLAINTEXT://h:2",
-        "HOST:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-    );
+    let listeners = "HOST://h:1,PLAINTEXT://h:2";
+    let map = "HOST:PLAINTEXT,PLAINTEXT:PLAINTEXT";
     let loaded = of_variables(&[
         ("KAFKA_LISTENERS", listeners),
         ("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", map),

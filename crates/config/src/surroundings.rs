@@ -110,7 +110,8 @@ impl Surroundings {
             let found = folder.ancestors().take(3).find_map(device);
             found.is_some() && found != device(root)
         };
-        let (mounted, of_home) = (mounted.map(|it| root.join(it)), self.data_folder());
+        let mounted = mounted.map(|it| root.join(it));
+        let of_home = self.data_folder();
         let others = OTHER_FOLDERS.map(|(folder, _)| root.join(folder));
         let all = mounted.iter().chain([guess, other]).chain(&of_home);
         let formatted = all
@@ -166,7 +167,8 @@ mod tests {
 
     #[test]
     fn a_variable_does_not_move_the_data_folder_of_the_image() -> std::io::Result<()> {
-        let (root, surroundings) = (tempfile::tempdir()?, Surroundings::default());
+        let root = tempfile::tempdir()?;
+        let surroundings = Surroundings::default();
         let folder = surroundings.folder_of_image(root.path(), false, None);
         assert_ne!(
             surroundings.folder_of_image(root.path(), true, None),
@@ -183,7 +185,8 @@ mod tests {
 
     #[test]
     fn a_mount_of_the_user_goes_before_the_volume_of_the_image() -> std::io::Result<()> {
-        let (root, surroundings) = (tempfile::tempdir()?, Surroundings::default());
+        let root = tempfile::tempdir()?;
+        let surroundings = Surroundings::default();
         for (mount, expected) in [
             ("bitnami", "bitnami/kafka/data"),
             ("bitnami/kafka", "bitnami/kafka/data"),
@@ -222,7 +225,8 @@ mod tests {
 
     #[test]
     fn a_mounted_folder_gets_the_data_and_keeps_it() -> std::io::Result<()> {
-        let (root, surroundings) = (tempfile::tempdir()?, Surroundings::default());
+        let root = tempfile::tempdir()?;
+        let surroundings = Surroundings::default();
         let folder = surroundings.folder_of_image(root.path(), false, Some("tmp/kafka-logs"));
         assert_eq!(folder, root.path().join("tmp/kafka-logs"));
         fs::create_dir_all(&folder)?;

@@ -97,7 +97,8 @@ pub fn problem(settings: &Settings, error: SettingError) -> Problem {
 
 fn contradictions(settings: &Settings) -> impl Iterator<Item = Problem> {
     let is_set = |key| settings.text(key).is_some();
-    let (has_url, is_enabled) = (is_set(URL), settings.boolean(SYSTEM_ENABLE));
+    let has_url = is_set(URL);
+    let is_enabled = settings.boolean(SYSTEM_ENABLE);
     let is_rehearsal = settings.boolean(REHEARSAL);
     let is_claim = |text: &str| uuid_text::decode(text.trim()).is_some();
     let rules = [

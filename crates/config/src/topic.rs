@@ -565,7 +565,8 @@ mod tests {
     fn a_broker_without_configuration_gives_topics_kafkas_defaults() {
         let config = defaults("").log_config(&ConfigMap::new());
         // The local retention is the whole one.
-        let (local, whole) = (config.tiering.local_retention, config.retention());
+        let local = config.tiering.local_retention;
+        let whole = config.retention();
         assert_eq!((local.ms, local.bytes), (whole.ms, whole.bytes));
         let tiering = Tiering::default();
         assert_eq!(LogConfig { tiering, ..config }, LogConfig::default());

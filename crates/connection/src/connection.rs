@@ -269,10 +269,8 @@ impl Connection {
     where
         F: Future<Output = Activity> + Send + 'static,
     {
-        let (in_flight, closed) = (
-            Arc::clone(&self.shared.in_flight),
-            self.shared.closed.clone(),
-        );
+        let in_flight = Arc::clone(&self.shared.in_flight);
+        let closed = self.shared.closed.clone();
         tokio::spawn(async move {
             if let Some(reason) = closed
                 .run_until_cancelled(watchdog.run(&in_flight, ask))

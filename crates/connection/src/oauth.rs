@@ -248,13 +248,15 @@ impl TokenSource {
 
     /// A source that always gives this token. Logins fail after the token has expired.
     pub fn fixed(token: Secret) -> Self {
-        let (url, target) = ("the application".to_owned(), Target::Fixed(token));
+        let url = "the application".to_owned();
+        let target = Target::Fixed(token);
         Self::new(Endpoint { url, target }, None, Vec::new())
     }
 
     /// A source that asks `signer` for each login. `name` stands for it in errors.
     pub fn signed(name: &str, signer: Arc<dyn Signer>) -> Self {
-        let (url, target) = (name.to_owned(), Target::Signer(signer));
+        let url = name.to_owned();
+        let target = Target::Signer(signer);
         Self::new(Endpoint { url, target }, None, Vec::new())
     }
 

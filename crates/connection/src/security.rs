@@ -91,7 +91,8 @@ where
     }
     let lifetime = match login {
         Login::Plain { user, password } => {
-            let (user, password) = (user.clone(), password.clone());
+            let user = user.clone();
+            let password = password.clone();
             let message = plain::Login { user, password }.encode();
             caller.exchange(message).await?.1
         }

@@ -74,7 +74,8 @@ async fn call(connection: Connection) -> Result<Bytes, CallError> {
 
 #[tokio::test(start_paused = true)]
 async fn slow_requests_and_responses_outlast_the_timeout() {
-    let (connection, began) = (open(100, SECOND, None).await, Instant::now());
+    let connection = open(100, SECOND, None).await;
+    let began = Instant::now();
     let request = EnvelopeRequest {
         request_data: vec![0; 100 * CHUNK].into(),
         ..Default::default()
@@ -121,13 +122,16 @@ async fn abandoned_requests_do_not_keep_a_dead_connection_open() {
 #[tokio::test(start_paused = true)]
 async fn a_hundred_brokers_share_any_budget_and_waiting_for_it_is_no_silence() {
     for (bytes_max, at_once) in [(0, 2), (420 * CHUNK, 10)] {
-        let (budget, held) = (Arc::new(ResponseBudget::new(bytes_max)), Arc::new(()));
-        let (mut connections, mut calls) = (Vec::new(), JoinSet::new());
+        let budget = Arc::new(ResponseBudget::new(bytes_max));
+        let held = Arc::new(());
+        let mut connections = Vec::new();
+        let mut calls = JoinSet::new();
         for _ in 0..100 {
             connections.push(open(20, Duration::ZERO, Some(&budget)).await);
         }
         for connection in &connections {
-            let (calling, held) = (call(connection.clone()), Arc::downgrade(&held));
+            let calling = call(connection.clone());
+            let held = Arc::downgrade(&held);
             calls.spawn(async move {
                 let _response = (calling.await.unwrap(), held.upgrade());
                 sleep(TIMEOUT).await;

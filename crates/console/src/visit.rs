@@ -62,7 +62,8 @@ impl Reply {
 
 impl Visit<'_> {
     pub(crate) fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
-        let (principal, groups) = (&self.person.principal, &self.person.groups);
+        let principal = &self.person.principal;
+        let groups = &self.person.groups;
         self.broker.allows(principal, groups, operation, kind, name)
     }
 
@@ -112,7 +113,8 @@ impl Visit<'_> {
             return Ok(());
         }
         let missing = Some(Box::new((operation, kind, name.to_owned())));
-        let (principal, operation) = (self.person.principal.as_str(), operation.name());
+        let principal = self.person.principal.as_str();
+        let operation = operation.name();
         let resource = match kind {
             ResourceType::Cluster => "the cluster".to_owned(),
             _ => format!("the {} “{name}”", kind.name().to_lowercase()),

@@ -137,7 +137,8 @@ impl fmt::Display for Rebalance {
             Outcome::Empty => write!(f, "generation {} is empty", self.generation)?,
             Outcome::Interrupted => write!(f, "generation {} was interrupted", self.generation)?,
         }
-        let (joining, assigning) = (self.joining_ms, self.assigning_ms);
+        let joining = self.joining_ms;
+        let assigning = self.assigning_ms;
         write!(
             f,
             " after {joining} ms of joining and {assigning} ms of assigning"
@@ -149,7 +150,8 @@ impl fmt::Display for Rebalance {
                 None => write!(f, ", {members}, assignor {protocol}")?,
             }
         }
-        let (reason, changes) = (self.reason.escape_debug(), &self.changes);
+        let reason = self.reason.escape_debug();
+        let changes = &self.changes;
         write!(f, ": {reason} (since the last generation: {changes})")
     }
 }
@@ -255,7 +257,8 @@ mod tests {
     #[test]
     fn a_group_keeps_its_newest_rebalances_and_does_not_push_out_others() {
         let mut history = History::default();
-        let (quiet, busy): (Arc<str>, Arc<str>) = ("quiet".into(), "busy".into());
+        let quiet: Arc<str> = "quiet".into();
+        let busy: Arc<str> = "busy".into();
         history.push(&quiet, rebalance(1));
         for generation in 0..100_000 {
             history.push(&busy, rebalance(generation));

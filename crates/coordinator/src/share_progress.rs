@@ -33,7 +33,8 @@ impl Stage {
     /// `None` if the batch is malformed.
     pub fn read(batch: &StateBatch) -> Option<(Range<i64>, Self)> {
         let offsets = batch.first_offset..batch.last_offset.checked_add(1)?;
-        let (deliveries, failed_ms) = (batch.delivery_count, batch.failed_ms);
+        let deliveries = batch.delivery_count;
+        let failed_ms = batch.failed_ms;
         let stage = match batch.delivery_state {
             AVAILABLE => Self::Available {
                 deliveries,

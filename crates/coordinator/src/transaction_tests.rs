@@ -105,8 +105,10 @@ fn in_the_newer_protocol_each_transaction_has_an_epoch_of_its_own() {
 fn without_an_open_transaction_an_end_is_a_retry_a_precaution_or_a_mistake() {
     let mut empty = at_epoch(5);
     empty.status = Empty;
-    let (committed, aborted) = (ended(Outcome::Commit, Newer), ended(Outcome::Abort, Newer));
-    let (fenced, invalid) = (Err(Refusal::Fenced), Err(Refusal::InvalidState));
+    let committed = ended(Outcome::Commit, Newer);
+    let aborted = ended(Outcome::Abort, Newer);
+    let fenced = Err(Refusal::Fenced);
+    let invalid = Err(Refusal::InvalidState);
     let unchanged = Ok(Some(producer(7, 5)));
     let raised = Ok(None);
     for (state, outcome, retried, current) in [

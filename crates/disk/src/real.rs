@@ -211,7 +211,8 @@ impl DiskFile for RealFile {
     }
 
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
-        let (position, len) = (bytes.start, bytes.end - bytes.start);
+        let position = bytes.start;
+        let len = bytes.end - bytes.start;
         loop {
             match rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, position, len) {
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(()),

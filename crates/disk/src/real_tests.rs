@@ -82,7 +82,8 @@ fn a_directory_is_removed_with_everything_in_it() {
 
 #[test]
 fn the_page_cache_of_two_directories_of_one_mount_is_the_same() {
-    let (one, two) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let one = TempDir::new().unwrap();
+    let two = TempDir::new().unwrap();
     assert_eq!(
         RealDisk.page_cache_identity(one.path()).unwrap(),
         RealDisk.page_cache_identity(two.path()).unwrap()

@@ -89,7 +89,9 @@ impl fmt::Display for Decision {
         } else {
             ""
         };
-        let (principal, host, name) = (&rule.principal, &rule.host, &pattern.name);
+        let principal = &rule.principal;
+        let host = &rule.host;
+        let name = &pattern.name;
         write!(
             f,
             "a rule for {kind}{name} {verb} it to {principal} from host {host}"
@@ -106,7 +108,8 @@ impl AclsImage {
         resource_type: ResourceType,
         name: &str,
     ) -> Decision {
-        let (mut allowed, mut has_rules) = (None, false);
+        let mut allowed = None;
+        let mut has_rules = false;
         for (pattern, rules) in self.matching(resource_type, name) {
             has_rules = true;
             for rule in rules {
@@ -263,7 +266,8 @@ pub fn is_from(host: &str, address: IpAddr) -> bool {
 /// form is invalid, because the addresses of IPv4 clients never have that form here.
 pub fn address_range(host: &str) -> Option<(IpAddr, u32)> {
     let (network, len) = host.split_once('/')?;
-    let (network, len) = (network.parse::<IpAddr>().ok()?, len.parse().ok()?);
+    let network = network.parse::<IpAddr>().ok()?;
+    let len = len.parse().ok()?;
     let len_max = if network.is_ipv4() { 32 } else { 128 };
     (len <= len_max && network == network.to_canonical()).then_some((network, len))
 }

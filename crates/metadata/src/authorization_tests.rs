@@ -251,7 +251,9 @@ fn groups_match_literally_and_any_denial_wins() {
     ] {
         let right = "* write topic literal foo";
         let text = format!("allow {allowed} {right}\ndeny {denied} {right}");
-        let (acls, write, topic) = (rules(&text), Operation::Write, ResourceType::Topic);
+        let acls = rules(&text);
+        let write = Operation::Write;
+        let topic = ResourceType::Topic;
         let decision = acls.decide(asker, write, topic, "foo");
         assert_eq!(decision.is_yes(true), expected, "{text}");
         assert_eq!(

@@ -137,12 +137,14 @@ impl Completeness {
             now_ms.saturating_sub(late_after_ms(interval_ms.unwrap_or(0).max(0) as u64) as i64);
         // Until then a partition without a leader lacks no more than any other.
         let missed_ms = now_ms.saturating_sub(interval_ms.unwrap_or(0).saturating_mul(2));
-        let (new, mut error_ms) = (Pointer::default(), 0);
+        let new = Pointer::default();
+        let mut error_ms = 0;
         found.complete_ms = new.progress.complete_until(bucket);
         for topic in image.topics.iter().filter(|it| is_backed_up(image, it)) {
             for (index, partition) in (0..).zip(&topic.partitions) {
                 let pointer = image.tier.pointer(topic.id, index).map_or(&new, |it| it);
-                let (progress, late_ms) = (&pointer.progress, pointer.late_since_ms());
+                let progress = &pointer.progress;
+                let late_ms = pointer.late_since_ms();
                 let until = progress.complete_until(bucket);
                 found.complete_ms = found.complete_ms.min(until);
                 found.late_ms = found.late_ms.into_iter().chain(late_ms).min();

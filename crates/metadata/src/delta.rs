@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_delta_names_the_right_topic_wherever_it_is_among_many() {
-        let (mut all, ids) = (MetadataImage::default(), (1..=500).map(Uuid::from_u128));
+        let mut all = MetadataImage::default();
+        let ids = (1..=500).map(Uuid::from_u128);
         for topic_id in ids.clone() {
             let name = topic_id.to_string();
             all.apply(TopicRecord { name, topic_id }.into(), 0).unwrap();

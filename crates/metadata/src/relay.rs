@@ -51,7 +51,8 @@ pub fn disagreement(image: &MetadataImage) -> Option<String> {
         });
         Some(found?.id)
     };
-    let (bucket, direct) = (first_with(true)?, first_with(false)?);
+    let bucket = first_with(true)?;
+    let direct = first_with(false)?;
     Some(format!(
         "{DEFAULT_REPLICATION_PATH} is bucket on broker {bucket}, and direct on broker {direct}, \
          so records go directly between them: give all brokers the same value"

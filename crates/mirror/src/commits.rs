@@ -68,7 +68,9 @@ mod tests {
 
     #[test]
     fn a_commit_is_new_only_after_a_look_that_showed_something_else() {
-        let (topic, none, mut commits) = (Uuid::max(), BTreeSet::new(), Commits::default());
+        let topic = Uuid::max();
+        let none = BTreeSet::new();
+        let mut commits = Commits::default();
         let is_new = |commits: &Commits, group, offset| {
             !commits.news(0, group, &[(topic, 0, offset)]).is_empty()
         };

@@ -108,10 +108,8 @@ fn region_of(servers: &str) -> Option<&str> {
 }
 
 fn token(keys: &AwsKeys, region: &str, now: Timestamp) -> String {
-    let (host, time) = (
-        format!("kafka.{region}.amazonaws.com"),
-        now.strftime("%Y%m%dT%H%M%SZ").to_string(),
-    );
+    let host = format!("kafka.{region}.amazonaws.com");
+    let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
     let scope = format!("{}/{region}/{SERVICE}/aws4_request", &time[..8]);
     let credential = format!("{}/{scope}", keys.id);
     // In the order of their names, as the signature needs them.
@@ -170,7 +168,8 @@ mod tests {
                 "0638907eb8d4727629d4d177483f6b3b8627458a2345656d1b2d83227feb3159",
             ),
         ] {
-            let (id, secret) = ("EXAMPLEID".to_owned(), "example/secret".to_owned());
+            let id = "EXAMPLEID".to_owned();
+            let secret = "example/secret".to_owned();
             let keys = AwsKeys {
                 id,
                 secret,

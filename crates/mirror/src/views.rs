@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn a_stale_broker_hides_neither_an_election_nor_a_new_partition() {
-        let (stale, current) = (view(&[(1, 4)]), view(&[(2, 5), (3, 0)]));
+        let stale = view(&[(1, 4)]);
+        let current = view(&[(2, 5), (3, 0)]);
         for (mut first, second) in [(stale.clone(), current.clone()), (current.clone(), stale)] {
             merge(&mut first, second);
             assert_eq!(first, current);

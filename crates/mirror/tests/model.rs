@@ -139,7 +139,8 @@ impl World {
     }
 
     fn change(&mut self, change: Change) -> Option<()> {
-        let (before, mut ids) = (self.id(), self.ids);
+        let before = self.id();
+        let mut ids = self.ids;
         let random = || {
             ids += 1;
             Uuid::from_u128(ids)
@@ -189,7 +190,8 @@ impl World {
 
     fn observe(&self) -> Observation {
         let topic = self.there.map(|log| {
-            let (high_watermark, log_end) = (Some(log.copied), Some(log.copied));
+            let high_watermark = Some(log.copied);
+            let log_end = Some(log.copied);
             let partition = SourcePartition {
                 is_isr_full: true,
                 high_watermark,
@@ -270,7 +272,9 @@ impl World {
                     name: "t".to_owned(),
                     topic_id,
                 });
-                let (replicas, isr, directories) = (vec![0], vec![0], vec![Uuid::nil()]);
+                let replicas = vec![0];
+                let isr = vec![0];
+                let directories = vec![Uuid::nil()];
                 self.record(PartitionRecord {
                     topic_id,
                     replicas,
@@ -343,7 +347,8 @@ impl World {
     }
 
     fn fetch(&mut self) -> Option<()> {
-        let (topic_id, there) = (self.id()?, self.there.filter(|_| !self.is_cut)?);
+        let topic_id = self.id()?;
+        let there = self.there.filter(|_| !self.is_cut)?;
         if !self.image.mirrors.is_fetching(topic_id, 0) {
             return None;
         } else if self
@@ -371,11 +376,10 @@ impl World {
             .stored
             .topic("t")
             .filter(|it| it.record.state == TopicState::Draining)?;
-        let (promotion_id, is_forced) = (
-            topic.record.promotion.as_ref()?.id,
-            topic.record.is_forced(),
-        );
-        let (mut quiet, now) = (Quiet::default(), Instant::now());
+        let promotion_id = topic.record.promotion.as_ref()?.id;
+        let is_forced = topic.record.is_forced();
+        let mut quiet = Quiet::default();
+        let now = Instant::now();
         planned(&seen, &[topic], &mut quiet, now);
         let step = if is_forced {
             finish(&seen, &[topic])
@@ -455,7 +459,8 @@ impl World {
 
     /// The remedies of the manual bring every state back in sync.
     fn check_remedies(&self, run: &[Event]) {
-        let (mut world, work) = (self.clone(), [Sync, Fetch, Sync]);
+        let mut world = self.clone();
+        let work = [Sync, Fetch, Sync];
         let mut is_in_sync_after = |events: &[Event]| {
             for event in events.iter().chain(&work) {
                 world.apply(*event);
@@ -470,7 +475,8 @@ impl World {
 
     /// Leaves out the ids and the epochs that this cluster has chosen.
     fn fingerprint(&self) -> String {
-        let (mirrors, id) = (&self.image.mirrors, self.id());
+        let mirrors = &self.image.mirrors;
+        let id = self.id();
         let topic = id.and_then(|it| mirrors.topic(it));
         let topic = topic.map(|it| {
             (
@@ -505,10 +511,8 @@ impl World {
 #[test]
 fn each_status_is_true_and_each_step_can_be_tried_again() {
     const EVENTS_MAX: usize = 6;
-    let (mut seen, mut queue) = (
-        HashSet::new(),
-        VecDeque::from([(World::new(), 0, Vec::new())]),
-    );
+    let mut seen = HashSet::new();
+    let mut queue = VecDeque::from([(World::new(), 0, Vec::new())]);
     while let Some((world, count, run)) = queue.pop_front() {
         if !seen.insert(world.fingerprint()) {
             continue;
@@ -519,7 +523,8 @@ fn each_status_is_true_and_each_step_can_be_tried_again() {
             .iter()
             .chain(COUNTED.iter().filter(|_| count < EVENTS_MAX))
         {
-            let (mut next, run) = (world.clone(), [&run[..], &[*event]].concat());
+            let mut next = world.clone();
+            let run = [&run[..], &[*event]].concat();
             match next.apply(*event) {
                 None => {}
                 Some(()) if FREE.contains(event) => queue.push_front((next, count, run)),

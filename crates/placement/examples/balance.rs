@@ -71,7 +71,8 @@ struct Worst {
 }
 
 fn measure(shape: Shape) -> Result<Worst, Unmeasured> {
-    let (mut worst, options) = (Worst::default(), Options::default());
+    let mut worst = Worst::default();
+    let options = Options::default();
     let higher = |a: [f64; 2], b: [f64; 2]| [a[0].max(b[0]), a[1].max(b[1])];
     for seed in 1..=5 {
         let cluster = shape.cluster(seed);

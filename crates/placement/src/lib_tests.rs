@@ -85,7 +85,8 @@ fn topics_of_one_partition_go_to_one_broker_after_the_other() {
 fn a_broker_that_has_just_joined_gets_its_share_of_a_new_topic_and_no_more() {
     let mut brokers = brokers(&[None; 4]);
     for busy in &mut brokers[..3] {
-        (busy.leaders, busy.replicas) = (1000, 3000);
+        busy.leaders = 1000;
+        busy.replicas = 3000;
     }
     let placed = Placement::new(brokers.clone())
         .place(new_partitions(8, 3))

@@ -35,7 +35,8 @@ impl Placement {
             let on_rack =
                 others().filter(|it| it.rack == candidate.rack && it.broker.id != leaving);
             let on_rack = on_rack.count();
-            let (topic, broker) = (&candidate.topic, &candidate.broker);
+            let topic = &candidate.topic;
+            let broker = &candidate.broker;
             let leaders = if leads {
                 (topic.leaders, broker.leaders)
             } else {

@@ -147,7 +147,8 @@ macro_rules! message {
                 $( $crate::message!(@unless_tagged [$($tag)?] {
                     $(if ($versions).contains(&format.version))? {
                         $(if self.$field.is_null() && !($nullable).contains(&format.version) {
-                            let (field, version) = (stringify!($field), format.version);
+                            let field = stringify!($field);
+                            let version = format.version;
                             return Err($crate::EncodeError::NullNotAllowed { field, version });
                         })?
                         $crate::Wire::encode(&self.$field, encoder, format)?;

@@ -40,10 +40,8 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut SampleSource) {
             2 if at < bytes.len() => drop(bytes.remove(at)),
             3 if at < bytes.len() => bytes[at] ^= 1 << random.below(8),
             4 => {
-                let (from, len) = (
-                    random.below(at as u64 + 1) as usize,
-                    random.below(40) as usize,
-                );
+                let from = random.below(at as u64 + 1) as usize;
+                let len = random.below(40) as usize;
                 let piece: Vec<_> = bytes.iter().skip(from).take(len).copied().collect();
                 bytes.splice(at..at, piece);
             }

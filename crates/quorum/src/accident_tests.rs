@@ -95,9 +95,11 @@ impl World {
     }
 
     async fn start_with(&self, host: i32, disk: MemoryDisk, config: &QuorumConfig) {
-        let (machine, port) = (Lines::default(), Port(self.clone(), host));
+        let machine = Lines::default();
+        let port = Port(self.clone(), host);
         let syncs = Blocking::Here(Delays::new(|| Duration::from_millis(1)));
-        let (files, lines) = (Arc::new(disk.clone()), Box::new(machine.clone()));
+        let files = Arc::new(disk.clone());
+        let lines = Box::new(machine.clone());
         let (quorum, running) = open(files, config, lines, Box::new(port), syncs)
             .await
             .unwrap();
@@ -141,7 +143,8 @@ impl World {
     /// them. Returns the leader.
     async fn commit(&self, hosts: &[i32], range: Range<u64>) -> i32 {
         until(|| self.leader(hosts).is_some()).await;
-        let (leader, all) = (self.leader(hosts).unwrap(), lines(0..range.end));
+        let leader = self.leader(hosts).unwrap();
+        let all = lines(0..range.end);
         for line in range {
             commit(&self.voter(leader), payloads(line..line + 1)).await;
         }
@@ -169,7 +172,8 @@ impl World {
     /// Whether `host` refuses a candidate with the best possible log because of lost entries.
     async fn abstains(&self, host: i32) -> bool {
         let candidate = key(others(host)[0]);
-        let (epoch, index) = (1000, 1000);
+        let epoch = 1000;
+        let index = 1000;
         let message = PeerMessage::RequestPreVote(Candidacy {
             vote: Vote {
                 epoch,
@@ -206,7 +210,8 @@ impl Transport for Port {
         request: PeerRequest,
     ) -> Result<PeerResponse, TransportError> {
         sleep(Duration::from_millis(1)).await;
-        let (to, own) = (request.to, address(self.1));
+        let to = request.to;
+        let own = address(self.1);
         let receiver = {
             let mut state = self.0.0.lock();
             state.messages += 1;
@@ -231,7 +236,8 @@ async fn a_restored_voter_catches_up_from_entries_or_a_snapshot_without_an_elect
     let _errors = ErrorCheck::begin();
     for end in [4, 400] {
         let (world, leader) = World::three().await;
-        let (restored, epoch) = (others(leader)[0], world.epoch(leader));
+        let restored = others(leader)[0];
+        let epoch = world.epoch(leader);
         let snapshot = world.copy(restored);
         world.commit(&OLD, 1..end).await;
         world.kill(restored).await;
@@ -262,7 +268,8 @@ async fn a_voter_that_has_forgotten_its_own_epoch_abstains() {
     let _errors = ErrorCheck::begin();
     let (world, first) = World::three().await;
     let [restored, third] = others(first);
-    let (snapshot, voter) = (world.copy(restored), world.voter(first));
+    let snapshot = world.copy(restored);
+    let voter = world.voter(first);
     voter.transfer_leadership(Some(key(restored))).await;
     world.commit(&[restored], 1..3).await;
     world.commit(&OLD, 3..3).await;
@@ -276,7 +283,8 @@ async fn a_restored_voter_elects_nobody_who_lacks_its_lost_entries_even_after_a_
     let _errors = ErrorCheck::begin();
     let (world, leader) = World::three().await;
     let [restored, behind] = others(leader);
-    let (snapshot, stale) = (world.copy(restored), world.kill(behind).await);
+    let snapshot = world.copy(restored);
+    let stale = world.kill(behind).await;
     world.commit(&[leader, restored], 1..5).await;
     world.restore_and_starve(restored, snapshot).await;
     let complete = world.kill(leader).await;
@@ -335,7 +343,8 @@ async fn a_voter_from_before_a_change_of_voters_follows_a_leader_that_it_does_no
     let _errors = ErrorCheck::begin();
     let (world, leader) = World::three().await;
     let [restored, replaced] = others(leader);
-    let (snapshot, hosts) = (world.copy(restored), [leader, restored, 4]);
+    let snapshot = world.copy(restored);
+    let hosts = [leader, restored, 4];
     world.start(4, disk(), &[]).await;
     let voter = world.voter(leader);
     voter.change_voters(members(&hosts.map(key))).await.unwrap();
@@ -362,7 +371,8 @@ async fn grown() -> (World, MemoryDisk, QuorumConfig) {
     world.start(3, disk(), &OLD).await;
     world.start_with(1, world.kill(1).await, &first).await;
     world.commit(&[1], 1..2).await;
-    let (snapshot, voter) = (world.copy(1), world.voter(1));
+    let snapshot = world.copy(1);
+    let voter = world.voter(1);
     voter.change_voters(members(&OLD.map(key))).await.unwrap();
     world.commit(&OLD, 2..5).await;
     world.kill(1).await;
@@ -442,7 +452,8 @@ async fn all_voters_move_at_once_and_one_comes_late() {
 async fn a_voter_that_has_missed_a_move_follows_the_moved_leader() {
     let _errors = ErrorCheck::begin();
     let (world, _) = World::three().await;
-    let (snapshot, hosts) = (world.copy(1), [1, 2, 13]);
+    let snapshot = world.copy(1);
+    let hosts = [1, 2, 13];
     world.start(13, world.kill(3).await, &hosts).await;
     world.wait_until_stored(&hosts).await;
     let leader = world.voter(world.commit(&hosts, 1..2).await);
@@ -458,7 +469,8 @@ async fn voters_with_a_second_name_keep_their_stored_address() {
     let _errors = ErrorCheck::begin();
     let (world, _) = World::three().await;
     for host in OLD {
-        let (disk, config) = (world.kill(host).await, settings(host + 10, &OLD));
+        let disk = world.kill(host).await;
+        let config = settings(host + 10, &OLD);
         world.start_with(host, disk, &config).await;
     }
     sleep(LONG).await;
@@ -473,7 +485,8 @@ async fn copies_of_running_voters_stay_out_even_after_the_originals_have_stopped
     let _errors = ErrorCheck::begin();
     for (servers, keeps_address) in [(NEW, false), (OLD, false), (OLD, true)] {
         let (world, leader) = World::three().await;
-        let (epoch, copies) = (world.epoch(leader), others(leader).map(|it| it + 10));
+        let epoch = world.epoch(leader);
+        let copies = others(leader).map(|it| it + 10);
         for host in others(leader) {
             let config = settings(if keeps_address { host } else { host + 10 }, &servers);
             world.start_with(host + 10, world.copy(host), &config).await;
@@ -493,7 +506,8 @@ async fn copies_of_running_voters_stay_out_even_after_the_originals_have_stopped
 async fn copies_that_have_formed_their_own_quorum_do_not_disturb_the_originals() {
     let _errors = ErrorCheck::begin();
     let (world, leader) = World::three().await;
-    let (epoch, copies) = (world.epoch(leader), others(leader).map(|it| it + 10));
+    let epoch = world.epoch(leader);
+    let copies = others(leader).map(|it| it + 10);
     let mut originals = Vec::new();
     for host in others(leader) {
         originals.push((host, world.kill(host).await));

@@ -58,7 +58,8 @@ impl Admission {
 
     /// Whether the sender is the member that it names, and not a copy of it.
     fn admits(&self, request: &PeerRequest) -> bool {
-        let (from, address) = (request.from, &request.from_address);
+        let from = request.from;
+        let address = &request.from_address;
         let vote = claimed_vote(&request.message);
         // Older versions name no address.
         if address.is_empty() || vote.is_some_and(|it| self.addresses.is_followed(it, address)) {

@@ -60,7 +60,8 @@ impl CommittedLog {
     /// The committed entries from the index `from` on, up to `bytes_max` of payload but at least
     /// one. Waits until there is one; the caller limits the time. Cancellation safe.
     pub async fn read(&self, from: u64, bytes_max: usize) -> Result<Committed, StoppedError> {
-        let (mut committed, mut running) = (self.committed.clone(), self.running.clone());
+        let mut committed = self.committed.clone();
+        let mut running = self.running.clone();
         let reached = |committed: &Option<LogId>| committed.is_some_and(|id| from <= id.index);
         let high_watermark = tokio::select! {
             // Entries first, even if this voter is stopping.

@@ -82,7 +82,8 @@ struct Workload {
 impl Workload {
     /// A log not yet opened.
     fn on(disk: MemoryDisk, segment_bytes: usize) -> Self {
-        let (now, steps) = (Content::default(), Vec::new());
+        let now = Content::default();
+        let steps = Vec::new();
         Self {
             disk,
             segment_bytes,
@@ -170,7 +171,8 @@ impl Workload {
     /// The process dies after it writes a vote and before it syncs it. The next process finds the
     /// vote, and may report it to other voters.
     fn vote_killed(&mut self) {
-        let (vote, start) = (self.next_vote(), self.disk.event_count());
+        let vote = self.next_vote();
+        let start = self.disk.event_count();
         self.disk.stop_after(1);
         self.log.as_mut().unwrap().save_vote(vote).unwrap_err();
         self.disk.restart();
@@ -316,7 +318,8 @@ fn sweep(
 
 #[test]
 fn whatever_was_acknowledged_survives_a_power_loss_at_any_point() {
-    let (mut states, mut distinct) = (0, 0);
+    let mut states = 0;
+    let mut distinct = 0;
     for segment_bytes in SEGMENT_BYTES {
         let workload = Workload::run(segment_bytes);
         let mut seen = HashSet::new();

@@ -115,7 +115,8 @@ impl Discovery {
         if self.addresses.is_in_doubt() {
             self.lead_unless_grown().await?;
         }
-        let (me, own) = (self.view.me(), &self.config.address);
+        let me = self.view.me();
+        let own = &self.config.address;
         let status = self.view.wait_for(|it| !it.members.is_empty()).await?;
         if status.members.iter().all(|member| member.key == me) {
             self.view
@@ -124,7 +125,8 @@ impl Discovery {
             self.relocate(me, own.clone()).await;
             self.fail_if_grown(last_at_start).await?;
         }
-        let (started, mut warnings) = (Instant::now(), Warnings::default());
+        let started = Instant::now();
+        let mut warnings = Warnings::default();
         loop {
             // A voter without other members does not wake up.
             let members = self
@@ -263,7 +265,8 @@ impl Discovery {
 
     /// Looks for the other members, and tells the leader where this voter is.
     async fn search(&self, members: &[Member]) {
-        let (me, own) = (self.view.me(), &self.config.address);
+        let me = self.view.me();
+        let own = &self.config.address;
         let visits = join_all(members.iter().map(|member| self.visit(member)));
         let (occupants, servers) = join(visits, self.ask_bootstrap_servers()).await;
         let visited = || members.iter().zip(&occupants);

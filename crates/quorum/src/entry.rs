@@ -193,10 +193,8 @@ impl Frame {
 
 /// The checksum of a frame: all of it but the checksum field itself.
 fn checksum(frame: &[u8]) -> u32 {
-    let (before, after) = (
-        frame.get(..4).unwrap_or_default(),
-        frame.get(8..).unwrap_or_default(),
-    );
+    let before = frame.get(..4).unwrap_or_default();
+    let after = frame.get(8..).unwrap_or_default();
     crc32c::crc32c_append(crc32c::crc32c(before), after)
 }
 

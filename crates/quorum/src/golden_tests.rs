@@ -89,7 +89,8 @@ fn this_program_still_writes_the_golden_bytes() {
     let parent = tempfile::tempdir().unwrap();
     let directory = parent.path().join("quorum");
     write(&directory);
-    let (written, golden) = (files(&directory), files(Path::new(GOLDEN)));
+    let written = files(&directory);
+    let golden = files(Path::new(GOLDEN));
     assert!(written.keys().eq(golden.keys()), "{written:?}");
     for (name, bytes) in &golden {
         assert!(written[name] == *bytes, "{name} differs");

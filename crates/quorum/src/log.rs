@@ -187,7 +187,8 @@ impl QuorumLog {
         let mut entries = Vec::new();
         let ends = self.segments.iter().skip(1).map(|next| next.header.base);
         for (segment, end) in self.segments.iter().zip(ends.chain([self.next_index()])) {
-            let (first, end) = (range.start.max(segment.header.base), range.end.min(end));
+            let first = range.start.max(segment.header.base);
+            let end = range.end.min(end);
             if first < end {
                 entries.append(&mut segment.read(first, end)?);
             }
@@ -469,7 +470,8 @@ impl QuorumLog {
             }
             let torn = segment.scan(end)?;
             if torn > 0 {
-                let (path, entry) = (segment.path().display(), segment.next_index());
+                let path = segment.path().display();
+                let entry = segment.next_index();
                 warn!(%path, entry, bytes = torn, "dropped an entry that a crash left unfinished");
             }
             previous = segment.last();

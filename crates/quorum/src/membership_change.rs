@@ -438,7 +438,8 @@ async fn wait_for_majority(
     view: &QuorumView,
     voters: &BTreeSet<ReplicaKey>,
 ) -> Result<(), ChangeVotersError> {
-    let (mut away, began) = (None, tokio::time::Instant::now());
+    let mut away = None;
+    let began = tokio::time::Instant::now();
     let majority = view.wait_for(|status| {
         let is_away = |key: &&ReplicaKey| {
             let member = status.members.iter().find(|member| member.key == **key);

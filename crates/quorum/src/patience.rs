@@ -107,7 +107,8 @@ impl Patience {
     /// Notes that this voter has accepted a message from a leader.
     pub(crate) fn note_leader(&self) {
         let mut state = self.state.lock();
-        (state.contact, state.election) = (Some(Instant::now()), None);
+        state.contact = Some(Instant::now());
+        state.election = None;
     }
 
     /// The age of the last message from a leader; `None` if there was none.

@@ -300,7 +300,8 @@ impl Quorum {
         let Some(to) = to.or_else(|| self.shared.view.successor()) else {
             return;
         };
-        let (raft, view) = (self.shared.raft.clone(), self.shared.view.clone());
+        let raft = self.shared.raft.clone();
+        let view = self.shared.view.clone();
         let transfer = async move {
             // The next leader need not wait for the end of this voter's lease, so this voter must
             // not rely on its lease from now on.
@@ -377,9 +378,11 @@ pub(crate) async fn open(
         changes,
         ..
     } = parts;
-    let (me, lease) = (config.key, config.timing.election_max);
+    let me = config.key;
+    let lease = config.timing.election_max;
     let status = view.status();
-    let (epoch, next) = (status.epoch, status.log_end);
+    let epoch = status.epoch;
+    let next = status.log_end;
     info!(epoch, next, "metadata log opened");
 
     let supervisor = Supervisor {

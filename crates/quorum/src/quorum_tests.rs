@@ -247,7 +247,8 @@ async fn committed_payloads_survive_a_power_loss_at_any_point() {
         let survived = for_each_power_loss(point, |left| {
             let (quorum, machine) =
                 open_as(&left(), &alone()).map_err(|error| error.to_string())?;
-            let (found, epoch) = (machine.all(), quorum.view().active_epoch());
+            let found = machine.all();
+            let epoch = quorum.view().active_epoch();
             quorum.stop();
             let count = found.len() as u64;
             let is_fine =
@@ -324,7 +325,8 @@ fn starting_alone_waits_for_no_election_timeout() {
         election_min: 10 * SOON,
         election_max: 20 * SOON,
     };
-    let (disk, config) = (disk(), QuorumConfig { timing, ..alone() });
+    let disk = disk();
+    let config = QuorumConfig { timing, ..alone() };
     for _ in 0..3 {
         let begun = Instant::now();
         open_as(&disk, &config).unwrap().0.stop();

@@ -300,7 +300,8 @@ fn copy_log(disk: &dyn Disk, from: &Path, to: &Path) -> Result<i64, LogError> {
     let mut modified_ms = 0;
     let entries = disk.list(from).context("list", from)?;
     for entry in entries.iter().filter(|it| it.kind == FileKind::File) {
-        let (source, target) = (from.join(&entry.name), to.join(&entry.name));
+        let source = from.join(&entry.name);
+        let target = to.join(&entry.name);
         let bytes = read_file(disk, &source).context("read", &source)?;
         replace_file(disk, &target, &bytes).context("write", &target)?;
         if source.extension().is_some_and(|it| it == "log") {

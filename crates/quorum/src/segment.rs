@@ -268,7 +268,9 @@ impl Segment {
     /// must be on the disk.
     pub(crate) fn append(&mut self, entries: &[Entry]) -> Result<(), LogError> {
         let durable = self.next_index();
-        let (start, mut end, mut chain) = (self.end, self.end, self.chain);
+        let start = self.end;
+        let mut end = self.end;
+        let mut chain = self.chain;
         let mut bytes = Vec::with_capacity(entries.iter().map(Entry::padded_len).sum());
         let mut positions = Vec::with_capacity(entries.len());
         for entry in entries {

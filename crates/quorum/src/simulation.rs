@@ -25,7 +25,8 @@ impl Quorum {
         delays: Delays,
     ) -> Result<Self, StartError> {
         let blocking = Blocking::Here(delays);
-        let (machine, transport) = (Box::new(machine), Box::new(transport));
+        let machine = Box::new(machine);
+        let transport = Box::new(transport);
         let (quorum, running) = open(disk, config, machine, transport, blocking).await?;
         spawn(running.run());
         Ok(quorum)

@@ -41,7 +41,8 @@ impl World {
         for key in keys {
             let disks = world.clone();
             let syncs = Blocking::Here(Delays::new(move || disks.draw(|it| &it.sync_ms)));
-            let (config, machine) = (config(key), Box::new(Lines::default()));
+            let config = config(key);
+            let machine = Box::new(Lines::default());
             let opened = open(
                 Arc::new(disk()),
                 &config,
@@ -61,7 +62,8 @@ impl World {
 
     fn set_delays(&self, round_trip_ms: Range<u64>, sync_ms: Range<u64>) {
         let mut state = self.0.lock();
-        (state.round_trip_ms, state.sync_ms) = (round_trip_ms, sync_ms);
+        state.round_trip_ms = round_trip_ms;
+        state.sync_ms = sync_ms;
     }
 
     fn draw(&self, range: fn(&State) -> &Range<u64>) -> Duration {
@@ -120,7 +122,9 @@ impl Transport for World {
         _lane: Lane,
         request: PeerRequest,
     ) -> Result<PeerResponse, TransportError> {
-        let (from, to, gone) = (request.from, request.to, self.0.lock().gone);
+        let from = request.from;
+        let to = request.to;
+        let gone = self.0.lock().gone;
         if let Some((_, after)) = gone.filter(|(key, _)| [from, to].contains(key)) {
             sleep(after).await;
             let source = io::ErrorKind::NotConnected.into();

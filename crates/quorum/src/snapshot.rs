@@ -173,7 +173,8 @@ mod tests {
     fn a_snapshot_read_back_is_the_one_written() {
         let disk = MemoryDisk::with_directory(Path::new("/q")).unwrap();
         for index in [1, 17] {
-            let (directory, name) = (Path::new("/q"), file_name(snapshot(index).meta.last));
+            let directory = Path::new("/q");
+            let name = file_name(snapshot(index).meta.last);
             new_file::prepare(&disk, directory, &name, &encode(&snapshot(index))).unwrap();
             new_file::publish(&disk, directory, &name).unwrap();
             assert_eq!(

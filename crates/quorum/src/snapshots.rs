@@ -75,7 +75,8 @@ impl Snapshots {
 
     /// Writes a snapshot; durable on return. The log goes on meanwhile.
     pub(crate) async fn save(&self, snapshot: Snapshot) -> Result<(), SaveError> {
-        let (disk, directory) = (Arc::clone(&self.disk), self.directory.clone());
+        let disk = Arc::clone(&self.disk);
+        let directory = self.directory.clone();
         let prepare = move || {
             let prepared = snapshot::prepare(&*disk, &directory, &snapshot);
             prepared.map(|prepared| (prepared, snapshot))

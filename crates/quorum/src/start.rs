@@ -115,8 +115,10 @@ pub(crate) struct Parts {
 impl Parts {
     /// The part that answers other voters.
     pub(crate) fn admission(&self, raft: Raft, config: &QuorumConfig) -> Admission {
-        let (memory, room) = (Arc::clone(&self.memory), self.room.clone());
-        let (patience, lost) = (self.patience.clone(), self.lost.clone());
+        let memory = Arc::clone(&self.memory);
+        let room = self.room.clone();
+        let patience = self.patience.clone();
+        let lost = self.lost.clone();
         Admission {
             receiver: Receiver::new(raft, config.key, memory, room, patience, lost),
             view: self.view.clone(),

@@ -102,7 +102,8 @@ impl StateFile {
     /// Creates the file with an empty state; durable on return.
     pub(crate) fn create(disk: &dyn Disk, directory: &Path) -> Result<Self, LogError> {
         let mut bytes = vec![0; SLOT_DISTANCE + SLOT_LEN];
-        let (sequence, state) = (0, HardState::default());
+        let sequence = 0;
+        let state = HardState::default();
         bytes[..SLOT_LEN].copy_from_slice(&encode_slot(sequence, &state));
         let file = new_file::prepare(disk, directory, FILE_NAME, &bytes)?;
         new_file::publish(disk, directory, FILE_NAME)?;

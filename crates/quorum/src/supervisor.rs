@@ -33,7 +33,8 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// Returns only if the library has ended by itself, which is a failure.
     pub(crate) async fn run(self) {
-        let (mut metrics, mut reported_epoch) = (self.raft.metrics(), None);
+        let mut metrics = self.raft.metrics();
+        let mut reported_epoch = None;
         loop {
             let state = metrics.borrow_and_update().clone();
             if let Err(fatal) = &state.running_state {
@@ -44,7 +45,8 @@ impl Supervisor {
                 && reported_epoch.replace(state.current_term) != Some(state.current_term)
                 && 1 < state.membership_config.voter_ids().count()
             {
-                let (node_id, epoch) = (leader.node_id, state.current_term);
+                let node_id = leader.node_id;
+                let epoch = state.current_term;
                 self.blocking.log(move || {
                     info!(node_id, epoch, "a controller was elected");
                 });
@@ -94,7 +96,8 @@ impl Supervisor {
         let Some(turn) = self.changes.try_begin() else {
             return;
         };
-        let (raft, pause) = (self.raft.clone(), self.lease);
+        let raft = self.raft.clone();
+        let pause = self.lease;
         Runtime::spawn(async move {
             let nothing = ChangeMembers::AddVoterIds(BTreeSet::new());
             if let Err(error) = raft.change_membership(nothing, false).await {

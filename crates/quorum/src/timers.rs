@@ -89,7 +89,8 @@ impl Timers {
 
     /// Wakes up only while this voter leads other members.
     async fn send_heartbeats(&self) -> Option<()> {
-        let (metrics, interval) = (self.raft.metrics(), self.patience.timing.heartbeat);
+        let metrics = self.raft.metrics();
+        let interval = self.patience.timing.heartbeat;
         loop {
             self.wait_for(|it| {
                 let mut members = it.membership_config.nodes();
@@ -119,7 +120,9 @@ impl Timers {
     }
 
     async fn start_elections(&self) -> Option<()> {
-        let (started, mut round, mut epoch) = (Instant::now(), 0_u64, 0);
+        let started = Instant::now();
+        let mut round = 0_u64;
+        let mut epoch = 0;
         sleep(self.patience.timing.election_min).await;
         loop {
             round += 1;

@@ -192,7 +192,8 @@ impl QuorumView {
     /// Waits until this voter does not lead in `epoch`; `None` if the quorum stops first.
     /// Heartbeats do not wake the caller. Cancellation safe.
     pub async fn deposed(&self, epoch: u64) -> Option<QuorumStatus> {
-        let (mut roles, me) = (self.roles.clone(), Some(self.me));
+        let mut roles = self.roles.clone();
+        let me = Some(self.me);
         let leads = |it: &RaftServerMetrics<TypeConfig>| {
             it.vote.leader_id.term == epoch && it.current_leader == me
         };

@@ -103,7 +103,8 @@ pub(crate) async fn run(
         health: health.clone(),
         is_stopping,
     };
-    let (mut received, mut is_full) = (Vec::new(), false);
+    let mut received = Vec::new();
+    let mut is_full = false;
     loop {
         if writer.waiting.is_empty() && writes.recv_many(&mut received, QUEUE_WRITES_MAX).await == 0
         {

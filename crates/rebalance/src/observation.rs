@@ -50,7 +50,8 @@ pub async fn observe(admin: &Admin, age_min: Duration) -> Result<Cluster, Error>
     configured.retain(|id, _| loads.get(id).is_some_and(Result::is_ok));
     let mut reports = Reports::new(loads, age_min);
 
-    let (mut partitions, mut assigned) = (Vec::new(), Vec::new());
+    let mut partitions = Vec::new();
+    let mut assigned = Vec::new();
     for topic in topics.values() {
         for it in topic.partitions.values() {
             let at = TopicPartition::new(Arc::clone(&topic.name), it.index);

@@ -24,7 +24,8 @@ pub async fn leader_racks(
     topics: Vec<String>,
 ) -> Result<BTreeMap<String, String>, Error> {
     let topics: Vec<_> = topics.into_iter().map(ConfigResource::Topic).collect();
-    let (keys, mut pinned) = ([LeaderRacks::KEY.to_owned()], BTreeMap::new());
+    let keys = [LeaderRacks::KEY.to_owned()];
+    let mut pinned = BTreeMap::new();
     for some in topics.chunks(TOPICS_PER_REQUEST) {
         let described = admin.describe_config_keys(some, &keys, ConfigDetail::default());
         for (resource, configs) in described.await {

@@ -78,13 +78,15 @@ mod tests {
 
     fn replica(is_leader: bool, consumed: u64) -> Measured {
         let mut traffic = ReplicaTraffic::default();
-        (traffic.is_leader, traffic.consumed) = (is_leader, consumed);
+        traffic.is_leader = is_leader;
+        traffic.consumed = consumed;
         (1, Some(traffic))
     }
 
     #[test]
     fn traffic_is_known_only_with_one_leader_and_all_figures() {
-        let (leader, follower) = (replica(true, 7), replica(false, 10));
+        let leader = replica(true, 7);
+        let follower = replica(false, 10);
         let all = combine(&[follower, leader, replica(false, 0)]).unwrap();
         assert_eq!((all.consumed, all.consumed_per_follower), (7, 5));
         for replicas in [[follower, follower], [leader, leader], [leader, (2, None)]] {

@@ -65,7 +65,8 @@ fn topic_throttles(wanted: &ByPartition<Vec<i32>>, current: &ByPartition<Vec<i32
     let mut sending: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let mut receiving: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (partition, wanted) in wanted {
-        let (topic, index) = (&*partition.topic, partition.partition);
+        let topic = &*partition.topic;
+        let index = partition.partition;
         let present = current.get(partition);
         let present = present.map(Vec::as_slice).unwrap_or_default();
         let named = |broker: &i32| format!("{index}:{broker}");

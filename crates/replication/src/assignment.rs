@@ -75,7 +75,8 @@ impl Assignment {
         // process leads the partitions, not this one.
         let registered = image.brokers.get(&me.broker);
         let is_me = registered.is_some_and(|it| Some(it.broker_epoch) == me.broker_epoch);
-        let (me, moving) = (me.broker, partition.moving.as_deref());
+        let me = me.broker;
+        let moving = partition.moving.as_deref();
         let others = partition.replicas.iter().filter(|id| **id != me).map(|id| {
             let broker = image.brokers.get(id);
             let live = broker.filter(|it| it.is_active());

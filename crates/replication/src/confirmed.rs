@@ -22,7 +22,8 @@ pub fn confirmed_batches(data: &PartitionData, log_end: i64) -> Option<Bytes> {
     if data.is_verified || data.first_batch_epoch < 0 {
         return Some(records.clone());
     }
-    let (mut next_offset, mut len) = (log_end, 0);
+    let mut next_offset = log_end;
+    let mut len = 0;
     for batch in Batches::new(records.clone()).map_while(Result::ok) {
         let header = batch.header();
         if (header.base_offset, header.partition_leader_epoch)

@@ -134,7 +134,8 @@ impl LogHealth {
     /// A leader commits all that it has. Recovery has verified the unsynced records and written
     /// them again, and followers copy them now.
     pub(crate) fn leads_in(&mut self, epoch: LeaderEpoch) {
-        let (damage, found_in) = (self.damage(), Some(epoch));
+        let damage = self.damage();
+        let found_in = Some(epoch);
         *self = Self::Suspect { damage, found_in };
         self.set(Damage {
             unsynced: None,

@@ -327,7 +327,8 @@ impl Leader {
     ///
     /// Returns the current high watermark if it may not move.
     pub(crate) fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
-        let (current, log_end) = (uncommitted.start, uncommitted.end);
+        let current = uncommitted.start;
+        let log_end = uncommitted.end;
         if self.in_sync() < self.min_in_sync {
             return current;
         }

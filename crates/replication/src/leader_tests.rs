@@ -293,7 +293,8 @@ fn records_are_gone_when_every_live_replica_has_dropped_them() {
 
 #[test]
 fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() {
-    let (broker, now) = (BrokerId(2), Instant::now());
+    let broker = BrokerId(2);
+    let now = Instant::now();
     let replica = |in_sync| OtherReplica {
         broker,
         in_sync,

@@ -122,7 +122,8 @@ pub(crate) fn agreed_end(log: &impl LogFacts, leaders: &EpochEndOffset) -> i64 {
 
 /// The last epochs that have records, for an election.
 pub(crate) fn last_epochs(log: &impl LogFacts) -> Vec<EpochStart> {
-    let (mut epochs, mut end) = (Vec::new(), log.end());
+    let mut epochs = Vec::new();
+    let mut end = log.end();
     while epochs.len() < REPORTED_EPOCHS_MAX
         && let Some(LeaderEpoch(epoch)) = log.epoch_below(end)
         && let Some(before) = log.end_of_epoch(LeaderEpoch(epoch - 1))

@@ -120,18 +120,19 @@ impl Mirrored {
             from: self.first_offset(at)?,
             ..Plan::default()
         };
-        let (mut end, mut last_epoch, mut run) = (plan.from, at.last_epoch, 0..0);
+        let mut end = plan.from;
+        let mut last_epoch = at.last_epoch;
+        let mut run = 0..0;
         for batch in Batches::new(self.records.clone()) {
             let header = match batch {
                 Ok(batch) => *batch.header(),
                 Err(BatchError::Incomplete { .. }) => break,
                 Err(error) => return Err(MirrorError::Malformed(error)),
             };
-            let (offset, wire_epoch) = (header.base_offset, header.partition_leader_epoch);
-            let (gap, epoch) = (
-                offset.saturating_sub(end),
-                LeaderEpoch::from_wire(wire_epoch),
-            );
+            let offset = header.base_offset;
+            let wire_epoch = header.partition_leader_epoch;
+            let gap = offset.saturating_sub(end);
+            let epoch = LeaderEpoch::from_wire(wire_epoch);
             if !(0..=GAP_MAX).contains(&gap) {
                 return Err(MirrorError::Misplaced { offset });
             }
@@ -150,7 +151,8 @@ impl Mirrored {
             let ends = (1..=gap / BRIDGE_SPAN).map(|it| end + it * BRIDGE_SPAN);
             plan.appends.extend(ends.map(|it| bridge(it, wire_epoch)));
             run.end += header.total_len();
-            (end, last_epoch) = (header.next_offset(), epoch);
+            end = header.next_offset();
+            last_epoch = epoch;
         }
         if !run.is_empty() {
             plan.appends.push(self.records.slice(run));
@@ -160,7 +162,8 @@ impl Mirrored {
 
     /// A blank log skips to the source's start, or to the batch that has it.
     fn first_offset<L>(&self, at: MirrorPosition) -> Result<i64, MirrorError<L>> {
-        let (end, log_start) = (at.end, self.log_start);
+        let end = at.end;
+        let log_start = self.log_start;
         if log_start <= end {
             return Ok(end);
         }

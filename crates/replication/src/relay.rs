@@ -158,10 +158,12 @@ impl Relay {
         let Some(span) = self.uploading(object) else {
             return;
         };
-        let (since, end) = (span.since, std::mem::replace(&mut span.offsets.end, offset));
+        let since = span.since;
+        let end = std::mem::replace(&mut span.offsets.end, offset);
         self.spans.retain(|it| !it.offsets.is_empty());
         if let Some(later) = self.waiting() {
-            (later.offsets.start, later.since) = (offset, since);
+            later.offsets.start = offset;
+            later.since = since;
         } else if self.spans.back().is_none_or(|it| it.offsets.end <= offset) {
             self.appended(offset..end, since);
         }
@@ -256,7 +258,8 @@ mod tests {
 
     #[test]
     fn chunks_are_offered_in_order_even_if_their_uploads_overtake_each_other() {
-        let (mut relay, now) = (Relay::default(), Instant::now());
+        let mut relay = Relay::default();
+        let now = Instant::now();
         let chunks = [chunk(1, 0), chunk(2, 10), chunk(3, 20)];
         for it in chunks {
             assert!(relay.appended(it.first_offset..it.first_offset + 10, now));
@@ -273,7 +276,9 @@ mod tests {
 
     #[test]
     fn late_records_go_directly_even_if_nobody_settles_them() {
-        let (mut relay, now, stored) = (Relay::default(), Instant::now(), chunk(1, 0));
+        let mut relay = Relay::default();
+        let now = Instant::now();
+        let stored = chunk(1, 0);
         let after =
             |relay: &Relay, seconds| relay.offer(0, None, DEADLINES, now + SECOND * seconds);
         relay.appended(0..1, now);
@@ -288,7 +293,8 @@ mod tests {
 
     #[test]
     fn records_that_do_not_fit_into_an_object_keep_their_place_and_their_age() {
-        let (mut relay, now) = (Relay::default(), Instant::now());
+        let mut relay = Relay::default();
+        let now = Instant::now();
         let [first, second, third] = [1, 2, 3].map(Uuid::from_u128);
         relay.appended(0..10, now);
         assert_eq!(relay.claim(first, 2), Some(2..10));
@@ -302,7 +308,8 @@ mod tests {
 
     #[test]
     fn a_partition_that_commits_nothing_keeps_few_spans() {
-        let (mut relay, now) = (Relay::default(), Instant::now());
+        let mut relay = Relay::default();
+        let now = Instant::now();
         for offset in 0..1000 {
             relay.appended(offset..offset + 1, now);
             relay.forget_below(0);

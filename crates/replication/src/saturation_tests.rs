@@ -24,8 +24,10 @@ const fn producer(window: usize, period_ms: u64, round_trip_ms: u64) -> Producer
 fn verdicts(producer: Producer, transfer_ms: u64, phase_ms: u64, is_relayed: bool) -> Vec<u64> {
     let began = Instant::now();
     let mut saturation = Saturation::default();
-    let (mut commits, mut releases) = (VecDeque::new(), VecDeque::new());
-    let (mut next_request_ms, mut next_answer_ms) = (phase_ms, 0);
+    let mut commits = VecDeque::new();
+    let mut releases = VecDeque::new();
+    let mut next_request_ms = phase_ms;
+    let mut next_answer_ms = 0;
     let mut found = Vec::new();
     let mut sent_bytes = 0;
     for ms in 0..400_000 {

@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn misses_expire_and_are_bounded() {
-        let (mut cache, now) = (Cache::new(), Instant::now());
+        let mut cache = Cache::new();
+        let now = Instant::now();
         for id in (1..=10_000).map(SchemaId::Number) {
             cache
                 .put(id, Err(LookupError::NotFound(id)), now)
@@ -105,11 +106,13 @@ mod tests {
 
     #[test]
     fn an_outage_answers_for_all_unknown_ids_and_keeps_old_schemas() {
-        let (mut cache, start) = (Cache::new(), Instant::now());
+        let mut cache = Cache::new();
+        let start = Instant::now();
         let [known, unknown] = [1, 2].map(SchemaId::Number);
         let schema = Schema::parse(SchemaType::Json, "{}", &[]).unwrap();
         cache.put(known, Ok(schema.into()), start).unwrap();
-        let (now, down) = (start + SCHEMA_TIME, LookupError::Unavailable("down".into()));
+        let now = start + SCHEMA_TIME;
+        let down = LookupError::Unavailable("down".into());
         assert!(cache.get(known, now).is_none());
         assert!(cache.put(known, Err(down.clone()), now).is_ok());
         assert_eq!(cache.get(unknown, now).unwrap().unwrap_err(), down);

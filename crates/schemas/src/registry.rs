@@ -87,7 +87,8 @@ impl Registry {
         }
         let waiting = async {
             let permit = Arc::clone(&self.downloads).acquire_owned().await;
-            let (settings, cache) = (self.settings.clone(), Arc::clone(&self.cache));
+            let settings = self.settings.clone();
+            let cache = Arc::clone(&self.cache);
             let task = tokio::spawn(async move {
                 let lookup = download(&settings, id).await;
                 drop(permit);
@@ -119,7 +120,9 @@ async fn download(settings: &RegistrySettings, id: SchemaId) -> Lookup {
         .references
         .filter(|_| kind != SchemaType::Json)
         .unwrap_or_default();
-    let (mut seen, mut texts, mut bytes) = (BTreeSet::new(), Vec::new(), 0);
+    let mut seen = BTreeSet::new();
+    let mut texts = Vec::new();
+    let mut bytes = 0;
     while let Some(Reference { subject, version }) = wanted.pop_front() {
         let escaped = utf8_percent_encode(&subject, ESCAPED);
         let path = format!("/subjects/{escaped}/versions/{version}");
@@ -176,7 +179,8 @@ async fn get(
             }
             other => unavailable(&other),
         })?;
-    let (status, body) = (response.status(), response.body());
+    let status = response.status();
+    let body = response.body();
     if status.is_success() {
         return serde_json::from_slice(body).map(Some).map_err(|error| {
             LookupError::Refused(

@@ -15,7 +15,8 @@ use super::{SchemaId::Number, *};
 type Answer = fn(&str, &str) -> (u16, Value);
 
 async fn respond(stream: impl AsyncRead + AsyncWrite + Unpin, answer: Answer) {
-    let (mut stream, mut head) = (BufReader::new(stream), String::new());
+    let mut stream = BufReader::new(stream);
+    let mut head = String::new();
     while 2 < stream.read_line(&mut head).await.unwrap() {}
     let (status, body) = answer(head.split(' ').nth(1).unwrap(), &head);
     let size = body.to_string().len();
@@ -119,7 +120,8 @@ async fn mtls_works_and_changed_credentials_need_no_restart() {
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let (certificate, path) = (identity.cert.pem(), folder.path().to_str().unwrap());
+    let certificate = identity.cert.pem();
+    let path = folder.path().to_str().unwrap();
     write("tls.crt", &certificate);
     write("tls.key", &identity.signing_key.serialize_pem());
     let (url, listener) = listen().await;

@@ -116,7 +116,8 @@ fn protobuf_follows_the_rules_for_defaults_packing_oneofs_and_merging() {
 
 #[test]
 fn small_records_that_expand_or_nest_without_end_hit_a_limit() {
-    let (billion, levels) = (b"\x80\xa8\xd6\xb9\x07", Err(Limit(64, "levels")));
+    let billion = b"\x80\xa8\xd6\xb9\x07";
+    let levels = Err(Limit(64, "levels"));
     let record = |name: &str, kind: &str| {
         format!(r#"{{"type":"record","name":"R","fields":[{{"name":"{name}","type":"{kind}"}}]}}"#)
     };
@@ -154,11 +155,9 @@ fn huge_or_deep_schemas_are_refused_and_long_tokens_need_no_stack() {
         let error = Schema::parse(kind, &text, &[]).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
     }
-    let (long, open, close) = (
-        "ü ".repeat(50_000),
-        "{a ".repeat(20_000),
-        "}".repeat(20_000),
-    );
+    let long = "ü ".repeat(50_000);
+    let open = "{a ".repeat(20_000);
+    let close = "}".repeat(20_000);
     let fields =
         format!("// {long}\n /* {long} */ option (a) = '{long}'; option (b) = {open}{close};");
     assert_eq!(proto3(&fields, b"").unwrap(), "{}");

@@ -56,7 +56,8 @@ pub fn expiry_of_chain(chain: &[impl AsRef<[u8]>]) -> Result<u64, UnreadableCert
     };
     let mut link = read(chain.first().map_or(&[], AsRef::as_ref))?;
     let others = chain.iter().skip(1).filter_map(|it| read(it.as_ref()).ok());
-    let (mut others, mut earliest) = (others.collect::<Vec<_>>(), end(&link));
+    let mut others = others.collect::<Vec<_>>();
+    let mut earliest = end(&link);
     loop {
         let name = link.tbs_certificate().issuer();
         let issuers = others.extract_if(.., |it| it.tbs_certificate().subject() == name);

@@ -157,7 +157,8 @@ impl Exchange {
 /// Returns the user of a PLAIN message.
 fn check_password(message: &[u8], accounts: &impl Accounts) -> Result<String, LoginFailure> {
     let login = plain::Login::decode(message)?;
-    let (expected, nobody) = (accounts.password(&login.user), Secret::default());
+    let expected = accounts.password(&login.user);
+    let nobody = Secret::default();
     let is_right = expected.unwrap_or(&nobody).is(login.password.reveal());
     if is_right && expected.is_some() {
         Ok(login.user)

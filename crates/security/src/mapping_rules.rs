@@ -170,7 +170,9 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
 /// Replaces every match, as Java's `String.replaceAll` does. An empty match directly after another
 /// match counts, too.
 fn replace_all(subject: &str, pattern: &Regex, replacement: &str) -> Result<String, TooSlow> {
-    let (mut replaced, mut copied, mut from) = (String::new(), 0, 0);
+    let mut replaced = String::new();
+    let mut copied = 0;
+    let mut from = 0;
     while let Some(groups) = pattern
         .captures_from_pos(subject, from)
         .map_err(|_| TooSlow)?

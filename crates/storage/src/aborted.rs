@@ -185,7 +185,8 @@ impl AbortedTransactions {
             }
         }
         for (producer_id, range) in aborted.iter().filter(|it| it.1.start() < it.1.end()) {
-            let (first_offset, last_offset) = (*range.start(), *range.end());
+            let first_offset = *range.start();
+            let last_offset = *range.end();
             match self
                 .entries
                 .binary_search_by_key(&last_offset, |it| it.last_offset)
@@ -350,7 +351,8 @@ fn unless_missing<T: Default>(result: io::Result<T>) -> io::Result<T> {
 /// The entries of a file; `None` if one is impossible. A crash during an append may leave a part of
 /// an entry, or zeros.
 fn decode_file(bytes: &[u8], base_offset: i64) -> Option<Vec<AbortedTransaction>> {
-    let (mut next_offset, mut last_stable) = (base_offset, 0);
+    let mut next_offset = base_offset;
+    let mut last_stable = 0;
     let is_valid = |entry: &AbortedTransaction| {
         let is_valid = entry.version == 0
             && (0..entry.last_offset).contains(&entry.first_offset)
@@ -390,10 +392,8 @@ impl TransactionIndexFiles {
         let path = |base_offset| segment_path(dir, base_offset, TRANSACTION_INDEX_SUFFIX);
         let mut has_new_names = false;
         for (base_offset, entries) in &unsaved.entries {
-            let (path, known) = (
-                path(*base_offset),
-                self.contents.entry(*base_offset).or_default(),
-            );
+            let path = path(*base_offset);
+            let known = self.contents.entry(*base_offset).or_default();
             let bytes: Vec<u8> = entries
                 .iter()
                 .flat_map(AbortedTransaction::encode)

@@ -43,7 +43,8 @@ impl Log {
     /// and a follower of this replica could keep its uncommitted records there.
     pub fn begin_with_gap(&mut self, epoch: LeaderEpoch) -> Result<(), LogError> {
         self.check_writable()?;
-        let (state, end) = (&*self.state, self.state.log_end_offset());
+        let state = &*self.state;
+        let end = self.state.log_end_offset();
         state.change_epochs(&mut state.flushing.lock(), |epochs| {
             epochs.assign(epoch, end);
             true

@@ -75,7 +75,8 @@ impl LogSlice {
             break;
         }
         if let Some((position, offset)) = sound {
-            (self.len, self.end_offset) = (position - self.position as u32, Some(offset));
+            self.len = position - self.position as u32;
+            self.end_offset = Some(offset);
         }
         Ok(self)
     }
@@ -226,7 +227,8 @@ impl Log {
         self.check_writable()?;
         let mut count = 0;
         for segment in self.view().segments_with(offsets) {
-            let (file, before) = (segment.handle()?, count);
+            let file = segment.handle()?;
+            let before = count;
             let mut walk = self.view().walk(&segment, offsets.start)?;
             while walk_to_damage(&mut walk)? {
                 let damaged = walk.skip_damage()?;
@@ -265,7 +267,8 @@ fn empty_batch(
     damaged: &DamagedRange,
     epoch: i32,
 ) -> Result<Option<BatchHeader>, IoError> {
-    let (offsets, positions) = (&damaged.offsets, &damaged.positions);
+    let offsets = &damaged.offsets;
+    let positions = &damaged.positions;
     let Some(body_len) = positions.len().checked_sub(HEADER_LEN) else {
         return Ok(None);
     };

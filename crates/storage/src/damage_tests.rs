@@ -54,7 +54,9 @@ fn reopened(place: &Place, log: Log) -> Log {
 
 /// The offsets of the sound batches, and the damaged ranges.
 fn read_all(log: &Log) -> (Vec<i64>, Vec<(i64, i64)>) {
-    let (mut sound, mut damaged, mut next) = (Vec::new(), Vec::new(), 0);
+    let mut sound = Vec::new();
+    let mut damaged = Vec::new();
+    let mut next = 0;
     while next < BATCHES {
         let chunk = log.view().read_verified(&(next..BATCHES), 200).unwrap();
         sound.extend(chunk.batches.iter().map(|it| it.header().base_offset));

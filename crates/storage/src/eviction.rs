@@ -49,7 +49,8 @@ impl Log {
 
     /// Brings a producer back into memory, if it was evicted.
     pub(crate) fn recall_producer(&self, producer_id: i64) -> Result<(), AppendError> {
-        let (state, evicted) = (&self.state, self.state.evicted.lock());
+        let state = &self.state;
+        let evicted = self.state.evicted.lock();
         if evicted.0.is_empty() || state.producers.lock().knows(producer_id) {
             return Ok(());
         }
@@ -79,7 +80,8 @@ impl Log {
     /// Removes the files that were written before `oldest_ms`. After a failure, the next call tries
     /// again.
     pub(crate) fn expire_evicted_producers(&mut self, oldest_ms: i64) {
-        let (disk, dir) = (self.state.disk(), self.state.dir());
+        let disk = self.state.disk();
+        let dir = self.state.dir();
         self.state.evicted.lock().0.retain(|file| {
             let stat = disk.stat(&file.path(dir));
             let is_recent = stat.is_ok_and(|it| oldest_ms <= it.modified_ms);

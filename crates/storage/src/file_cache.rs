@@ -212,7 +212,8 @@ impl CachedFile {
     /// a handle, so a forgotten reference to its log occupies no disk space.
     pub(crate) fn retire(&self) {
         let mut state = self.state.lock();
-        (state.handle, state.is_retired) = (None, true);
+        state.handle = None;
+        state.is_retired = true;
     }
 
     /// Where the file is.
@@ -367,7 +368,8 @@ mod tests {
     #[test]
     fn a_renamed_file_is_found_at_its_new_place() {
         let (dir, cache) = cache(1);
-        let (before, after) = (dir.path().join("before"), dir.path().join("after"));
+        let before = dir.path().join("before");
+        let after = dir.path().join("after");
         let file = cache.open(&before, OpenMode::Create).unwrap();
         fs::rename(&before, &after).unwrap();
         file.moved_to(&after);

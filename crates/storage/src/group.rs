@@ -203,7 +203,8 @@ impl Group<'_> {
         if let Some(epoch) = LeaderEpoch::from_wire(header.partition_leader_epoch) {
             self.enter_epoch(self.credible(epoch), placed.base_offset)?;
         }
-        let (known, pending) = (&self.log.state.producers, &mut self.run.producers);
+        let known = &self.log.state.producers;
+        let pending = &mut self.run.producers;
         if let Some(sequenced) = &sequenced {
             pending.append(&known.lock(), sequenced, placed.base_offset);
         } else if let Some(marker) = &marker {
@@ -262,7 +263,8 @@ impl Group<'_> {
         batch: &RecordBatch,
         request: &AppendRequest,
     ) -> Result<Option<Appended>, AppendError> {
-        let (header, admission) = (batch.header(), request.admission);
+        let header = batch.header();
+        let admission = request.admission;
         let Some(sequenced) = SequencedBatch::from_header(header) else {
             let producer_id = header.producer_id;
             return if header.attributes.is_transactional() {

@@ -126,11 +126,13 @@ impl LogView {
     /// An estimate of the bytes between two offsets, from the sizes of the segments. Does not
     /// block.
     pub fn estimate_bytes(&self, from: i64, to: i64) -> u64 {
-        let (log_end, segments) = (self.log_end_offset(), self.state.segments());
+        let log_end = self.log_end_offset();
+        let segments = self.state.segments();
         let later = segments.iter().enumerate();
         let later = later.skip(segments.index_of(from).unwrap_or(0));
         let parts = later.map(|(index, segment)| {
-            let (base, end) = (segment.base_offset(), segments.end_offset(index, log_end));
+            let base = segment.base_offset();
+            let end = segments.end_offset(index, log_end);
             let wanted = u64::try_from(end.min(to) - base.max(from)).unwrap_or(0);
             let offsets = u64::try_from(end - base).unwrap_or(0).max(1);
             (u64::from(segment.size()) * wanted).div_ceil(offsets)
@@ -174,7 +176,8 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), LogError> {
         self.truncate_fully_and_start_at(offset, now_ms)?;
-        let (state, HistoryState { epochs, producers }) = (&*self.state, history);
+        let state = &*self.state;
+        let HistoryState { epochs, producers } = history;
         let mut flushing = state.flushing.lock();
         // The folder must be durable before its files count.
         state.sync_own_name()?;

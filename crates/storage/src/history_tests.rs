@@ -136,7 +136,8 @@ fn a_log_with_an_installed_state_recognises_a_retry_of_the_history() {
 fn after_a_power_loss_a_log_has_the_whole_installed_state_or_names_no_epoch() {
     let (_source, source) = filled();
     let state = source.view().state_at(60).unwrap();
-    let (mut place, dir) = (Place::new(small_segments()), Path::new("/logs/topic-0"));
+    let mut place = Place::new(small_segments());
+    let dir = Path::new("/logs/topic-0");
     let disk = MemoryDisk::with_directory(Path::new("/logs")).unwrap();
     place.disk = Arc::new(disk.clone());
     let mut log = open_with_history(&place, dir, PreviousStop::Clean);
@@ -144,7 +145,8 @@ fn after_a_power_loss_a_log_has_the_whole_installed_state_or_names_no_epoch() {
     log.flusher().flush(NOW_MS).unwrap();
     let before = disk.event_count();
     log.install(Offset(60), state, NOW_MS).unwrap();
-    let (mut random, mut outcomes) = (fastrand::Rng::with_seed(1), Vec::new());
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut outcomes = Vec::new();
     disk.history().for_each_point(None, |point| {
         for _ in (0..8).filter(|_| before <= point.events()) {
             place.disk = Arc::new(point.after_random_power_loss(&mut random));

@@ -38,7 +38,8 @@ impl Log {
         self.check_writable()?;
         // A flush takes all segments before a synced one for synced.
         self.flush(now_ms)?;
-        let (state, view) = (&*self.state, self.view());
+        let state = &*self.state;
+        let view = self.view();
         let _no_cleaning = state.exclude_cleaning();
         let mut flushing = state.flushing.lock();
         let _deleted = finish_swap(state, &mut flushing)?;
@@ -60,7 +61,8 @@ impl Log {
             let epoch = view.epoch_at(offset);
             let epoch_end = epoch.and_then(|it| view.end_offset_for_epoch(it));
             let next = epoch_end.map_or(filled_to, |it| it.end_offset.clamp(offset + 1, filled_to));
-            let (delta, epoch) = ((next - offset - 1) as i32, epoch.map_or(-1, |it| it.0));
+            let delta = (next - offset - 1) as i32;
+            let epoch = epoch.map_or(-1, |it| it.0);
             let header = empty_header(offset, delta, epoch, timestamp, &[]);
             let batch = RecordBatch::parse(&header.encode().to_vec().into());
             output.push(&batch.expect("the header is a whole batch"), &self.config)?;

@@ -47,7 +47,8 @@ impl IndexAudit {
         if self.segment.as_ptr() != Arc::as_ptr(segment) || batch.position != self.next_position {
             return Ok(());
         }
-        (self.next_position, self.unindexed.1) = (batch.end_position(), batch.position);
+        self.next_position = batch.end_position();
+        self.unindexed.1 = batch.position;
         self.largest = self.largest.max(batch.max_timestamp());
         if self
             .offsets
@@ -129,10 +130,8 @@ impl LogView {
             return Ok(None);
         };
         state.check_writable()?;
-        let (files, place) = (
-            &state.context.files,
-            (segment.base_offset(), segment.size()),
-        );
+        let files = &state.context.files;
+        let place = (segment.base_offset(), segment.size());
         let built = Segment::reindexed(files, state.dir(), place, config)?;
         let flushing = state.flushing.lock();
         let same = std::slice::from_ref(&segment);
@@ -167,7 +166,8 @@ impl Segment {
             && segment.can_hold(&batch.header)
         {
             // The index must not vouch for an offset that a neighbour contradicts.
-            let (header, next) = (&mut batch.header, walk.peek().ok().flatten());
+            let header = &mut batch.header;
+            let next = walk.peek().ok().flatten();
             if header.base_offset < next_offset
                 || next.is_some_and(|it| it.base_offset < header.next_offset())
             {
@@ -184,7 +184,8 @@ impl Segment {
     /// matches its batch covers all earlier batches. If the batches are damaged too, the larger
     /// value counts.
     pub(crate) fn largest_in_batches(&self, claimed: TimeEntry) -> Result<TimeEntry, IoError> {
-        let (mut is_confirmed, mut largest) = (claimed.timestamp == NO_TIMESTAMP, claimed);
+        let mut is_confirmed = claimed.timestamp == NO_TIMESTAMP;
+        let mut largest = claimed;
         visit(self.walk_to(claimed.last_offset), |batch| {
             is_confirmed |= claimed.describes(batch);
             largest = largest.or_later(batch);
@@ -271,7 +272,9 @@ mod tests {
     }
 
     fn scrub(log: &Log) -> Vec<i64> {
-        let (mut audit, mut offset, mut rebuilt) = (IndexAudit::default(), 0, Vec::new());
+        let mut audit = IndexAudit::default();
+        let mut offset = 0;
+        let mut rebuilt = Vec::new();
         while offset < 41 {
             let step = log
                 .view()

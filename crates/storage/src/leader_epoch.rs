@@ -47,7 +47,8 @@ impl LeaderEpochCache {
 
     /// Replaces the partition's checkpoint durably.
     pub fn save(&self, context: &LogContext, partition_dir: &Path) -> Result<(), CheckpointError> {
-        let (disk, path) = (context.disk().as_ref(), partition_dir.join(FILE_NAME));
+        let disk = context.disk().as_ref();
+        let path = partition_dir.join(FILE_NAME);
         checkpoint::write_epochs(disk, &path, &self.entries, context.health.checksum())
     }
 

@@ -61,7 +61,8 @@ impl Log {
         context: &LogContext,
         options: &OpenOptions,
     ) -> Result<(Self, Recovery), OpenError> {
-        let (mut tolerance, mut examined) = (Tolerance::None, Vec::new());
+        let mut tolerance = Tolerance::None;
+        let mut examined = Vec::new();
         loop {
             match Self::open_with(context, options.clone(), tolerance) {
                 Err(OpenError::Corrupt { path, .. }) if !examined.contains(&path) => {

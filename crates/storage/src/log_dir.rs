@@ -498,7 +498,8 @@ fn check_identity(
     if let Some(cluster_id) = &expected.cluster_id
         && *cluster_id != found.cluster_id
     {
-        let (found, expected) = (found.cluster_id.clone(), cluster_id.clone());
+        let found = found.cluster_id.clone();
+        let expected = cluster_id.clone();
         return Err(LogDirError::OtherCluster {
             path,
             found,
@@ -506,7 +507,8 @@ fn check_identity(
         });
     }
     if found.node_id != expected.node_id {
-        let (found, expected) = (found.node_id, expected.node_id);
+        let found = found.node_id;
+        let expected = expected.node_id;
         return Err(LogDirError::OtherBroker {
             path,
             found,
@@ -532,7 +534,8 @@ fn adopt(
         .as_ref()
         .unwrap_or(&expected.new_cluster_id)
         .clone();
-    let (node_id, directory_id) = (expected.node_id, expected.new_directory_id);
+    let node_id = expected.node_id;
+    let directory_id = expected.new_directory_id;
     Ok(DirIdentity {
         cluster_id,
         node_id,

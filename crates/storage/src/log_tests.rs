@@ -77,7 +77,8 @@ fn a_batch_is_stored_as_sent_but_for_offset_and_epoch() {
         .len() as usize;
     log.append_group(&[AppendRequest::new(sent.to_bytes())], from_client());
     let stored = std::fs::read(place.file("00000000000000000000.log")).unwrap();
-    let (sent, stored) = (sent.to_bytes(), &stored[end..]);
+    let sent = sent.to_bytes();
+    let stored = &stored[end..];
     assert_eq!(stored[..8], 5_i64.to_be_bytes());
     assert_eq!(stored[8..12], sent[8..12]);
     assert_eq!(stored[12..16], 3_i32.to_be_bytes());
@@ -87,7 +88,8 @@ fn a_batch_is_stored_as_sent_but_for_offset_and_epoch() {
 #[test]
 fn a_batch_is_stored_in_the_codec_of_its_topic_and_its_retry_is_recognised() {
     let mut place = place();
-    let (codec, level) = (Compression::Zstd, None);
+    let codec = Compression::Zstd;
+    let level = None;
     place.config.compression = Some(TargetCompression { codec, level });
     let mut log = place.open();
     let value = [b'x'; 10_000];
@@ -109,7 +111,8 @@ fn a_batch_is_stored_in_the_codec_of_its_topic_and_its_retry_is_recognised() {
 #[test]
 fn a_batch_that_is_too_large_in_the_codec_of_its_topic_is_refused() {
     let mut place = place();
-    let (codec, level) = (Compression::None, None);
+    let codec = Compression::None;
+    let level = None;
     place.config.compression = Some(TargetCompression { codec, level });
     place.config.max_message_bytes = 1000;
     let mut log = place.open();

@@ -65,7 +65,8 @@ impl Preallocation {
         spare_bytes: u64,
         now_ms: i64,
     ) -> Option<Stretch> {
-        let (end, size_max) = (room.start, room.end);
+        let end = room.start;
+        let size_max = room.end;
         if end <= self.step_end {
             return None;
         }

@@ -462,7 +462,8 @@ impl ProducerState {
     }
 
     fn put(&mut self, producer_id: i64, producer: Producer) {
-        let (written, transaction_start) = (producer.last_written, producer.transaction_start);
+        let written = producer.last_written;
+        let transaction_start = producer.transaction_start;
         if let Some(known) = self.producers.get_mut(&producer_id) {
             let before = std::mem::replace(&mut **known, producer);
             self.unlist(producer_id, &before);

@@ -64,7 +64,8 @@ impl PurgePoint {
                 path = %path.display(),
                 "the file is damaged: replicas that are behind this log will be copied again"
             );
-            let (offset, id) = (end, Uuid::max());
+            let offset = end;
+            let id = Uuid::max();
             Self { offset, id }
         }))
     }
@@ -84,7 +85,8 @@ impl PurgePoint {
     fn decode(content: &[u8]) -> Option<Self> {
         let text = str::from_utf8(content).ok()?;
         let (offset, id) = text.lines().nth(1)?.split_once(' ')?;
-        let (offset, id) = (offset.parse().ok()?, uuid_text::decode(id)?);
+        let offset = offset.parse().ok()?;
+        let id = uuid_text::decode(id)?;
         Some(Self { offset, id }).filter(|point| point.encode() == text)
     }
 }

@@ -45,7 +45,8 @@ impl Hooks for Interruption {
 impl Interruption {
     fn of(place: &mut Place) -> Arc<Self> {
         let interruption = Arc::new(Self::default());
-        let (disk, hooks) = (Arc::clone(&place.disk), Arc::clone(&interruption));
+        let disk = Arc::clone(&place.disk);
+        let hooks = Arc::clone(&interruption);
         place.disk = Arc::new(HookedDisk { disk, hooks });
         interruption
     }

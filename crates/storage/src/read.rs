@@ -428,7 +428,8 @@ fn find_end(
         end = start_of(segment, &BatchAt { position, header });
     }
     // A raised base offset looks like a gap, and overlaps what follows.
-    let (mut before_gap, mut following) = (None, segment.positions.end());
+    let mut before_gap = None;
+    let mut following = segment.positions.end();
     // An unreadable batch ends the slice. The error is reported when a read starts at that batch.
     while let Ok(Some(batch)) = walk.next_batch() {
         let next = start_of(segment, &batch);

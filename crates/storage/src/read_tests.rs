@@ -136,7 +136,8 @@ fn check_same(request: &ReadRequest, known: &Located, found: &Located) {
         }
         (Located::Slice(known), Located::Slice(found)) => {
             // The slice found in memory may end earlier, at a known position.
-            let ((first, known_end), (found_first, found_end)) = (content(known), content(found));
+            let (first, known_end) = content(known);
+            let (found_first, found_end) = content(found);
             assert_eq!(first, found_first, "{request:?}");
             assert!(known_end <= found_end, "{request:?}");
             assert!(found_end <= request.upper_offset, "{request:?}");
@@ -364,7 +365,8 @@ fn copy(log: &mut crate::log::Log, records: bytes::Bytes) {
 
 #[test]
 fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
-    let (here, mut there) = (Place::new(small_segments()), Place::new(small_segments()));
+    let here = Place::new(small_segments());
+    let mut there = Place::new(small_segments());
     there.config.cleanup_compact = true;
     let mut leader = here.open();
     for (billions, count) in [(1, 0), (2, 0), (3, 0), (4, 1)] {
@@ -373,7 +375,8 @@ fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
         leader.roll(0).unwrap();
     }
     let end = leader.close_clean(0).unwrap();
-    let (leader, mut follower) = (here.open(), there.open());
+    let leader = here.open();
+    let mut follower = there.open();
     for expected in [1_000_000_001, 2_000_000_001, 3_000_000_001, end] {
         let offset = follower.view().log_end_offset();
         let slice = expect_slice(read(leader.view(), &ReadRequest { offset, ..ALL }));

@@ -244,7 +244,9 @@ impl Opening<'_> {
         let from = entry.map_or(0, |entry| entry.position).min(active.size());
         let mut walk = BatchWalk::headers(active.log(), from..active.size())?;
         let mut end_offset = active.base_offset();
-        let (mut indexed, mut is_regular, mut last_batch) = (entry, true, None);
+        let mut indexed = entry;
+        let mut is_regular = true;
+        let mut last_batch = None;
         while let Some(batch @ BatchAt { header, .. }) = walk.next_batch()? {
             last_batch = Some(batch);
             is_regular &= match indexed.take() {

@@ -452,7 +452,8 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
         append(&mut log, batch(n, 1, 900).producer(1, 0, n as i32));
     }
     log.close_clean(NOW_MS).unwrap();
-    let (mut opened, mut refused) = (0, 0);
+    let mut opened = 0;
+    let mut refused = 0;
     for round in 0..250 {
         let place = Place::new(small_segments());
         std::fs::create_dir(place.dir()).unwrap();

@@ -50,10 +50,8 @@ impl LogView {
         let Some(index) = segments.index_of(offset) else {
             return Some(offset..segments.first().base_offset());
         };
-        let (base, end) = (
-            segments.get(index)?.base_offset(),
-            segments.get(index + 1)?.base_offset(),
-        );
+        let base = segments.get(index)?.base_offset();
+        let end = segments.get(index + 1)?.base_offset();
         Some(self.end_of_hole(offset).map_or(base, |_| offset)..end)
     }
 
@@ -84,7 +82,8 @@ impl RestoredSegment {
     pub fn push(&mut self, batch: &RecordBatch, config: &LogConfig) -> Result<(), IoError> {
         let header = batch.header();
         debug_assert!(self.offsets.end <= header.base_offset);
-        (self.offsets.end, self.last_epoch) = (header.next_offset(), header.partition_leader_epoch);
+        self.offsets.end = header.next_offset();
+        self.last_epoch = header.partition_leader_epoch;
         if header.attributes.is_control() {
             self.markers
                 .insert((header.producer_id, header.base_offset));
@@ -123,7 +122,9 @@ impl Log {
         self.check_writable()?;
         // A flush takes all segments before a synced one for synced.
         self.flush(now_ms)?;
-        let (state, view, offsets) = (&*self.state, self.view(), new.offsets());
+        let state = &*self.state;
+        let view = self.view();
+        let offsets = new.offsets();
         let _no_cleaning = state.exclude_cleaning();
         let mut flushing = state.flushing.lock();
         let _deleted = finish_swap(state, &mut flushing)?;
@@ -245,7 +246,8 @@ mod tests {
             fill_to(&mut log, end, 10);
             log.roll(NOW_MS).unwrap();
         }
-        let (original, dir) = (batches(&log, 0..10), log.state.dir().to_owned());
+        let original = batches(&log, 0..10);
+        let dir = log.state.dir().to_owned();
         log.close_clean(NOW_MS).unwrap();
         for base in [0, 4] {
             place

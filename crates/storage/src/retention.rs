@@ -71,7 +71,8 @@ impl LogView {
         upper: Offset,
         now_ms: Option<i64>,
     ) -> Result<i64, IoError> {
-        let (log_end, segments) = (self.log_end_offset(), self.state.segments());
+        let log_end = self.log_end_offset();
+        let segments = self.state.segments();
         let count = count_expired(&self.state, &segments, limits, upper, now_ms)?;
         Ok(segments
             .get(count)

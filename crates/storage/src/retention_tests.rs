@@ -161,7 +161,8 @@ fn a_snapshot_goes_with_its_segment() {
 /// A log whose first five segments have expired, and are not deleted yet.
 fn with_expired() -> (Place, Log, ExpiredSegments) {
     let (place, mut log) = filled(|config| config.retention_ms = Some(1000));
-    let (limits, now_ms) = (log.config().retention(), NOW_MS + 1050);
+    let limits = log.config().retention();
+    let now_ms = NOW_MS + 1050;
     let expired = log.expire(limits, Offset(100), Some(now_ms), now_ms);
     assert_eq!(log.view().log_start_offset(), 45);
     assert_eq!(place.file_names(".log").len(), 12);

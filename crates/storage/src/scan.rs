@@ -268,7 +268,8 @@ impl BatchWalk {
     /// The bytes in the window from the start of `range`: at least `range`, unless the file ends.
     /// If they are not there, moves the window and reads `read_ahead` bytes.
     fn bytes_at(&mut self, range: Range<u64>, read_ahead: usize) -> Result<&[u8], ReadError> {
-        let (position, wanted) = (range.start, (range.end - range.start) as usize);
+        let position = range.start;
+        let wanted = (range.end - range.start) as usize;
         let window_end = self.window_start + self.window.len() as u64;
         let inside = self.window_start <= position && range.end <= window_end;
         if !inside {

@@ -198,7 +198,8 @@ impl LogView {
         bytes_max: u64,
         audit: &mut IndexAudit,
     ) -> Result<u64, ReadError> {
-        let (mut walk, mut bytes) = (self.walk(&range.segment, offsets.start)?, 0);
+        let mut walk = self.walk(&range.segment, offsets.start)?;
+        let mut bytes = 0;
         while walk.next_offset() < offsets.end && bytes < bytes_max {
             match walk.next_batch() {
                 Ok(Some(batch)) if batch.header.last_offset() < offsets.start => {}
@@ -214,7 +215,8 @@ impl LogView {
                 Err(ReadError::Corrupt { .. }) => {
                     let damaged = walk.skip_damage()?;
                     if offsets.start < damaged.offsets.end {
-                        (range.offsets, range.positions) = (damaged.offsets, damaged.positions);
+                        range.offsets = damaged.offsets;
+                        range.positions = damaged.positions;
                         return Ok(bytes);
                     }
                 }
@@ -243,7 +245,8 @@ impl Log {
         copies: &[RecordBatch],
     ) -> Result<bool, LogError> {
         self.check_writable()?;
-        let (mut bytes, mut next_offset) = (Vec::new(), range.offsets.start);
+        let mut bytes = Vec::new();
+        let mut next_offset = range.offsets.start;
         for batch in copies {
             let header = batch.header();
             if header.base_offset != next_offset
@@ -266,7 +269,8 @@ impl Log {
         if bytes.is_empty() || !fits || !range.is_current(self.view()) {
             return Ok(false);
         }
-        let (segment, file) = (&range.segment, range.segment.handle()?);
+        let segment = &range.segment;
+        let file = range.segment.handle()?;
         file.write_all_at(
             &mut [IoSlice::new(&bytes)],
             u64::from(range.positions.start),

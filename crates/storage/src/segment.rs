@@ -347,7 +347,8 @@ impl Segment {
 
     /// The largest timestamp according to the batches. The first call usually reads one or two.
     fn confirmed_timestamp(&self) -> Result<i64, IoError> {
-        let (is_sealed, claimed) = (self.is_sealed(), self.largest_timestamp()?);
+        let is_sealed = self.is_sealed();
+        let claimed = self.largest_timestamp()?;
         if self.is_largest_confirmed.load(Ordering::Acquire) {
             return Ok(claimed.timestamp);
         }

@@ -271,7 +271,8 @@ impl SegmentWriter {
         time: TimeEntry,
         config: &LogConfig,
     ) {
-        let (position, len) = (positions.start, positions.end - positions.start);
+        let position = positions.start;
+        let len = positions.end - positions.start;
         if position == 0 {
             self.first_timestamp = Some(time.timestamp);
         }

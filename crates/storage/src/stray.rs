@@ -38,7 +38,8 @@ impl Journal {
 
     fn copy_entries(&self, dir: &Path, mark: Mark) -> Result<(), IoError> {
         let name = dir.file_name().unwrap_or_default().as_encoded_bytes();
-        let (entries, path) = (self.inherited(name, mark)?.entries, dir.join(FILE_NAME));
+        let entries = self.inherited(name, mark)?.entries;
+        let path = dir.join(FILE_NAME);
         if entries.is_empty() {
             return Ok(());
         }

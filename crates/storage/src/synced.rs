@@ -122,7 +122,8 @@ impl Log {
         if !self.view().is_marked_synced() {
             return Ok(());
         }
-        let (state, path) = (&self.state, self.mark_path());
+        let state = &self.state;
+        let path = self.mark_path();
         // The batches are synced even if a full disk keeps the recovery point from moving.
         state.outlive_journal(i64::MAX)?;
         state.journaled.forget();
@@ -137,7 +138,8 @@ impl Log {
     }
 
     fn write_mark(&self) -> Result<(), LogError> {
-        let (state, path) = (&self.state, self.mark_path());
+        let state = &self.state;
+        let path = self.mark_path();
         let mark = state.context.journal.mark()?;
         replace_file(state.disk(), &path, &mark.encode()).map_err(IoError::on("write", &path))?;
         // The file must be removed later even if its name cannot be synced now.

@@ -69,7 +69,8 @@ impl Place {
     }
 
     pub(crate) fn context(&self) -> LogContext {
-        let (disk, health) = (Arc::clone(&self.disk), Arc::<DirHealth>::default());
+        let disk = Arc::clone(&self.disk);
+        let health = Arc::<DirHealth>::default();
         let id = fastrand::u64(..);
         LogContext {
             journal: Journal::new(disk, self.root.path(), Arc::clone(&health), 1 << 20, id),

@@ -155,7 +155,8 @@ impl Log {
     /// Truncated records and their snapshots must not reappear after the log has new records at
     /// those offsets.
     fn make_cut_durable(&self, segment: &Segment) -> Result<(), LogError> {
-        let (state, dir) = (&self.state, self.state.dir());
+        let state = &self.state;
+        let dir = self.state.dir();
         let synced = state.disk().sync_dir(dir).map_err(IoError::on("sync", dir));
         synced
             .and_then(|()| segment.sync())
@@ -212,7 +213,8 @@ fn cut_segment(
     // The time index knows the largest timestamp up to its last entry; the rest has to be read.
     let mut largest = last_time;
     let known_to = last_time.map_or_else(|| segment.base_offset(), |entry| entry.last_offset);
-    let (mut walk, mut last_batch) = (segment.walk_to(known_to)?, None);
+    let mut walk = segment.walk_to(known_to)?;
+    let mut last_batch = None;
     while let Some(batch) = walk.next_batch()? {
         last_batch = Some(batch);
         let timestamp = batch.max_timestamp();

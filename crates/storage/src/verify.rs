@@ -126,13 +126,15 @@ impl<'a> CheckedWalk<'a> {
         let Some(batch) = self.walk.next_batch()? else {
             return Ok(None);
         };
-        let (found, right) = (batch.header, self.witnessed(&batch)?);
+        let found = batch.header;
+        let right = self.witnessed(&batch)?;
         if found == right {
             self.next_offset = found.next_offset();
             return Ok(Some(batch));
         }
         self.walk.back_to(&batch);
-        let (base_offset, epoch) = (found.base_offset, found.partition_leader_epoch);
+        let base_offset = found.base_offset;
+        let epoch = found.partition_leader_epoch;
         Err(self.walk.corrupt(if base_offset == right.base_offset {
             BatchError::InvalidLeaderEpoch { epoch }
         } else {
@@ -167,8 +169,10 @@ impl<'a> CheckedWalk<'a> {
 
     /// Moves the walk behind the damage that it has just reported.
     pub(crate) fn skip_damage(&mut self) -> Result<DamagedRange, ReadError> {
-        let (from, position) = (self.next_offset, self.position());
-        let (log, header) = (self.segment.log(), self.walk.peek().ok().flatten());
+        let from = self.next_offset;
+        let position = self.position();
+        let log = self.segment.log();
+        let header = self.walk.peek().ok().flatten();
         let mut verified = BatchWalk::verified_from(log, position..self.end_position, position)?;
         let (restored, next) = match verified.next_batch_at(self.end_offset) {
             Ok(Some(batch)) => {

@@ -53,13 +53,15 @@ fn reopened(place: &Place, log: Log) -> Log {
 
 /// Changes each bit of each base offset, in a log that has no position in memory.
 fn assert_every_move_is_undone(place: &Place, log: Log) {
-    let (mut log, path) = (reopened(place, log), file(place, "log"));
+    let mut log = reopened(place, log);
+    let path = file(place, "log");
     let sound = fs::read(&path).unwrap();
     for (number, offset) in OFFSETS.into_iter().enumerate() {
         let previous_end = number.checked_sub(1).map_or(0, |it| OFFSETS[it] + 1);
         for bit in 0..64 {
             flip(&path, BATCH_BYTES * number + 7 - bit / 8, 1 << (bit % 8));
-            let (view, what) = (log.view(), format!("offset {offset}, bit {bit}"));
+            let view = log.view();
+            let what = format!("offset {offset}, bit {bit}");
             let found = view.find_damage(&(0..END)).unwrap();
             assert_eq!(found, Some(previous_end), "{what}");
             assert!(view.verify(&(previous_end..offset + 1)).is_err(), "{what}");
@@ -154,7 +156,8 @@ fn a_corrupt_index_hides_no_record_and_never_accuses_a_log_without_gaps() {
         let mut log = place.open();
         copy(&mut log, &offsets);
         log.roll(NOW_MS).unwrap();
-        let (log, index) = (reopened(&place, log), file(&place, "index"));
+        let log = reopened(&place, log);
+        let index = file(&place, "index");
         for bit in 0..8 * fs::read(&index).unwrap().len() {
             flip(&index, bit / 8, 1 << (bit % 8));
             let read: Vec<_> = read_from(log.view(), 0).iter().map(|it| it.0).collect();

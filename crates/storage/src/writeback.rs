@@ -123,7 +123,8 @@ mod tests {
             segment_bytes: 1_200_000,
             ..LogConfig::default()
         });
-        let (mut log, mut ranges) = (place.open(), Vec::new());
+        let mut log = place.open();
+        let mut ranges = Vec::new();
         for count in [1, 1, 1, 7, 5] {
             let requests = vec![request(batch(0, 1, 100_000)); count];
             for range in log.append_group(&requests, from_client()).dirty {

@@ -66,7 +66,8 @@ fn readers_and_flushes_beside_a_writer_see_whole_batches_in_order() {
     let done = AtomicBool::new(false);
     thread::scope(|scope| {
         for max_bytes in [1, 3_000, 1 << 20] {
-            let (view, done) = (view.clone(), &done);
+            let view = view.clone();
+            let done = &done;
             scope.spawn(move || consume(&view, max_bytes, done));
         }
         scope.spawn(|| {

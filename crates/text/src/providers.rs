@@ -105,7 +105,9 @@ impl Providers {
         value: &str,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Option<String>, ProviderError> {
-        let (mut resolved, mut rest, mut is_changed) = (String::new(), value, false);
+        let mut resolved = String::new();
+        let mut rest = value;
+        let mut is_changed = false;
         while let Some((before, inside)) = rest.split_once("${")
             && let Some((reference, after)) = inside.split_once('}')
         {

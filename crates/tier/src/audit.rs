@@ -34,14 +34,16 @@ impl Audit {
         pointer: &Pointer,
         suspect: Option<i64>,
     ) -> Result<Self, StoreError> {
-        let (folder, mut audit) = (folder_of(pointer), Self::default());
+        let folder = folder_of(pointer);
+        let mut audit = Self::default();
         let Some(root) = &pointer.manifest else {
             return Ok(audit);
         };
         match bucket.named(pointer).await {
             Err(StoreError::Missing(key) | StoreError::Damaged(key)) => {
                 let all = Entry::hole(pointer.start..pointer.end, pointer.max_timestamp);
-                (audit.named.objects, audit.named.rebuilt) = (vec![all], vec![key]);
+                audit.named.objects = vec![all];
+                audit.named.rebuilt = vec![key];
             }
             named => audit.named = named?,
         }

@@ -136,7 +136,8 @@ async fn a_spare_covers_its_part_of_a_loss() {
     let (mut sample, keys) = sample(3);
     let spare = copy(&sample, &keys[1], |it| it.sequence = 4).await;
     sample.store.delete(&keys[1]).await.unwrap();
-    let (next, found) = (sample.new_id(), audit(&sample).await);
+    let next = sample.new_id();
+    let found = audit(&sample).await;
     let spares = found.spares(&sample.bucket(), &sample.pointer, &next).await;
     let covered = rebuild::cover(&Entry::hole(0..3, -1), &spares.unwrap());
     let parts: Vec<_> = covered

@@ -55,7 +55,8 @@ impl Cache {
     }
 
     fn put<T: Send + Sync + 'static>(&mut self, key: CacheKey, value: T, len: usize) -> Arc<T> {
-        let (value, size) = (Arc::new(value), len + ENTRY_OVERHEAD_BYTES);
+        let value = Arc::new(value);
+        let size = len + ENTRY_OVERHEAD_BYTES;
         let replaced = self.entries.put(key, (Arc::clone(&value) as _, size));
         self.bytes = self.bytes + size - replaced.map_or(0, |(_, size)| size);
         while self.bytes_max < self.bytes

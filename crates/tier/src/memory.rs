@@ -76,8 +76,10 @@ impl Store for MemoryStore {
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> Call<'a, Listing> {
-        let (content, prefix) = (self.0.lock(), format!("{folder}/"));
-        let (mut folders, mut objects) = (BTreeSet::new(), Vec::new());
+        let content = self.0.lock();
+        let prefix = format!("{folder}/");
+        let mut folders = BTreeSet::new();
+        let mut objects = Vec::new();
         for (key, (bytes, modified_ms)) in content.objects.range(prefix.clone()..) {
             let Some(name) = key.strip_prefix(&prefix) else {
                 break;

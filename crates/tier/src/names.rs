@@ -130,7 +130,8 @@ fn name(id: &ObjectId, kind: Kind) -> String {
         sequence,
         unique,
     } = id;
-    let (unique, suffix) = (unique.simple(), kind.suffix());
+    let unique = unique.simple();
+    let suffix = kind.suffix();
     format!("{generation}-{checkpoint}-{leader_epoch}-{sequence}-{unique}.{suffix}")
 }
 

@@ -152,7 +152,8 @@ pub(crate) async fn usable(
 /// Entries for exactly the offsets of `lost`, in order. Each offset comes from the first of
 /// `objects` that has it, or else from `lost` itself.
 pub fn cover(lost: &Entry, objects: &[Entry]) -> Vec<Entry> {
-    let (mut entries, mut gaps) = (Vec::new(), Vec::from([lost.offsets()]));
+    let mut entries = Vec::new();
+    let mut gaps = Vec::from([lost.offsets()]);
     for object in objects.iter().chain([lost]) {
         for gap in std::mem::take(&mut gaps) {
             let Some(part) = object.within(&gap) else {
@@ -183,7 +184,8 @@ pub(crate) fn manifest(
     let mut all: Vec<_> = footers.into_iter().map(|it| it.entry).collect();
     let objects = cover(&Entry::hole(offsets, pointer.max_timestamp), &all);
     all.sort_by_key(|it| it.start);
-    let (mut unconfirmed, mut reached) = (BTreeSet::new(), i64::MIN);
+    let mut unconfirmed = BTreeSet::new();
+    let mut reached = i64::MIN;
     for (index, object) in all.iter().enumerate() {
         if object.start < reached || all.get(index + 1).is_some_and(|it| it.start < object.end) {
             unconfirmed.insert(object.id.unique);

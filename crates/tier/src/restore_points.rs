@@ -62,7 +62,8 @@ pub async fn read(
 /// The newest readable point that is not later than `time_ms`, by a binary search. Where the
 /// clocks of controllers went back, the result may be an earlier point.
 pub async fn at(bucket: &Bucket, time_ms: i64) -> Result<Option<RestorePoint>, StoreError> {
-    let (mut candidates, mut found) = (bucket.checkpoints().await?, None);
+    let mut candidates = bucket.checkpoints().await?;
+    let mut found = None;
     while !candidates.is_empty() {
         let middle = candidates.len() / 2;
         match read(bucket, candidates[middle].0).await? {
@@ -91,7 +92,9 @@ pub async fn continuing(
             .tier
             .pointer_or_new(folder.topic_id, folder.partition)
     };
-    let (mut names, mut first, mut end) = (names.to_vec(), 0, names.len());
+    let mut names = names.to_vec();
+    let mut first = 0;
+    let mut end = names.len();
     while first + 1 < end {
         let middle = first.midpoint(end);
         match read(bucket, names[middle]).await? {

@@ -216,15 +216,14 @@ impl StoreSettings {
     ) -> Result<Option<Self>, SettingError> {
         let filled =
             |value: Option<String>| Some(value?.trim().to_owned()).filter(|it| !it.is_empty());
-        let (key, variable) = (
-            |name: &str| filled(key(name)),
-            |name: &str| filled(variable(name)),
-        );
+        let key = |name: &str| filled(key(name));
+        let variable = |name: &str| filled(variable(name));
         let Some(url) = key(url_key) else {
             return Ok(None);
         };
         let (provider, bucket, prefix) = parse_url(url_key, &url)?;
-        let (endpoint, account) = (key(ENDPOINT), key(ACCOUNT));
+        let endpoint = key(ENDPOINT);
+        let account = key(ACCOUNT);
         if endpoint.as_deref().is_some_and(|it| !is_endpoint(it)) {
             let remedy = "write it as https://host or http://host:port, without a user";
             return Err(SettingError::new(

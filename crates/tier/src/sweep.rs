@@ -125,7 +125,8 @@ impl Sweeper {
         name: CheckpointName,
         current: &MetadataImage,
     ) -> Result<Swept, StoreError> {
-        let (store, generation) = (&**bucket.store(), claim.generation);
+        let store = &**bucket.store();
+        let generation = claim.generation;
         let mut swept = Swept::default();
         let (_, image) = match bucket.checkpoint(name).await {
             Err(error) if error.is_loss() => {
@@ -197,7 +198,8 @@ impl Sweeper {
             let folder = format!("{TOPICS}/{}", uuid_text::encode(topic_id));
             let mut was_empty = true;
             for partition in bucket.store().list(&folder).await?.folders {
-                let (folder, nothing) = (format!("{folder}/{partition}"), BTreeSet::new());
+                let folder = format!("{folder}/{partition}");
+                let nothing = BTreeSet::new();
                 let is_rubbish = |id: &ObjectId| base.is_rubbish_of_unknown_topic(id);
                 was_empty &= swept.clear(bucket, &folder, &nothing, is_rubbish).await?;
             }
@@ -210,7 +212,8 @@ impl Sweeper {
                 partition,
             };
             let pointer = base.image.tier.pointer_or_new(topic_id, partition);
-            let (sequence, epoch) = (pointer.sequence, state.leader_epoch.0);
+            let sequence = pointer.sequence;
+            let epoch = state.leader_epoch.0;
             if self.done.get(&folder) == Some(&(sequence, pointer.start, epoch)) {
                 continue;
             }

@@ -14,7 +14,8 @@ use crate::{
 
 /// Sweeps with the checkpoint `base`, or an earlier one.
 async fn sweep(sample: &Sample, base: i64) -> Swept {
-    let (bucket, claim) = (sample.bucket(), &sample.claim);
+    let bucket = sample.bucket();
+    let claim = &sample.claim;
     let listed = bucket.checkpoints().await.unwrap();
     match choose_base(&listed, claim, (claim.checkpoint - base).max(0)) {
         Some(base) => Sweeper::default()

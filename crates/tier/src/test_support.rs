@@ -87,20 +87,20 @@ impl Sample {
 
     /// Uploads and commits the next record, whose timestamp is its offset. Returns its key.
     pub(crate) fn upload(&mut self) -> String {
-        let (id, start) = (self.new_id(), self.pointer.end);
+        let id = self.new_id();
+        let start = self.pointer.end;
         let batch = BatchBuilder::new()
             .record(start, None, Some(b"value"))
             .base_offset(start);
         let (block, bytes) = Block::of(&[batch.build()], 0).unwrap();
-        let (blocks, aborted) = (vec![block], Vec::new());
-        let (index, state) = (
-            seal(&SegmentIndex {
-                blocks,
-                aborted,
-                ..SegmentIndex::default()
-            }),
-            seal(&SegmentState::default()),
-        );
+        let blocks = vec![block];
+        let aborted = Vec::new();
+        let index = seal(&SegmentIndex {
+            blocks,
+            aborted,
+            ..SegmentIndex::default()
+        });
+        let state = seal(&SegmentState::default());
         let key = FOLDER.key(&id, Kind::Segment);
         self.store
             .put(key.clone(), [&bytes[..], &index, &state].concat().into());
@@ -121,13 +121,15 @@ impl Sample {
         let id = self.new_id();
         self.store
             .put(FOLDER.key(&id, Kind::Manifest), seal(&self.manifest));
-        (self.pointer.manifest, self.pointer.end) = (Some(id), start + 1);
+        self.pointer.manifest = Some(id);
+        self.pointer.end = start + 1;
         self.pointer.sequence += 1;
         key
     }
 
     pub(crate) fn image(&self) -> MetadataImage {
-        let (name, topic_id) = ("t".to_owned(), FOLDER.topic_id);
+        let name = "t".to_owned();
+        let topic_id = FOLDER.topic_id;
         let partition = PartitionRecord {
             topic_id,
             leader_epoch: EPOCH,
@@ -148,7 +150,8 @@ impl Sample {
 
     /// Writes and confirms a checkpoint. Its time is its sequence.
     pub(crate) fn checkpoint(&mut self) {
-        let (generation, sequence) = (self.claim.generation, self.claim.checkpoint + 1);
+        let generation = self.claim.generation;
+        let sequence = self.claim.checkpoint + 1;
         self.store.set_time(sequence);
         self.store.put(
             CheckpointName {

@@ -50,7 +50,8 @@ fn changes_retention(point: &MetadataImage, after: &MetadataImage) -> bool {
         .changed_since(&point.configs)
         .iter()
         .any(|resource| {
-            let (old, new) = (point.configs.of(resource), after.configs.of(resource));
+            let old = point.configs.of(resource);
+            let new = after.configs.of(resource);
             let mut keys = old.keys().chain(new.keys());
             keys.any(|key| {
                 old.get(key) != new.get(key) && DELETING_WORDS.iter().any(|it| key.contains(it))
@@ -94,7 +95,8 @@ impl Thinner {
         let Some((&(mut kept), later)) = names.split_first() else {
             return Ok(0);
         };
-        let (mut points, mut deleted) = (Vec::new(), 0);
+        let mut points = Vec::new();
+        let mut deleted = 0;
         for (&name, &next) in later.iter().zip(later.iter().skip(1)) {
             let is_held = claim.holds.iter().any(|it| it.checkpoint == name.sequence);
             if is_held || is_regular(name.sequence, claim.checkpoint) || self.needed.contains(&name)

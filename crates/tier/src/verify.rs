@@ -178,9 +178,11 @@ async fn check_tail(
     depth: Depth,
     reached: &mut BTreeMap<Folder, (i64, i64)>,
 ) -> Result<(), StoreError> {
-    let (index, key) = (bucket.tail_index(tail).await?, names::tail(&tail.id));
+    let index = bucket.tail_index(tail).await?;
+    let key = names::tail(&tail.id);
     let needed = index.chunks.iter().filter_map(|chunk| {
-        let (topic_id, partition) = (chunk.topic_id, chunk.partition);
+        let topic_id = chunk.topic_id;
+        let partition = chunk.partition;
         let folder = Folder {
             topic_id,
             partition,

@@ -330,7 +330,8 @@ impl World {
                     Slot::Filler
                 };
                 let mut log = log.clone();
-                (log.slots[last as usize], log.start) = (slot, last);
+                log.slots[last as usize] = slot;
+                log.start = last;
                 self.replicas[at] = self.started(at, log, missing.start);
             } else if at == self.leader {
                 self.replicas[at].state.replicas_lack_start();
@@ -363,8 +364,8 @@ impl World {
         if offset < self.pointer.start {
             state.bucket_has_lost(offset..self.pointer.start);
         } else {
-            (log.slots[offset as usize], log.start) =
-                (self.objects[offset as usize], log.start.min(offset));
+            log.slots[offset as usize] = self.objects[offset as usize];
+            log.start = log.start.min(offset);
             state.bucket_has_answered(log);
         }
         Some(())
@@ -420,17 +421,17 @@ fn explore(replicas: usize, budgets: [u8; 5]) -> usize {
         .map(|it| (it, None))
         .chain(limited)
         .collect();
-    let (mut seen, mut queue) = (
-        HashSet::new(),
-        VecDeque::from([(World::new(replicas), budgets, Vec::new())]),
-    );
+    let mut seen = HashSet::new();
+    let mut queue = VecDeque::from([(World::new(replicas), budgets, Vec::new())]);
     while let Some((mut world, left, run)) = queue.pop_front() {
-        let (own, mut is_at_rest) = (world.fingerprint(), true);
+        let own = world.fingerprint();
+        let mut is_at_rest = true;
         for &(event, group) in events
             .iter()
             .filter(|it| it.1.is_none_or(|it| 0 < left[it]))
         {
-            let (mut next, mut left) = (world.clone(), left);
+            let mut next = world.clone();
+            let mut left = left;
             if next.apply(event).is_none() || next.fingerprint() == own {
                 continue;
             }

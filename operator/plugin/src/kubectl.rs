@@ -137,7 +137,8 @@ impl Kubectl {
     ) -> anyhow::Result<Finished> {
         let exec = ["exec", "--stdin", pod, "--container", container, "--"];
         let mut child = self.spawn(&[&exec, program].concat(), false)?;
-        let (printed, errors) = (read(child.stdout.take()), read(child.stderr.take()));
+        let printed = read(child.stdout.take());
+        let errors = read(child.stderr.take());
         if let Some(mut stdin) = child.stdin.take() {
             // If `kubectl` has ended already, its own message says why.
             let _ = stdin.write_all(input.as_bytes());

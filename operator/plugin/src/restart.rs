@@ -73,7 +73,9 @@ pub(crate) fn wait(kubectl: &Kubectl, name: &str, timeout: Option<Duration>) -> 
         let cluster = Cluster::find(kubectl, Some(name))?;
         anyhow::Ok(progress(&cluster, &brokers::read(kubectl, &cluster)?))
     };
-    let (began, mut last, mut failures) = (Instant::now(), String::new(), 0);
+    let began = Instant::now();
+    let mut last = String::new();
+    let mut failures = 0;
     loop {
         match look() {
             Ok(Progress::Done) => break,
@@ -82,7 +84,8 @@ pub(crate) fn wait(kubectl: &Kubectl, name: &str, timeout: Option<Duration>) -> 
                 if step != last {
                     output::line(&step);
                 }
-                (last, failures) = (step, 0);
+                last = step;
+                failures = 0;
             }
             Err(error) if failures == FAILURES_MAX => return Err(error),
             Err(_) => failures += 1,

@@ -63,7 +63,8 @@ impl<'a> Tools<'a> {
             format!("default.api.timeout.ms={ms}\nrequest.timeout.ms={ms}\n")
         });
         let program = ["odradek", tool, server, "--command-config=/dev/stdin"];
-        let (program, input) = ([&program, arguments].concat(), timeout + security);
+        let program = [&program, arguments].concat();
+        let input = timeout + security;
         let place = (self.pod, CONTAINER);
         self.kubectl.exec(place, &program, &input, self.limit)
     }

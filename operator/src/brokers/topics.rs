@@ -74,7 +74,8 @@ impl Existing {
     /// The preferred leader of a partition. `None` if it depends on the rack of an absent broker:
     /// the controller restores the leaders of pinned topics by itself.
     pub fn preferred_leader(&self, topic: &str, partition: &Partition) -> Option<i32> {
-        let (racks, replicas) = (self.leader_racks(topic), &partition.replicas);
+        let racks = self.leader_racks(topic);
+        let replicas = &partition.replicas;
         if !racks.is_empty() && replicas.iter().any(|id| !self.brokers.contains_key(id)) {
             return None;
         }

@@ -21,7 +21,8 @@ pub(super) struct Decision {
 
 /// `new_token` becomes the admin token of a cluster that has none.
 pub(super) fn decide(gathered: &Gathered, survey: Survey, new_token: &str) -> Decision {
-    let (cluster, observed) = (survey.cluster, &gathered.observed);
+    let cluster = survey.cluster;
+    let observed = &gathered.observed;
     let mut plan = plan(&cluster, observed, new_token);
     survey.placement.restrict(&mut plan);
     plan.writes

@@ -91,8 +91,11 @@ async fn converge<B: Brokers>(
     gathered: &Gathered,
     of_override: Option<Warning>,
 ) -> Result<Action, ReconcileError> {
-    let (client, observed, security) = (&context.client, &gathered.observed, &gathered.security);
-    let (context, protection) = (&context.for_cluster(resource), &gathered.protection);
+    let client = &context.client;
+    let observed = &gathered.observed;
+    let security = &gathered.security;
+    let context = &context.for_cluster(resource);
+    let protection = &gathered.protection;
     let status = StatusInput {
         cluster: resource,
         names,
@@ -129,7 +132,8 @@ async fn converge<B: Brokers>(
     let of_upkeep = outcome.upkeep.as_ref().map_or(&[][..], |it| &it.warnings);
     let of_stages = [of_override.as_slice(), &gathered.warnings, of_upkeep].concat();
     outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
-    (outcome.awaited, outcome.failed_write) = (awaited, written.err());
+    outcome.awaited = awaited;
+    outcome.failed_write = written.err();
     publish(outcome).await
 }
 
@@ -155,7 +159,8 @@ async fn checked_decision<B: Brokers>(
         Ok(survey) => decide(gathered, survey, &(context.new_token)()),
         Err(mistake) => return Ok(Err(Halt::Blocked(mistake))),
     };
-    let (cluster, plan) = (&decision.cluster, &decision.plan);
+    let cluster = &decision.cluster;
+    let plan = &decision.plan;
     let checked = match &decision.mistake {
         Some(mistake) => Ok(Some(mistake.clone())),
         None => checks::configuration(&context.brokers, plan, &startup(cluster, observed)).await,

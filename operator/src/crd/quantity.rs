@@ -60,7 +60,8 @@ pub(super) fn amounts(_: &mut SchemaGenerator) -> Schema {
 
 /// The rules that compare requests with limits.
 pub(super) fn requests_within_limits() -> Value {
-    let (request, limit) = ("string(self.requests.memory)", "string(self.limits.memory)");
+    let request = "string(self.requests.memory)";
+    let limit = "string(self.limits.memory)";
     let [bad_request, bad_limit] =
         [request, limit].map(|it| format!("!{it}.matches('{SHORT_SYNTAX}') || !isQuantity({it})"));
     let rule = format!(

@@ -54,7 +54,8 @@ pub async fn warn_distinctly(
     reason: &str,
     note: &str,
 ) {
-    let (cluster, namespace) = (resource.name.as_deref(), resource.namespace.as_deref());
+    let cluster = resource.name.as_deref();
+    let namespace = resource.namespace.as_deref();
     tracing::info!(cluster, namespace, reason, "{note}");
     let digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(note);
     let mut event = Event {

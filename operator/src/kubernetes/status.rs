@@ -20,12 +20,14 @@ pub async fn apply_status<K: Resource<DynamicType = ()> + Sync>(
     manager: &str,
     mut status: Value,
 ) -> kube::Result<bool> {
-    let (name, kind) = (resource.name_any(), ApiResource::erase::<K>(&()));
+    let name = resource.name_any();
+    let kind = ApiResource::erase::<K>(&());
     let namespace = resource.namespace().unwrap_or_default();
     // An answer has the whole resource, whose specification may be unreadable.
     let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), &namespace, &kind);
     let parameters = PatchParams::apply(manager).force();
-    let (mut version, mut retries) = (resource.resource_version(), 0);
+    let mut version = resource.resource_version();
+    let mut retries = 0;
     loop {
         let patch = Patch::Apply(json!({
             "apiVersion": kind.api_version,
@@ -68,15 +70,18 @@ mod tests {
 
     /// An API server whose only object has the UID `new` and the version 2.
     async fn answer(request: Request<Body>) -> Result<Response<Body>, BoxError> {
-        let (mut code, mut answer) = (200, object("new", "2"));
+        let mut code = 200;
+        let mut answer = object("new", "2");
         if request.method() == Method::PATCH {
             let patch: Value = serde_json::from_slice(&request.into_body().collect_bytes().await?)?;
             if patch["metadata"]["resourceVersion"] == "1" {
-                (code, answer) = (409, json!({ "status": "Failure", "code": 409 }));
+                code = 409;
+                answer = json!({ "status": "Failure", "code": 409 });
             } else if patch["status"].get("novel").is_some() {
                 let message = "failed to create typed patch object (a/b; /v1, Kind=Pod): \
                                .status.novel: field not declared in schema";
-                (code, answer) = (500, json!({ "status": "Failure", "code": 500 }));
+                code = 500;
+                answer = json!({ "status": "Failure", "code": 500 });
                 answer["message"] = message.into();
             }
         }

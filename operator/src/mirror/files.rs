@@ -59,10 +59,8 @@ impl<'a, B> Files<'a, B> {
 
     /// Writes the file of a mirror, or removes it.
     pub(super) async fn set(&self, mirror: &str, text: Option<String>) -> Result<(), MirrorError> {
-        let (key, text) = (
-            format!("{mirror}{MIRROR_FILE_SUFFIX}"),
-            text.map(|it| it + MARK),
-        );
+        let key = format!("{mirror}{MIRROR_FILE_SUFFIX}");
+        let text = text.map(|it| it + MARK);
         if entry(&self.secret, &key).filter(|it| it.ends_with(MARK)) == text {
             return Ok(());
         }

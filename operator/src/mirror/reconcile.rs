@@ -86,7 +86,8 @@ async fn reconcile_one<B: Brokers>(
     let name = resource.name_any();
     let spec = KafkaMirrorSpec::deserialize(&resource.spec)
         .map_err(|error| MirrorError::Invalid(format!("the spec cannot be read: {error}")));
-    let (mut failure, mut mirror) = (None, None);
+    let mut failure = None;
+    let mut mirror = None;
     if let (Ok(pass), Ok(spec)) = (pass, &spec) {
         failure = limited(pass.apply(&name, spec)).await.err();
         match limited(pass.describe(&name)).await {

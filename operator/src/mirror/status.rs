@@ -131,7 +131,8 @@ fn problems<'a>(own: impl Iterator<Item = &'a MirrorError>, mirror: &MirrorStatu
 }
 
 fn failing(problem: &Problem, has_lasted: bool) -> Vec<Finding> {
-    let (reason, message) = ("MirrorFailed", problem.message.clone());
+    let reason = "MirrorFailed";
+    let message = problem.message.clone();
     let progress = if problem.is_permanent || has_lasted {
         Progress::Stalled {
             reason,

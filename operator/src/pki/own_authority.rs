@@ -206,7 +206,8 @@ fn path_to_root(
     first: Certificate,
     known: &[Certificate],
 ) -> Result<Vec<Certificate>, UnusableAuthority> {
-    let (mut path, mut last) = (Vec::new(), first);
+    let mut path = Vec::new();
+    let mut last = first;
     while !last.is_root() {
         let issuers = known.iter().filter(|it| last.is_issued_by(it));
         let issuer = issuers.max_by_key(|it| (it.is_root(), it.expires_at()));

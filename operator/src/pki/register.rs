@@ -151,7 +151,8 @@ impl Register {
             if let Some(owner) = heir(&record.owner) {
                 record.owner = owner;
             } else {
-                (record.revoked, record.pending) = (Some(now.as_second()), false);
+                record.revoked = Some(now.as_second());
+                record.pending = false;
             }
         }
     }
@@ -210,7 +211,8 @@ mod tests {
 
     #[test]
     fn a_tenant_leaves_room_and_a_full_register_fits_into_a_secret() {
-        let (mut register, home) = (Register::default(), owner("h").namespace);
+        let mut register = Register::default();
+        let home = owner("h").namespace;
         for (namespace, total) in [("t", RECORDS_PER_TENANT_MAX), ("h", RECORDS_MAX)] {
             while register.reserve(&leaf(register.0.len()), &owner(namespace), &home) {
                 register.confirm(&leaf(register.0.len() - 1));

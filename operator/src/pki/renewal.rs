@@ -129,7 +129,8 @@ impl Renewal {
     }
 
     fn issued(&self, identity: Identity, to: Option<Subject>, validity: Duration) -> Issued {
-        let (at, until) = (self.now, self.now + validity);
+        let at = self.now;
+        let until = self.now + validity;
         let record = Record { at, until, to };
         Issued { identity, record }
     }

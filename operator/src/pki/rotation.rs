@@ -132,7 +132,8 @@ impl Rotation<'_> {
     }
 
     fn of_private_authority(&self, stored: Option<&Presented>) -> Result<Presented, rcgen::Error> {
-        let (subject, renewal) = (Subject::Brokers(self.hosts.to_vec()), self.renewal);
+        let subject = Subject::Brokers(self.hosts.to_vec());
+        let renewal = self.renewal;
         let identity = self
             .private
             .issue(&subject, renewal.now, renewal.validity)?;
@@ -143,7 +144,8 @@ impl Rotation<'_> {
 
     /// Whether a stored certificate is as good as a new one.
     fn fits(&self, stored: &Presented, new: &Presented) -> bool {
-        let (old, now) = (&stored.record, self.renewal.now);
+        let old = &stored.record;
+        let now = self.renewal.now;
         stored.issuers() == new.issuers()
             && old.hosts == new.record.hosts
             && old.validity_seconds == new.record.validity_seconds

@@ -49,8 +49,10 @@ pub(super) async fn reconcile_all<B: Brokers>(
         let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
         events.flat_map(empty_without_crd).boxed()
     });
-    let (mut agenda, mut versions) = (Agenda::default(), BTreeMap::<Key, Version>::new());
-    let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
+    let mut agenda = Agenda::default();
+    let mut versions = BTreeMap::<Key, Version>::new();
+    let mut ticks = interval(INTERVAL);
+    let mut at_work = FuturesUnordered::new();
     let mut last_error = String::new();
     loop {
         tokio::select! {
@@ -107,7 +109,8 @@ fn groups<B>(
     mirrors: &Cache<Stored<KafkaMirror>>,
 ) -> BTreeMap<Key, Group> {
     let coverages = [clusters.coverage(), mirrors.coverage()];
-    let (mut clusters, mut mirrors) = (clusters.state(), mirrors.state());
+    let mut clusters = clusters.state();
+    let mut mirrors = mirrors.state();
     clusters.retain(|it| it.metadata.deletion_timestamp.is_none());
     mirrors.retain(|it| it.metadata.deletion_timestamp.is_none());
     let mut groups = BTreeMap::<Key, Group>::new();

@@ -64,8 +64,10 @@ pub(super) async fn look_after<B: Brokers>(
         let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
         events.flat_map(empty_without_crd).boxed()
     });
-    let (mut resources, mut agenda) = (Resources::default(), Agenda::default());
-    let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
+    let mut resources = Resources::default();
+    let mut agenda = Agenda::default();
+    let mut ticks = interval(INTERVAL);
+    let mut at_work = FuturesUnordered::new();
     loop {
         let next = agenda.next().filter(|_| coverage.is_synced());
         tokio::select! {
@@ -156,7 +158,8 @@ impl Look {
         context: &Context<B>,
         metrics: &Metrics,
     ) -> (Self, Duration) {
-        let (mut admitted, mut refusals) = (Vec::new(), Vec::new());
+        let mut admitted = Vec::new();
+        let mut refusals = Vec::new();
         for topic in self.topics.iter().map(Arc::as_ref) {
             match self.admit(&clusters, topic) {
                 Ok(()) => admitted.push(topic),

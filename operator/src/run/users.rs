@@ -68,10 +68,12 @@ pub(super) async fn reconcile_all<B: Brokers>(
         let events = events.flat_map(empty_without_crd);
         events.map(|event| event.map(|it| parsed(it, read))).boxed()
     });
-    let (mut agenda, mut fingerprints) = (Agenda::default(), BTreeMap::new());
+    let mut agenda = Agenda::default();
+    let mut fingerprints = BTreeMap::new();
     let mut departures = Arc::<Departures>::default();
     let mut results = BTreeMap::<Key, Settled>::new();
-    let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
+    let mut ticks = interval(INTERVAL);
+    let mut at_work = FuturesUnordered::new();
     loop {
         tokio::select! {
             event = events.next() => match event {
@@ -186,7 +188,8 @@ fn groups<B>(
     departures: &Arc<Departures>,
 ) -> BTreeMap<Key, Group> {
     let coverages = (Arc::new(clusters.coverage()), Arc::new(users.coverage()));
-    let (mut clusters, mut users) = (clusters.state(), users.state());
+    let mut clusters = clusters.state();
+    let mut users = users.state();
     clusters.retain(|it| it.metadata.deletion_timestamp.is_none());
     users.retain(|it| it.metadata.deletion_timestamp.is_none());
     users.sort_by_cached_key(|user| (user.namespace(), user.name_any()));
@@ -200,7 +203,8 @@ fn groups<B>(
         group.departures = Arc::clone(departures);
     }
     for user in users {
-        let (own, spec) = (user.namespace().unwrap_or_default(), &user.spec);
+        let own = user.namespace().unwrap_or_default();
+        let spec = &user.spec;
         let key = cluster_key(&own, spec.cluster_namespace.as_deref(), &spec.cluster);
         groups.entry(key).or_default().users.push(user);
     }
@@ -259,10 +263,12 @@ impl Group {
         {
             return (key, last);
         }
-        let (mut pause, mut inputs) = (RETRY, Inputs::default());
+        let mut pause = RETRY;
+        let mut inputs = Inputs::default();
         let work = Box::pin(async {
             let reconciled = self.reconcile(&key, context).await?;
-            (pause, inputs) = (reconciled.pause, reconciled.inputs);
+            pause = reconciled.pause;
+            inputs = reconciled.inputs;
             reconciled.unreported.map_or(Ok(()), Err)
         });
         if attempt("KafkaUser", &key, metrics, work).await.is_err() {
@@ -284,7 +290,8 @@ impl Group {
         key: &Key,
         context: &Context<B>,
     ) -> Result<Reconciled, UserError> {
-        let (mut admitted, mut told) = (Vec::new(), Vec::new());
+        let mut admitted = Vec::new();
+        let mut told = Vec::new();
         for user in &self.users {
             let namespace = user.namespace().unwrap_or_default();
             match self.admit(key, &namespace) {

@@ -43,7 +43,8 @@ type Alarm = (Names, Option<ObjectReference>);
 
 /// Guards the volumes of all clusters. Runs until it is dropped.
 pub(super) async fn guard_all<B>(scope: &Scope, context: &Context<B>) {
-    let (client, ours) = (&context.client, Config::default().labels(CLUSTER));
+    let client = &context.client;
+    let ours = Config::default().labels(CLUSTER);
     let alarms = select_all(scope.managed().iter().flat_map(|scope| {
         [
             alarms::<ClusterMeta>(scope.api(client), Config::default()),
@@ -76,7 +77,8 @@ async fn retry<B>(context: &Context<B>, names: Names, claims: Vec<ObjectReferenc
             Err(_) => {}
         }
     }
-    let (cluster, namespace) = (names.cluster(), names.namespace());
+    let cluster = names.cluster();
+    let namespace = names.namespace();
     tracing::warn!(cluster, namespace, "protect the volumes: {failure}");
 }
 

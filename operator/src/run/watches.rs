@@ -30,7 +30,8 @@ pub(super) fn merge<K: Send + 'static>(
 ) -> BoxStream<'static, (WatchScope, Watched<K>)> {
     let watches = scopes.iter().cloned().map(|scope| {
         let mut retries = Retries::default();
-        let (watch, own) = (watch.clone(), scope.clone());
+        let watch = watch.clone();
+        let own = scope.clone();
         relisting(move || watch(&own))
             .flat_map(move |item| stream::iter(retries.filter(item)))
             .map(move |item| (scope.clone(), item))

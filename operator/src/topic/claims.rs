@@ -79,8 +79,10 @@ impl<'a> Claims<'a> {
 
     /// Makes a resource the manager of its topic. The error is the reason why it cannot be.
     pub(super) fn claim(&mut self, declared: &'a Declared) -> Result<(), Step> {
-        let (name, namespace) = (declared.topic(), declared.namespace());
-        let (key, home) = (collision_key(name), self.names.namespace());
+        let name = declared.topic();
+        let namespace = declared.namespace();
+        let key = collision_key(name);
+        let home = self.names.namespace();
         let is_guest = namespace != home;
         if INTERNAL.contains(&key.as_str()) || is_guest && key.starts_with("__") {
             let message = format!(
@@ -137,8 +139,10 @@ impl<'a> Claims<'a> {
     }
 
     fn not_yours(&self, declared: &Declared, fact: &str) -> Step {
-        let (name, namespace) = (declared.topic(), declared.namespace());
-        let (home, record) = (self.names.namespace(), self.names.topic_owners());
+        let name = declared.topic();
+        let namespace = declared.namespace();
+        let home = self.names.namespace();
+        let record = self.names.topic_owners();
         let message = format!(
             "the name {name} {fact}: use another name. Or the cluster's owner gives it to this \
              namespace: kubectl patch configmap {record} --namespace {home} --patch \
@@ -148,7 +152,8 @@ impl<'a> Claims<'a> {
     }
 
     fn managed(&self, declared: &Declared, manager: &Declared) -> Step {
-        let (name, other) = (declared.topic(), manager.resource.name_any());
+        let name = declared.topic();
+        let other = manager.resource.name_any();
         if manager.namespace() != declared.namespace() {
             return self.taken(declared, manager.namespace());
         }

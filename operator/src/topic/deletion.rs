@@ -39,7 +39,8 @@ pub(super) async fn schedule<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
     if sync.state.lock().queue.is_empty() {
         return Ok(());
     }
-    let (client, checked) = (sync.publisher.client, Instant::now());
+    let client = sync.publisher.client;
+    let checked = Instant::now();
     let definition = Definition::read::<KafkaTopic>(client).await?;
     let Some(cluster) = present(client, sync.cluster).await? else {
         sync.state.lock().queue.retain(|_| false);
@@ -62,7 +63,8 @@ pub(super) async fn schedule<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
     }
     let policy = cluster.spec.topic_deletion.unwrap_or_default();
     let (retained, scheduled) = {
-        let (queue, key) = (&mut sync.state.lock().queue, key(&cluster));
+        let queue = &mut sync.state.lock().queue;
+        let key = key(&cluster);
         queue.retain(|it| admit(Kind::Topic, &it.namespace, &key, Some(&cluster)).is_ok());
         let retained = queue.drop_unintended(&definition);
         if let Some(token) = cluster.annotations().get(CONFIRMATION) {

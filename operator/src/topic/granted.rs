@@ -57,7 +57,8 @@ fn is_for_records(acl: &GrantedAcl) -> bool {
 /// Whether the ACL, granted to this namespace, covers a name with this collision key.
 fn covers(acl: &GrantedAcl, namespace: &str, key: &str) -> bool {
     let expand = |text: &str| collision_key(&text.replace(NAMESPACE, namespace));
-    let (name, prefix) = (acl.name.as_deref(), acl.prefix.as_deref());
+    let name = acl.name.as_deref();
+    let prefix = acl.prefix.as_deref();
     name.is_some_and(|it| expand(it) == key)
         || prefix.is_some_and(|it| key.starts_with(&expand(it)))
 }

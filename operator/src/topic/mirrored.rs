@@ -92,7 +92,8 @@ fn reservations(
         let is_copying = topics.iter().any(MirrorTopic::is_read_only);
         let is_open =
             |it: Selection| is_copying || !topics.iter().any(|topic| it.matches(&topic.name));
-        let (mut include, mut exclude) = (include.clone(), exclude.clone());
+        let mut include = include.clone();
+        let mut exclude = exclude.clone();
         include.retain(|it| compile(it).is_some_and(is_open));
         exclude.retain(|it| compile(it).is_some());
         reservations.extend(Selection::new(&include, &exclude).map(|it| (name.clone(), it)));

@@ -221,7 +221,9 @@ impl<B: Brokers> Sync<'_, B> {
         let saved = save(&mut record).await;
         self.state.lock().owners = record.into_saved();
 
-        let (mut statuses, mut described, mut is_waiting) = (Vec::new(), Vec::new(), false);
+        let mut statuses = Vec::new();
+        let mut described = Vec::new();
+        let mut is_waiting = false;
         for (declared, planned) in self.planned(&plan) {
             let is_mirrored = matches!(planned.step, Step::Mirrored { .. });
             if planned.manages || is_mirrored || declared.restore_status().is_some() {
@@ -382,7 +384,8 @@ impl<B: Brokers> Sync<'_, B> {
         record: &mut Record,
     ) -> Result<BTreeMap<String, Failure>, SyncError> {
         let home = self.cluster.namespace().unwrap_or_default();
-        let (mut steps, mut creations) = (BTreeMap::new(), Vec::new());
+        let mut steps = BTreeMap::new();
+        let mut creations = Vec::new();
         for (declared, planned) in self.planned(plan).filter(|(_, it)| it.step.is_change()) {
             steps.insert(declared.topic().to_owned(), planned.step.clone());
             if matches!(planned.step, Step::Create { .. }) && declared.namespace() != home {

@@ -91,7 +91,9 @@ impl Entry {
     }
 
     fn bind(&mut self, id: Uuid) {
-        (self.id, self.is_creating, self.until) = (Some(uuid_text(id)), false, None);
+        self.id = Some(uuid_text(id));
+        self.is_creating = false;
+        self.until = None;
     }
 }
 
@@ -345,7 +347,8 @@ mod tests {
 
     #[test]
     fn a_name_that_is_recreated_all_day_keeps_its_newest_ids() {
-        let (mut owners, id) = (Owners::default(), |nth| Uuid::from_u64_pair(1, nth));
+        let mut owners = Owners::default();
+        let id = |nth| Uuid::from_u64_pair(1, nth);
         owners.add_creating("a", "shop");
         for nth in 0..=1_001 {
             let earlier = owners.clone();
@@ -360,7 +363,8 @@ mod tests {
 
     #[test]
     fn a_namespace_that_has_used_its_room_leaves_room_for_others() {
-        let (mut room, name) = (Room::default(), "a".repeat(249));
+        let mut room = Room::default();
+        let name = "a".repeat(249);
         let taken = (0..10_000).take_while(|_| room.take("shop", &name));
         assert!((900..1_000).contains(&taken.count()));
         assert!(room.take("bank", &name));

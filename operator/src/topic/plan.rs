@@ -59,7 +59,9 @@ pub fn plan(
         running: placement(existing, |_| true),
         placed: 0,
     };
-    let (mut plan, mut turns, mut asked) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+    let mut plan = BTreeMap::new();
+    let mut turns = Vec::new();
+    let mut asked = BTreeMap::new();
     for declared in claims.in_order(resources) {
         let claim = claims.claim(declared);
         let is_refused = refusal::is_refused(declared);
@@ -108,7 +110,8 @@ impl Planner<'_> {
     /// The next step for a resource that has claimed its topic. The error is the reason why it does
     /// not adopt the topic.
     fn step(&mut self, declared: &Declared) -> Result<Step, Step> {
-        let (name, existing) = (declared.topic(), self.existing);
+        let name = declared.topic();
+        let existing = self.existing;
         let topic = existing.topics.get(name);
         let is_known = topic.is_some_and(|topic| declared.knows(topic));
         if let Some(mistake) = &declared.mistake {
@@ -155,7 +158,8 @@ impl Planner<'_> {
     }
 
     fn create(&mut self, declared: &Declared) -> Step {
-        let (spec, defaults) = (&declared.resource.spec, self.defaults);
+        let spec = &declared.resource.spec;
+        let defaults = self.defaults;
         let replicas = spec.replication_factor;
         let config = declared.config();
         let new = NewPartitions {
@@ -240,7 +244,8 @@ impl Planner<'_> {
 
     /// Gives the partitions of a topic more replicas or fewer, some partitions at a time.
     fn change_replicas(&self, topic: &Topic, wanted: usize, racks: LeaderRacks<'_>) -> Step {
-        let (name, existing) = (&*topic.name, self.existing);
+        let name = &*topic.name;
+        let existing = self.existing;
         let least = existing.min_in_sync.get(name).copied().unwrap_or(1);
         if wanted < least.min(replicas(topic)) {
             let message = format!(
@@ -281,7 +286,8 @@ impl Planner<'_> {
                 },
             })
         });
-        let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());
+        let hosts: Vec<_> = hosts.collect();
+        let partitions: Vec<_> = partitions.collect();
         let moves = match moves::plan(&hosts, &partitions, Goal::Complete) {
             Ok(moves) => moves,
             Err(error) => {
@@ -399,7 +405,8 @@ fn own_config<'a>(
 
 /// The changes that make the configs of a topic match its resource.
 fn changes(declared: &Declared, existing: &Existing) -> BTreeMap<String, Option<String>> {
-    let (wanted, set) = (declared.config(), existing.configs.get(declared.topic()));
+    let wanted = declared.config();
+    let set = existing.configs.get(declared.topic());
     let differs = |(key, value): &(&String, &String)| {
         let present = set.and_then(|set| set.get(*key));
         present.is_none_or(|present| !zones::is_same(key, value, present))

@@ -39,7 +39,8 @@ fn plan(
     existing: &Existing,
     defaults: &Defaults,
 ) -> BTreeMap<String, Step> {
-    let (names, owners) = (Names::new("demo", "default"), Owners::default());
+    let names = Names::new("demo", "default");
+    let owners = Owners::default();
     let plan = super::plan(resources, &names, None, &owners, existing, defaults).into_iter();
     plan.map(|((_, name), it)| (name, it.step)).collect()
 }

@@ -44,7 +44,8 @@ impl Purges {
         now: Instant,
     ) -> (Vec<String>, i64) {
         self.muted_until.retain(|_, until| now < *until);
-        let (mut topics, mut last_ms) = (BTreeSet::new(), 0);
+        let mut topics = BTreeSet::new();
+        let mut last_ms = 0;
         for (broker, report) in reports {
             let announced = &mut self.announced.entry(broker).or_default().topics;
             announced.retain(|topic, _| report.topics.contains_key(topic));

@@ -285,7 +285,9 @@ mod tests {
             grace_period_seconds: grace,
             confirm_above: limit,
         };
-        let (mut queue, begin, mut found) = (Queue::default(), Instant::now(), Vec::new());
+        let mut queue = Queue::default();
+        let begin = Instant::now();
+        let mut found = Vec::new();
         for second in 0..700 {
             let passed = Duration::from_secs(second);
             if seconds.contains(&second) {

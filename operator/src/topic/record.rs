@@ -54,7 +54,8 @@ impl Record {
     ) -> kube::Result<Self> {
         let namespace = cluster.namespace().unwrap_or_default();
         let names = Names::new(&cluster.name_any(), &namespace);
-        let (name, api) = (names.topic_owners(), api(client, &names, Kind::ConfigMap));
+        let name = names.topic_owners();
+        let api = api(client, &names, Kind::ConfigMap);
         let mut stored = if is_unused && !is_shared(cluster) {
             None
         } else {
@@ -134,7 +135,8 @@ impl Record {
         document["data"] = changes.into();
         let written = if let Some(present) = &self.metadata {
             document["metadata"]["resourceVersion"] = present["resourceVersion"].clone();
-            let (name, patch) = (&self.manifest.name, Patch::Merge(&document));
+            let name = &self.manifest.name;
+            let patch = Patch::Merge(&document);
             self.api
                 .patch(name, &PatchParams::default(), &patch)
                 .await?

@@ -68,7 +68,8 @@ impl Resources {
             Event::InitDone => {
                 let arrived = std::mem::take(&mut self.arriving).into_iter();
                 let (listed, others) = arrived.partition(|(key, _)| covers(&key.0));
-                (self.arriving, self.complete) = (others, true);
+                self.arriving = others;
+                self.complete = true;
                 self.topics.retain(|key, _| !covers(&key.0));
                 self.topics.extend(listed);
                 let named = self.topics.values().map(|it| it.cluster());

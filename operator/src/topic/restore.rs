@@ -45,7 +45,8 @@ pub(super) async fn advance<B: Brokers>(
     existing: &Existing,
     record: &mut Record,
 ) -> BTreeMap<Key, Report> {
-    let (deadline, mut reports) = (Instant::now() + PASS_MAX, BTreeMap::new());
+    let deadline = Instant::now() + PASS_MAX;
+    let mut reports = BTreeMap::new();
     pending.sort_by_key(|it| it.is_stalled());
     for declared in pending {
         let mut restore = Restore {
@@ -93,7 +94,8 @@ impl<B: Brokers> Restore<'_, B> {
     }
 
     async fn find_or_start(&self, record: &mut Record) -> Result<TopicRestore, Progress> {
-        let (name, has_begun) = (self.declared.topic(), self.status.is_some());
+        let name = self.declared.topic();
+        let has_begun = self.status.is_some();
         let wanted = self.declared.restore_source().ok().flatten();
         let wanted = wanted.expect("the plan restores only for a valid spec.restore");
         if let Some(restore) = restore_rules::matching(self.declared, self.existing) {
@@ -142,7 +144,9 @@ impl<B: Brokers> Restore<'_, B> {
         source: BackupTopic,
         record: &mut Record,
     ) -> Result<TopicRestore, Progress> {
-        let (sync, name, earlier) = (self.sync, self.declared.topic(), record.owners.clone());
+        let sync = self.sync;
+        let name = self.declared.topic();
+        let earlier = record.owners.clone();
         if self.is_guest() {
             record.owners.add_creating(name, self.declared.namespace());
             save(record).await.map_err(|error| Progress::Underway {
@@ -169,7 +173,8 @@ impl<B: Brokers> Restore<'_, B> {
 
     /// Returns the number of groups.
     async fn restore_offsets(&self) -> Result<i32, Progress> {
-        let (sync, name) = (self.sync, self.declared.topic());
+        let sync = self.sync;
+        let name = self.declared.topic();
         let groups = sync.brokers.restore_offsets(sync.bootstrap, name).await;
         let failed = |cause: String| {
             blocked(format!(
@@ -202,7 +207,8 @@ impl<B: Brokers> Restore<'_, B> {
     fn not_owned(&self, source: &BackupTopic) -> Progress {
         let home = self.sync.cluster.namespace().unwrap_or_default();
         let record = Names::new(&self.sync.cluster.name_any(), &home).topic_owners();
-        let (key, namespace) = (id_key(&uuid_text(source.id)), self.declared.namespace());
+        let key = id_key(&uuid_text(source.id));
+        let namespace = self.declared.namespace();
         let message = format!(
             "the operator has no record that this namespace owned the topic {} of that restore \
              point. The cluster's owner can allow the restore: kubectl patch configmap {record} \

@@ -140,7 +140,8 @@ fn bare(
 
 /// Warns of a replicated topic whose producers need every replica.
 fn no_spare_replica(declared: &Declared, topic: &Topic, existing: &Existing) -> Option<Warning> {
-    let (replicas, least) = (replicas(topic), *existing.min_in_sync.get(&*topic.name)?);
+    let replicas = replicas(topic);
+    let least = *existing.min_in_sync.get(&*topic.name)?;
     let verb = match declared.config().get(MIN_IN_SYNC) {
         Some(_) => "has",
         None => "inherits",
@@ -219,7 +220,8 @@ pub(super) fn deletions(cluster: &KafkaCluster, queue: &Queue) -> Finding {
         let message = "no topic waits for its deletion";
         return Finding::new(DELETION_PENDING, false, "NoPendingDeletions", message);
     };
-    let (name, namespace) = (cluster.name_any(), cluster.namespace().unwrap_or_default());
+    let name = cluster.name_any();
+    let namespace = cluster.namespace().unwrap_or_default();
     let token = queue.token();
     let shown = queue
         .pending()

@@ -75,7 +75,8 @@ impl Issuer<'_> {
         existing: Option<&Value>,
         given: Option<Secret>,
     ) -> Result<Credentials, rcgen::Error> {
-        let (name, bundle) = (user_name(user), &self.access.authority.0.bundle);
+        let name = user_name(user);
+        let bundle = &self.access.authority.0.bundle;
         let mut lines = Vec::new();
         let mut set = |key: &str, value: &str| lines.push(property(key, value));
         let mut credentials = match user.spec.authentication {

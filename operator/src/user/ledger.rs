@@ -286,7 +286,8 @@ mod tests {
             account: format!("{nth:03}{}", "\"".repeat(250)),
             may_adopt: false,
         });
-        let (claims, mut ledger) = (claims.collect::<Vec<_>>(), Ledger::default());
+        let claims = claims.collect::<Vec<_>>();
+        let mut ledger = Ledger::default();
         for _ in 0..2 {
             let results = ledger.assign(&claims, &BTreeMap::new(), true);
             let kept = results.iter().take_while(|it| it.is_ok()).count();

@@ -74,7 +74,8 @@ pub(super) fn principal(user: &KafkaUser) -> String {
 
 /// Refuses the names that are wrong in every namespace.
 pub(super) fn check(user: &KafkaUser) -> Result<(), UserError> {
-    let (name, credential) = (user_name(user), user.spec.authentication);
+    let name = user_name(user);
+    let credential = user.spec.authentication;
     let fault = if [BROKERS_SUBJECT, OPERATOR_SUBJECT].contains(&name.as_str()) {
         "belongs to the brokers or the operator: choose another spec.userName"
     } else if SHARED_NAMES.contains(&name.as_str()) && credential == Credential::Scram {

@@ -77,7 +77,8 @@ mod tests {
     use super::*;
 
     fn read_key(key: &str, value: &[u8]) -> Result<(Secret, Option<Warning>), PasswordError> {
-        let (name, key) = ("mine".to_owned(), key.to_owned());
+        let name = "mine".to_owned();
+        let key = key.to_owned();
         let secret = json!({ "data": { "word": ByteString(value.into()) } });
         read(&PasswordSecret { name, key }, Some(&secret))
     }

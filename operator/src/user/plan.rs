@@ -22,7 +22,8 @@ const NO_HOST: &str = "0.0.0.0";
 
 /// The account that a KafkaUser describes.
 pub(super) fn wanted(user: &KafkaUser) -> Account {
-    let (spec, principal) = (&user.spec, principal(user));
+    let spec = &user.spec;
+    let principal = principal(user);
     let acls = spec.acls.iter();
     let quotas = [
         (QuotaKind::Produce, spec.quotas.producer_byte_rate),

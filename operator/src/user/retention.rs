@@ -57,7 +57,8 @@ impl Holders {
     pub(super) fn read(secret: Option<&Value>, cluster: &KafkaCluster) -> Self {
         let text = secret.and_then(|it| entry(it, USERS)).unwrap_or_default();
         let lines = text.lines().filter_map(|it| serde_json::from_str(it).ok());
-        let (mut holders, uid) = (Self(lines.collect()), cluster.uid());
+        let mut holders = Self(lines.collect());
+        let uid = cluster.uid();
         if secret.and_then(|it| annotation(it, RESTORED_FOR)) == uid.as_deref() {
             for holder in holders.0.values_mut() {
                 holder.is_retained |= holder.cluster_uid != uid;

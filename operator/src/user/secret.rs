@@ -48,7 +48,8 @@ pub(super) fn wanted(
     };
     origin.labels[COMPONENT] = "user".into();
     let mut secret = Manifest::new(Kind::Secret, name, &origin, document).document;
-    let (metadata, mut keys) = (&mut secret["metadata"], BTreeMap::<_, Vec<_>>::new());
+    let metadata = &mut secret["metadata"];
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
     let template = user.spec.secret.iter();
     let maps = template.flat_map(|it| [("labels", &it.labels), ("annotations", &it.annotations)]);
     for (field, map) in maps {
@@ -97,7 +98,8 @@ pub(super) fn check_owner(user: &KafkaUser, secret: &Value) -> Result<(), UserEr
 /// The merge patch that turns `existing` into `wanted`; `None` if nothing differs. The API server
 /// refuses the patch if the Secret has changed since it was read.
 pub(super) fn patch(wanted: &Value, existing: &Value) -> Option<Value> {
-    let (new, old) = (&wanted["metadata"], &existing["metadata"]);
+    let new = &wanted["metadata"];
+    let old = &existing["metadata"];
     let keys = old["annotations"][TEMPLATE_KEYS].as_str();
     let keys = keys.and_then(|it| serde_json::from_str(it).ok());
     let keys: BTreeMap<String, Vec<String>> = keys.unwrap_or_default();

@@ -66,8 +66,11 @@ impl<'a> Store<'a> {
         retained: Option<Secret>,
         inputs: &mut Inputs,
     ) -> Result<Draft, UserError> {
-        let (mut secret, mut old, mut new) = (None, None, None);
-        let (user, mut stored) = (self.user, Stored::default());
+        let mut secret = None;
+        let mut old = None;
+        let mut new = None;
+        let user = self.user;
+        let mut stored = Stored::default();
         stored.name = secret::name(user);
         let earlier = self.earlier(stored.name.as_deref()).await?;
         if let Some(name) = &stored.name {
@@ -76,7 +79,8 @@ impl<'a> Store<'a> {
                 let source = self.read(&entry.name).await?;
                 inputs.add(Kind::Secret, namespace(user), &entry.name, source.as_ref());
                 let (password, warning) = password::read(entry, source.as_ref())?;
-                (given, stored.warning) = (Some(password), warning);
+                given = Some(password);
+                stored.warning = warning;
             }
             let existing = self.read(name).await?;
             if let Some(existing) = &existing {
@@ -95,7 +99,8 @@ impl<'a> Store<'a> {
                 .filter(|it| old.as_ref() != Some(it));
             let wanted = secret::wanted(user, names, name, credentials.document)?;
             secret = Some((wanted, existing));
-            (stored.password, stored.due_in) = (credentials.password, credentials.due_in);
+            stored.password = credentials.password;
+            stored.due_in = credentials.due_in;
         }
         Ok(Draft {
             stored,

@@ -65,7 +65,8 @@ impl<'a> Tenant<'a> {
         let short = |name: &str| name.strip_prefix("CN=").unwrap_or(name).to_owned();
         let super_users = self.cluster.authorization.super_users.iter();
         let mut super_users = super_users.filter_map(|it| it.trim().strip_prefix("User:"));
-        let (name, prefix) = (short(account), names::prefix(self.namespace));
+        let name = short(account);
+        let prefix = names::prefix(self.namespace);
         let message = if SHARED_NAMES.contains(&name.as_str())
             || super_users.any(|it| short(it) == name)
         {
@@ -97,7 +98,8 @@ impl<'a> Tenant<'a> {
         let mut granted = self.grants().flat_map(|grant| &grant.acls);
         self.owns(&acl.resource)
             || granted.any(|it| {
-                let (name, prefix) = (expand(&it.name), expand(&it.prefix));
+                let name = expand(&it.name);
+                let prefix = expand(&it.prefix);
                 let resource = plan::resource(it.resource, name.as_deref(), prefix.as_deref());
                 let mut operations = it.operations.iter().copied().map(plan::number);
                 covers(&resource, &acl.resource)
@@ -115,7 +117,8 @@ impl<'a> Tenant<'a> {
         }
         for denial in refused.iter().filter(|acl| acl.permission == DENY) {
             acls.retain(|acl| {
-                let (one, other) = (&denial.resource, &acl.resource);
+                let one = &denial.resource;
+                let other = &acl.resource;
                 acl.permission == DENY || !(covers(one, other) || covers(other, one))
             });
         }

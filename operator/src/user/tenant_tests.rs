@@ -32,7 +32,8 @@ fn with_tenant<T>(acls: &str, ask: impl Fn(&Tenant<'_>, BTreeSet<AclBinding>) ->
     let user: KafkaUser = serde_json::from_value(user).unwrap();
     let owners = [("orders", "shop"), ("payments", "bank"), ("shop_x", "bank")];
     let owners = owners.map(|(topic, owner)| (topic.to_owned(), owner.to_owned()));
-    let (cluster, owners) = (cluster(), BTreeMap::from(owners));
+    let cluster = cluster();
+    let owners = BTreeMap::from(owners);
     let tenant = Tenant::of(&user, &cluster, &owners).unwrap();
     ask(&tenant, plan::wanted(&user).acls)
 }

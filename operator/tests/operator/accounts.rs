@@ -24,7 +24,8 @@ impl Accounts for MemoryBrokers {
         _: &str,
         changes: BTreeMap<String, Vec<Change>>,
     ) -> Result<BTreeMap<String, Error>, Error> {
-        let (mut accounts, mut failures) = (self.accounts.lock(), BTreeMap::new());
+        let mut accounts = self.accounts.lock();
+        let mut failures = BTreeMap::new();
         for (user, changes) in changes {
             let account = accounts.entry(user.clone()).or_default();
             for change in changes {

@@ -450,7 +450,8 @@ impl Brokers for MemoryBrokers {
         steps: BTreeMap<String, Step>,
     ) -> Result<BTreeMap<String, Error>, Error> {
         self.count_write()?;
-        let (inherited, mut existing) = (self.min_in_sync(), self.existing.lock());
+        let inherited = self.min_in_sync();
+        let mut existing = self.existing.lock();
         let failed = steps.into_iter().filter_map(|(name, step)| {
             let error = memory_topics::carry_out(&mut existing, &name, step, inherited).err()?;
             Some((name, error))

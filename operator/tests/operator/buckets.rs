@@ -149,7 +149,8 @@ async fn no_broker_restarts_while_its_next_pod_could_not_mount_the_keys() {
 
 #[tokio::test]
 async fn new_keys_restart_no_broker_and_new_authorities_restart_all() {
-    let (world, company) = (backed_up().await, Company::new());
+    let world = backed_up().await;
+    let company = Company::new();
     world.put_keys("next");
     assert_eq!(world.look().await.1, [""; 0]);
 

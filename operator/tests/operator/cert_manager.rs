@@ -45,7 +45,8 @@ fn fail(world: &World) {
 
 #[tokio::test]
 async fn brokers_wait_until_the_issued_certificate_has_their_hosts() {
-    let (world, company) = (World::new(json!({})).await, Company::new());
+    let world = World::new(json!({})).await;
+    let company = Company::new();
     world.change(listeners("company"));
     assert!(world.settle().await.is_empty());
     world.assert_says("Reconciling", "WaitingForCertificate", NAME);
@@ -143,7 +144,8 @@ async fn a_missing_cert_manager_or_permission_is_stalled_with_the_remedy() {
 
 #[tokio::test]
 async fn cert_manager_is_not_asked_to_overwrite_the_secret_of_somebody_else() {
-    let (world, company) = (World::new(json!({})).await, Company::new());
+    let world = World::new(json!({})).await;
+    let company = Company::new();
     world.put_certificate(secret(NAME, &company.authority()));
     world.change(listeners("company"));
     assert!(world.settle().await.is_empty());
@@ -154,7 +156,8 @@ async fn cert_manager_is_not_asked_to_overwrite_the_secret_of_somebody_else() {
 
 #[tokio::test(start_paused = true)]
 async fn a_user_trusts_a_private_issuer_and_leaves_a_public_one_to_the_system() {
-    let (world, company) = (World::new(json!({ "replicas": 1 })).await, Company::new());
+    let world = World::new(json!({ "replicas": 1 })).await;
+    let company = Company::new();
     let mut spec = listeners("company");
     spec["listeners"][0]["authentication"] = json!("scram");
     world.change(spec);
@@ -170,7 +173,8 @@ async fn a_user_trusts_a_private_issuer_and_leaves_a_public_one_to_the_system() 
     let bundle = world.secret_entry("alice", "ca.crt").unwrap();
     assert!(has_truststore() && bundle.contains(&company.root()));
 
-    let (path, public) = (format!("{CORE}/secrets/{NAME}"), json!({ "ca.crt": null }));
+    let path = format!("{CORE}/secrets/{NAME}");
+    let public = json!({ "ca.crt": null });
     world.server.patch(&path, json!({ "data": public }));
     world.run_operator().await;
     assert!(!has_truststore());

@@ -78,7 +78,8 @@ fn peers_accept_each_other_across_two_renewals_of_the_authority_but_not_three() 
 fn a_user_cannot_pose_as_a_broker() {
     let authority = Authority::new(Timestamp::now()).unwrap();
     let user = |name: &str| issue(&authority, &Subject::User(name.to_owned()));
-    let (broker, operator) = (broker(&authority), issue(&authority, &Subject::Operator));
+    let broker = broker(&authority);
+    let operator = issue(&authority, &Subject::Operator);
     assert_eq!(handshake(&broker, &broker).unwrap(), BROKERS_SUBJECT);
     assert_eq!(handshake(&operator, &broker).unwrap(), OPERATOR_SUBJECT);
     assert_eq!(handshake(&user("broker"), &broker).unwrap(), "CN=broker");

@@ -56,7 +56,8 @@ async fn a_cluster_becomes_ready_and_then_costs_no_writes() {
 
 #[tokio::test]
 async fn a_partition_without_a_leader_is_explained_and_stalls_if_it_needs_a_person() {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     server.put_cluster(json!({ "replicas": 3 }));
     settle(&server).await;
     let conditions = async |needs_person: Option<bool>| {
@@ -96,7 +97,8 @@ async fn a_partition_without_a_leader_is_explained_and_stalls_if_it_needs_a_pers
 
 #[tokio::test]
 async fn lost_records_cause_one_event_and_a_condition_until_they_are_dismissed() {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     server.put_cluster(json!({ "replicas": 3 }));
     settle(&server).await;
     let message = "orders-0: offsets 100 to 1099 are lost";

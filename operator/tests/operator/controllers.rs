@@ -36,7 +36,8 @@ fn voters(world: &World) -> Vec<usize> {
 
 /// One reconciliation, which may be killed. No node becomes ready before it knows its cluster.
 async fn step(world: &World) {
-    let (server, brokers) = (&world.server, &world.brokers);
+    let server = &world.server;
+    let brokers = &world.brokers;
     let _ = reconcile("demo", "default", &operator(server, brokers)).await;
     server.run_pods();
     let nodes = server.configured_nodes();
@@ -104,7 +105,8 @@ async fn moved() -> World {
 }
 
 fn unborn() -> World {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     server.put_cluster(with_pool("q", 3));
     World { server, brokers }
 }
@@ -124,7 +126,8 @@ async fn a_new_cluster_begins_with_controllers_that_clients_do_not_reach() {
     assert_ready_with(&world, &[100, 101, 102]);
     assert_eq!(world.server.cluster()["status"]["readyReplicas"], 3);
     let nodes = world.server.configured_nodes();
-    let (broker, voter) = (&nodes[&0], &nodes[&100]);
+    let broker = &nodes[&0];
+    let voter = &nodes[&100];
     assert_eq!(broker.config["process.roles"], "broker");
     assert_eq!(voter.config["process.roles"], "controller");
     assert_eq!(voter.config["listeners"], "CONTROLLER://:9093");
@@ -367,7 +370,9 @@ async fn a_pool_that_cannot_be_scheduled_shows_the_reason_of_the_scheduler() {
             (zonal.clone(), "demo-pool-q-a-0", "fits spec.pools[q].pod"),
         ] {
             let world = about_to_move().await;
-            (pool["name"], pool["roles"], pool["replicas"]) = (json!("q"), json!([role]), json!(1));
+            pool["name"] = json!("q");
+            pool["roles"] = json!([role]);
+            pool["replicas"] = json!(1);
             world.change(json!({ "pools": [pool] }));
             step(&world).await;
             world.make_pod_unschedulable(&format!("{CORE}/pods/{pod}"));

@@ -9,7 +9,8 @@ const CLUSTER: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkac
 
 /// Restores all objects as Velero does, as if `original` ran in this namespace.
 pub(crate) fn restore(original: &World, namespace: &str) -> World {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     for path in original.server.contents().keys() {
         let mut text = original.server.get(path).unwrap().to_string();
         for place in [".default.svc", "\"default\"", "namespace/default"] {

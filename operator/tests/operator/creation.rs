@@ -66,8 +66,10 @@ async fn delete_without_writes(server: &ApiServer) {
 /// each stage the operator is killed after `writes` writes. Returns the objects after each stage,
 /// and whether any operator was killed.
 async fn create_and_delete(writes: Option<usize>) -> (Vec<BTreeMap<String, Value>>, bool) {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
-    let (mut stages, mut killed) = (Vec::new(), false);
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
+    let mut stages = Vec::new();
+    let mut killed = false;
     for policies in [&["Retain"][..], &["Retain", "Delete"]] {
         for policy in policies {
             server.put_cluster(json!({ "networkPolicy": true, "deletionPolicy": policy }));
@@ -101,7 +103,8 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
 #[tokio::test]
 async fn a_cluster_deleted_after_any_write_leaves_volumes_that_serve_again() {
     for writes in 0..100 {
-        let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+        let server = ApiServer::default();
+        let brokers = MemoryBrokers::new(3);
         server.put_cluster(json!({ "networkPolicy": true }));
         let killed = kill_after(&server, &brokers, Some(writes)).await;
         delete_without_writes(&server).await;

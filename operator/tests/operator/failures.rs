@@ -217,7 +217,8 @@ async fn a_cluster_that_cannot_be_parsed_says_where_and_keeps_its_objects() {
 async fn clusters_that_hang_or_cannot_be_parsed_hold_up_no_other_and_no_topic() {
     let world = World::new(json!({})).await;
     let put = |collection: &str, kind: &str, name: &str, spec| {
-        let (version, metadata) = ("kafka.odradek.io/v1alpha1", json!({ "name": name }));
+        let version = "kafka.odradek.io/v1alpha1";
+        let metadata = json!({ "name": name });
         let it = json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec });
         world.server.put(collection, it);
     };

@@ -162,7 +162,8 @@ async fn a_running_operator_saves_a_deleted_ca_and_keeps_the_token() {
 async fn a_new_operator_notices_that_all_secrets_are_gone_and_takes_the_ca_from_saved_files() {
     for has_config_map in [true, false] {
         let it = Managed::new().await;
-        let (mut files, client) = (it.world.identity(CA), it.world.identity(BROKERS));
+        let mut files = it.world.identity(CA);
+        let client = it.world.identity(BROKERS);
         for name in [CA, BROKERS, TOKEN] {
             it.world.server.delete(&path(name));
         }
@@ -184,7 +185,8 @@ async fn a_new_operator_notices_that_all_secrets_are_gone_and_takes_the_ca_from_
 #[tokio::test]
 async fn a_stolen_ca_is_replaced_and_its_return_from_a_backup_is_reported() {
     let it = Managed::new().await;
-    let (thief, backup) = (it.reconcile().await, it.secret(CA).unwrap());
+    let thief = it.reconcile().await;
+    let backup = it.secret(CA).unwrap();
     it.world.server.delete(&path(CA));
     it.reconcile().await;
     let note = it.event("CaReplaced").unwrap();
@@ -206,7 +208,8 @@ async fn a_stolen_ca_is_replaced_and_its_return_from_a_backup_is_reported() {
 #[tokio::test]
 async fn a_running_operator_repairs_edited_secrets() {
     let it = Managed::new().await;
-    let (old, ca) = (it.reconcile().await, it.world.identity(CA));
+    let old = it.reconcile().await;
+    let ca = it.world.identity(CA);
     let foreign = secret(CA, &Company::new().authority())["data"].take();
     let mut edits = vec![
         json!({ "data": foreign }),

@@ -52,7 +52,8 @@ fn selected_by(world: &World, pod: &Value) -> Vec<&'static str> {
             .flatten();
         port["targetPort"].is_number() || own.any(|it| it["name"] == port["targetPort"])
     };
-    let (bootstrap, policy) = (spec(world, BOOTSTRAP), spec(world, POLICY));
+    let bootstrap = spec(world, BOOTSTRAP);
+    let policy = spec(world, POLICY);
     let headless = spec(world, &format!("{CORE}/services/demo-brokers"));
     let ports = bootstrap["ports"].as_array().unwrap();
     let all = [

@@ -35,7 +35,8 @@ fn put_provider(world: &World, provider: &Company) {
 
 #[tokio::test]
 async fn a_listener_with_tokens_gets_the_providers_authority_as_text_and_never_its_key() {
-    let (world, provider) = (World::new(json!({})).await, Company::new());
+    let world = World::new(json!({})).await;
+    let provider = Company::new();
     world.change(with_tokens());
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidAuthority", "entry all.pem");
@@ -90,7 +91,8 @@ async fn a_configuration_cannot_make_the_check_open_a_file() {
 async fn settings_that_protect_nothing_get_a_warning() {
     let mut spec = with_tokens();
     let oauth = &mut spec["listeners"][0]["oauth"];
-    (oauth["jwksUrl"], oauth["authority"]) = (json!("http://id.example.com/keys"), Value::Null);
+    oauth["jwksUrl"] = json!("http://id.example.com/keys");
+    oauth["authority"] = Value::Null;
     let world = World::new(spec).await;
     world.assert_says("Warning", "KeysWithoutTls", "listener sso");
     world.put_certificate(secret("company", &Company::new().authority()));
@@ -101,7 +103,8 @@ async fn settings_that_protect_nothing_get_a_warning() {
 
 #[tokio::test]
 async fn a_certificate_of_a_client_authority_is_any_user_but_no_super_user() {
-    let (world, company) = (World::new(json!({})).await, Company::new());
+    let world = World::new(json!({})).await;
+    let company = Company::new();
     world.put_certificate(secret("company", &company.authority()));
     let super_users = ["User:CN=admin ", r"User:CN=a.b/ü,O=Acme\, Inc"];
     world.change(json!({
@@ -161,7 +164,8 @@ async fn a_user_with_a_certificate_is_not_sent_to_a_listener_of_another_authorit
 
 #[tokio::test(start_paused = true)]
 async fn a_listener_can_trust_both_authorities_and_admit_super_users() {
-    let (mut spec, company) = (protected(), Company::new());
+    let mut spec = protected();
+    let company = Company::new();
     spec["replicas"] = json!(3);
     let world = World::new(spec.clone()).await;
     world.put_certificate(secret("company", &company.authority()));

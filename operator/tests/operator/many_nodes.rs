@@ -64,7 +64,8 @@ fn node() -> String {
 /// An API server that makes each page when it is asked for, and counts the bytes that it sends.
 /// Only the last node is in the zone `last`.
 fn client(nodes: usize, sent: &Arc<AtomicUsize>) -> Client {
-    let (node, sent) = (node(), Arc::clone(sent));
+    let node = node();
+    let sent = Arc::clone(sent);
     let service = service_fn(move |request: Request<Body>| {
         let query = request.uri().query().unwrap_or_default();
         let number = |name: &str| {
@@ -90,7 +91,8 @@ fn client(nodes: usize, sent: &Arc<AtomicUsize>) -> Client {
 }
 
 async fn zones(client: &Client) -> Vec<String> {
-    let (pod, class) = (PodSettings::default(), StorageClass::default());
+    let pod = PodSettings::default();
+    let class = StorageClass::default();
     let survey = Survey::new(Demands::new(&pod), &class, Timestamp::UNIX_EPOCH);
     choose_zones(client, survey)
         .await
@@ -137,9 +139,11 @@ async fn five_thousand_nodes_fit_into_the_memory_limit_of_the_chart() {
     }
     // The first run loads the code, which an idle operator has loaded too.
     zones(&client(3, &Arc::default())).await;
-    let (before, sent) = (peak_bytes(), Arc::default());
+    let before = peak_bytes();
+    let sent = Arc::default();
     assert_eq!(zones(&client(NODES, &sent)).await, ["last", "one", "other"]);
-    let (grown, sent) = (peak_bytes().saturating_sub(before), sent.load(Relaxed));
+    let grown = peak_bytes().saturating_sub(before);
+    let sent = sent.load(Relaxed);
     assert!(NODES * 20_000 < sent, "{sent}");
     let needed = IDLE_MAX + CONCURRENCY * grown;
     assert!(needed < memory_limit_of_chart(), "{grown}");
@@ -147,7 +151,8 @@ async fn five_thousand_nodes_fit_into_the_memory_limit_of_the_chart() {
 
 #[tokio::test]
 async fn the_search_for_a_node_of_a_zone_ends_at_the_first_one() {
-    let (pod, sent) = (PodSettings::default(), Arc::default());
+    let pod = PodSettings::default();
+    let sent = Arc::default();
     let client = client(250, &sent);
     assert_eq!(zone_nodes(&client, &pod, "one").await, ZoneNodes::Usable);
     assert!(sent.load(Relaxed) < 125 * node().len());

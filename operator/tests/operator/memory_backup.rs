@@ -76,7 +76,8 @@ impl Backups for MemoryBrokers {
             assignments: vec![vec![0, 1, 2]; source.partitions as usize],
             config: source.configs.clone(),
         };
-        let (mut existing, mut backup) = (self.existing.lock(), self.backup.lock());
+        let mut existing = self.existing.lock();
+        let mut backup = self.backup.lock();
         memory_topics::carry_out(&mut existing, name, step, 2)?;
         let restore = TopicRestore {
             name: name.to_owned(),

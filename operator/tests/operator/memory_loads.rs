@@ -26,7 +26,8 @@ pub(crate) struct Load {
 
 impl Loads for MemoryBrokers {
     async fn load(&self, _: &str) -> Result<Cluster, Error> {
-        let (existing, load) = (self.existing.lock(), self.load.lock());
+        let existing = self.existing.lock();
+        let load = self.load.lock();
         let brokers = existing.brokers.iter().map(|(id, rack)| Broker {
             id: *id,
             rack: rack.clone(),

@@ -58,7 +58,8 @@ impl MemoryBrokers {
         let mut has_pools = clusters.values().any(|it| it["spec"]["pools"].is_array());
         for (id, configured) in server.configured_nodes() {
             has_pools |= 100 <= id;
-            let (metadata, status) = (&configured.pod["metadata"], &configured.pod["status"]);
+            let metadata = &configured.pod["metadata"];
+            let status = &configured.pod["status"];
             let (Some(name), Some(ip)) = (metadata["name"].as_str(), status["podIP"].as_str())
             else {
                 continue;
@@ -69,14 +70,16 @@ impl MemoryBrokers {
                 .map_or_else(|| metadata.clone(), |mut it| it["metadata"].take());
             let node = nodes.by_id.entry(id).or_default();
             if node.pod_uid != metadata["uid"] {
-                (node.pod_uid, node.address) = (metadata["uid"].clone(), format!("{ip}:9644"));
+                node.pod_uid = metadata["uid"].clone();
+                node.address = format!("{ip}:9644");
                 node.roles = configured
                     .config
                     .get("process.roles")
                     .cloned()
                     .unwrap_or_default();
                 if node.claim_uid != claim["uid"] {
-                    (node.claim_uid, node.quorum) = (claim["uid"].clone(), None);
+                    node.claim_uid = claim["uid"].clone();
+                    node.quorum = None;
                 }
             }
             // Pods in memory become ready by themselves.
@@ -128,7 +131,8 @@ impl MemoryBrokers {
 
     /// The controller takes the vote of a leaving broker, unless it is the last one.
     pub(crate) fn take_vote(&self, id: usize) {
-        let (nodes, mut present) = (self.nodes.lock(), self.voters.lock());
+        let nodes = self.nodes.lock();
+        let mut present = self.voters.lock();
         if nodes.has_pools && 1 < present.len() {
             present.retain(|it| it.id != id as i32);
         }

@@ -82,7 +82,8 @@ impl Target {
     fn set_state(&self, state: MirrorState) {
         let topics = ["orders", "payments"].map(|name| {
             let mut topic = MirrorTopic::default();
-            (topic.name, topic.state) = (name.to_owned(), state);
+            topic.name = name.to_owned();
+            topic.state = state;
             topic
         });
         self.mirror(|it| (it.topics, it.state, it.lag) = (topics.into(), state, Some(0)));
@@ -132,7 +133,8 @@ impl Target {
 
 fn problem(reason: &str, message: &str) -> MirrorProblem {
     let mut problem = MirrorProblem::default();
-    (problem.reason, problem.message) = (reason.to_owned(), message.to_owned());
+    problem.reason = reason.to_owned();
+    problem.message = message.to_owned();
     problem
 }
 
@@ -157,7 +159,8 @@ async fn the_settings_follow_the_spec_and_leave_out_kafka_users() {
         .change(json!({ "acls": true, "throttleMiBps": 2, "excludeTopics": ["a"] }))
         .await;
     let mut expected = MirrorSpec::new("old:9092", ["orders", "pay.*"]);
-    (expected.acls, expected.bytes_per_second) = (true, 2 << 20);
+    expected.acls = true;
+    expected.bytes_per_second = 2 << 20;
     expected.excluded_topics = vec!["a".into()];
     expected.excluded_principals = vec!["User:CN=alice".into(), "User:me".into()];
     expected.owner = "KafkaMirror".into();
@@ -271,10 +274,8 @@ async fn a_deleted_resource_only_pauses_its_own_mirror() {
 
 #[tokio::test(start_paused = true)]
 async fn a_request_promotes_once_even_if_its_resource_is_created_again() {
-    let (target, request) = (
-        Target::in_sync(json!({})).await,
-        promote(&["ord.*"], "FenceSource"),
-    );
+    let target = Target::in_sync(json!({})).await;
+    let request = promote(&["ord.*"], "FenceSource");
     target.mirror(|it| it.topics[0].blockers = vec![problem("Open", "a transaction is open")]);
     let status = target.change(request.clone()).await;
     assert_eq!(
@@ -356,7 +357,8 @@ async fn a_forced_promotion_needs_no_secret_and_names_its_losses() {
     );
     assert_eq!(target.file()["a"], "b");
     let mut partition = MirrorPartition::default();
-    (partition.promoted_offset, partition.source_end_offset) = (Some(5), Some(9));
+    partition.promoted_offset = Some(5);
+    partition.source_end_offset = Some(9);
     target.mirror(|it| it.topics[0].partitions = vec![partition; 60]);
     let losses = target.run().await["losses"].take();
     assert_eq!(losses[0], "orders-0 lacks the source's offsets 5 to 8");

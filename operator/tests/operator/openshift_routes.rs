@@ -74,7 +74,8 @@ async fn brokers_advertise_the_hosts_that_openshift_generates() {
 
 #[tokio::test]
 async fn no_broker_restarts_before_a_router_admits_every_host() {
-    let (world, mut listener) = (World::new(json!({})).await, listener("route"));
+    let world = World::new(json!({})).await;
+    let mut listener = listener("route");
     listener["labels"] = json!({ "shard": "none" });
     world.change(json!({ "listeners": [listener] }));
     assert!(world.settle().await.is_empty());

@@ -42,7 +42,8 @@ fn files(key: &str, chain: &[&str], bundle: &[&str]) -> Identity {
 }
 
 fn issue(authority: &Identity, host: &str, at: &str) -> Result<Identity, String> {
-    let (now, hosts) = (at.parse().unwrap(), [host.to_owned()]);
+    let now = at.parse().unwrap();
+    let hosts = [host.to_owned()];
     let own = OwnAuthority::read(&secret("company", authority), now);
     let issued = own.and_then(|it| it.issue(&hosts, now, Duration::from_hours(1)));
     issued.map_err(|error| error.to_string())
@@ -58,7 +59,8 @@ fn keys_and_chains_are_read_as_openssl_and_cert_manager_write_them() {
         "ed25519",
     ];
     let mut cases = Vec::from(roots.map(|it| (files(it, &[it], &[]), it)));
-    let (issuing, root) = ("intermediate", "rsa-pkcs1");
+    let issuing = "intermediate";
+    let root = "rsa-pkcs1";
     cases.extend([
         (files(issuing, &[issuing, root], &[]), root),
         (files(issuing, &[issuing], &["ed25519", root]), root),
@@ -72,7 +74,8 @@ fn keys_and_chains_are_read_as_openssl_and_cert_manager_write_them() {
             bundle: authority.bundle.replace('\n', "\r\n"),
         };
         for authority in [authority, from_windows] {
-            let (host, trusted) = ("kafka.example.com", &file(root).1);
+            let host = "kafka.example.com";
+            let trusted = &file(root).1;
             let server = &issue(&authority, host, LATER).unwrap();
             assert_eq!(server.bundle, *trusted);
             let dial = Dial {
@@ -92,7 +95,9 @@ fn keys_and_chains_are_read_as_openssl_and_cert_manager_write_them() {
 
 #[test]
 fn each_mistake_in_the_secret_is_named() {
-    let (issuing, root, constrained) = ("intermediate", "rsa-pkcs1", "constrained");
+    let issuing = "intermediate";
+    let root = "rsa-pkcs1";
+    let constrained = "constrained";
     for (authority, at, cause) in [
         (files(root, &[], &[]), LATER, "tls.crt is missing"),
         (
@@ -181,7 +186,8 @@ fn is_accepted(server: &Identity, trusted: &str, at: &str) -> bool {
 
 #[tokio::test]
 async fn a_running_cluster_uses_the_authority_only_after_clients_had_time_to_trust_it() {
-    let (world, company) = (World::new(specification(json!({}))).await, Company::new());
+    let world = World::new(specification(json!({}))).await;
+    let company = Company::new();
     let old_files = world.client_bundle();
     world.change(json!({ "certificates": { "authoritySecret": "company" } }));
     assert!(world.settle().await.is_empty());
@@ -189,7 +195,8 @@ async fn a_running_cluster_uses_the_authority_only_after_clients_had_time_to_tru
 
     world.put_certificate(secret("company", &company.authority()));
     assert_eq!(world.settle().await.len(), 3);
-    let (new_files, switch) = (world.client_bundle(), "2026-01-02T00:00:00Z");
+    let new_files = world.client_bundle();
+    let switch = "2026-01-02T00:00:00Z";
     assert_eq!(
         world.server.cluster()["status"]["authoritySwitchAt"],
         switch
@@ -213,7 +220,8 @@ async fn a_running_cluster_uses_the_authority_only_after_clients_had_time_to_tru
 
 #[tokio::test]
 async fn every_client_accepts_every_broker_during_a_rotation() {
-    let (old, new) = (Company::new(), Company::new());
+    let old = Company::new();
+    let new = Company::new();
     let world = world_of(&old).await;
     let before = world.presented("apps");
     assert!(is_accepted(&before, &old.root(), BEGIN));
@@ -221,7 +229,8 @@ async fn every_client_accepts_every_broker_during_a_rotation() {
     let written = reconcile_at(&world, BEGIN).await.1;
     assert_eq!(written, ["demo-kafka-ca", "demo-kafka-certificate"]);
     assert_eq!(world.presented("apps"), before);
-    let (files, switch) = (world.client_bundle(), "2026-01-02T00:00:00Z");
+    let files = world.client_bundle();
+    let switch = "2026-01-02T00:00:00Z";
 
     reconcile_at(&world, switch).await;
     assert!(is_accepted(&world.presented("apps"), &new.root(), switch));
@@ -233,7 +242,8 @@ async fn every_client_accepts_every_broker_during_a_rotation() {
     reconcile_at(&world, "2026-01-03T00:00:00Z").await;
     assert!(!world.client_bundle().contains(&old.root()));
 
-    let (before, half_a_year) = (world.presented("apps"), "2026-07-04T00:00:00Z");
+    let before = world.presented("apps");
+    let half_a_year = "2026-07-04T00:00:00Z";
     reconcile_at(&world, half_a_year).await;
     assert_ne!(world.presented("apps").key, before.key);
     assert!(is_accepted(
@@ -262,10 +272,8 @@ async fn a_new_host_waits_for_the_end_of_a_rotation_and_the_field_can_be_removed
     assert_eq!(world.client_bundle().matches("BEGIN").count(), 1);
 
     // Clients have forgotten the root, although the old Secret is still there.
-    let (files, again) = (
-        world.client_bundle(),
-        json!({ "authoritySecret": "company", "trustPeriod": "1h" }),
-    );
+    let files = world.client_bundle();
+    let again = json!({ "authoritySecret": "company", "trustPeriod": "1h" });
     world.change(json!({ "certificates": again }));
     assert_eq!(world.settle().await.len(), 3);
     assert!(is_accepted(&world.presented("apps"), &files, BEGIN));
@@ -276,7 +284,8 @@ async fn brokers_keep_working_while_the_secret_is_missing_wrong_or_expired() {
     let company = Company::until(2026, 1, 20);
     let world = world_of(&company).await;
     world.assert_says("Warning", "AuthorityExpires", "2026-01-20T00:00:00Z");
-    let (before, files) = (world.presented("apps"), world.client_bundle());
+    let before = world.presented("apps");
+    let files = world.client_bundle();
     world.server.delete(&format!("{CORE}/secrets/company"));
     assert!(reconcile_at(&world, BEGIN).await.1.is_empty());
     world.assert_says("Stalled", "InvalidAuthority", "does not exist");
@@ -310,7 +319,8 @@ async fn a_deleted_certificate_comes_back_from_the_same_authority() {
 #[tokio::test]
 async fn a_secret_with_a_name_of_the_operator_is_refused_and_not_written() {
     let world = World::new(specification(json!({}))).await;
-    let (name, authority) = ("demo-kafka-certificate", Company::new().authority());
+    let name = "demo-kafka-certificate";
+    let authority = Company::new().authority();
     world.put_certificate(secret(name, &authority));
     world.change(json!({ "certificates": { "authoritySecret": name } }));
     assert!(world.settle().await.is_empty());

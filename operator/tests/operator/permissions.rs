@@ -73,7 +73,8 @@ pub(crate) fn check(request: &Parts, is_watch: bool, object_exists: bool) {
     let group = (parts.next() == Some("apis"))
         .then(|| parts.next())
         .flatten();
-    let (group, parts) = (group.unwrap_or_default(), parts.skip(1).collect::<Vec<_>>());
+    let group = group.unwrap_or_default();
+    let parts = parts.skip(1).collect::<Vec<_>>();
     let (namespace, parts) = match parts[..] {
         ["namespaces", namespace, _, ..] => (Some(namespace), &parts[2..]),
         _ => (None, &parts[..]),

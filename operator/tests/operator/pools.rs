@@ -302,10 +302,8 @@ async fn retained_claims_keep_their_ids_and_a_manifest_without_their_pool_starts
 fn provision(world: &World) -> Vec<String> {
     let claims = world.server.select(|it| it.starts_with(CLAIMS));
     let volumes = claims.values().map(|claim| {
-        let (name, of) = (
-            claim["spec"]["volumeName"].as_str().unwrap(),
-            &claim["metadata"],
-        );
+        let name = claim["spec"]["volumeName"].as_str().unwrap();
+        let of = &claim["metadata"];
         let reference = json!({ "namespace": "default", "name": of["name"], "uid": of["uid"] });
         let spec = json!({ "claimRef": reference, "persistentVolumeReclaimPolicy": "Retain" });
         world.server.put(

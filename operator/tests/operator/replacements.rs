@@ -288,7 +288,8 @@ async fn a_cluster_that_is_applied_over_other_volumes_replaces_them_only_on_requ
 #[tokio::test]
 async fn a_claim_without_a_volume_gets_the_new_class_at_once() {
     let mut cluster = begin(json!({ "rollout": { "paused": true } }), &[]).await;
-    let (server, path) = (&cluster.world.server, cluster.claim_path(1));
+    let server = &cluster.world.server;
+    let path = cluster.claim_path(1);
     server.patch(&path, json!({ "spec": { "volumeName": null } }));
     set_class(&cluster, "fast");
     cluster.world.settle().await;
@@ -304,7 +305,8 @@ async fn an_unbound_claim_of_an_earlier_stateful_set_gets_the_default_class() {
         ("2026-01-01T00:00:09Z", true),
     ] {
         let cluster = begin(json!({}), &[]).await;
-        let (server, path) = (&cluster.world.server, cluster.claim_path(0));
+        let server = &cluster.world.server;
+        let path = cluster.claim_path(0);
         let created = |time: &str| json!({ "metadata": { "creationTimestamp": time } });
         let set = format!("{SETS}/demo-broker-a");
         server.patch(&set, created("2026-01-01T00:00:00Z"));

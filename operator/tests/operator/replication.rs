@@ -146,7 +146,8 @@ impl Replicated {
 
     /// Gives a new volume the zone of its pod. A pod that cannot reach its volume finds no node.
     fn schedule(&mut self, id: i32) {
-        let (pod, server) = (self.pod(id), self.world.server.clone());
+        let pod = self.pod(id);
+        let server = self.world.server.clone();
         if !pod["spec"]["nodeName"].is_string() {
             return;
         }

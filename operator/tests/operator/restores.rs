@@ -37,7 +37,8 @@ impl World {
             server: ApiServer::default(),
             brokers: MemoryBrokers::new(replicas as i32),
         };
-        (spec["bucket"], spec["restore"]) = (bucket(), json!({ "clusterId": "old" }));
+        spec["bucket"] = bucket();
+        spec["restore"] = json!({ "clusterId": "old" });
         world.put_keys("right");
         world.server.put_cluster(spec);
         *world.brokers.second_is_broker_only.lock() = replicas == 2;
@@ -310,7 +311,8 @@ async fn the_report_goes_when_all_volumes_are_lost() {
         world.server.delete(&World::claim(id));
         world.server.delete(&World::pod(id));
     }
-    let (cluster_id, voters) = ("next".to_owned(), String::new());
+    let cluster_id = "next".to_owned();
+    let voters = String::new();
     let known = (0..3).map(|id| {
         let quorum = Quorum {
             cluster_id: cluster_id.clone(),

@@ -208,7 +208,8 @@ async fn a_listener_with_two_kinds_of_ca_waits_for_both_crls_and_keeps_the_last_
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidCrl", "company");
     let own = world.secret_entry(OF_BROKERS, "ca.crl").unwrap();
-    let (good, of_other_key) = (company.crl(), Company::new().crl());
+    let good = company.crl();
+    let of_other_key = Company::new().crl();
     for text in [&good, "no CRL", &of_other_key] {
         put_crl(text);
         world.settle().await;

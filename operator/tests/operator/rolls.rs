@@ -12,7 +12,8 @@ use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
 
 /// Three brokers that serve.
 async fn begin() -> (ApiServer, MemoryBrokers) {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     server.put_cluster(json!({ "replicas": 3 }));
     for _ in 0..4 {
         look(&server, &brokers).await;
@@ -149,7 +150,8 @@ async fn an_operator_killed_after_any_write_leaves_a_roll_that_its_successor_end
     settle(&undisturbed, &brokers).await;
     let (server, brokers) = begin().await;
     for writes in 0.. {
-        let (server, brokers) = (server.fork(), brokers.fork());
+        let server = server.fork();
+        let brokers = brokers.fork();
         change(&server);
         server.die_after(Some(writes));
         let mut killed = false;

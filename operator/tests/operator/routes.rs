@@ -34,10 +34,8 @@ impl World {
         self.run_router();
         let is_route = |path: &str| path.contains("/tlsroutes/demo-kafka-out");
         for (path, route) in &self.server.select(is_route) {
-            let (gateway, now) = (
-                &route["spec"]["parentRefs"][0],
-                &route["metadata"]["generation"],
-            );
+            let gateway = &route["spec"]["parentRefs"][0];
+            let now = &route["metadata"]["generation"];
             let seen = &route["status"]["parents"][0]["conditions"][0]["observedGeneration"];
             if gateway["name"] == "edge" && seen != now {
                 let yes =
@@ -207,7 +205,8 @@ async fn no_broker_restarts_for_a_route_that_cannot_be_written() {
     world.assert_says("Stalled", "KindNotPermitted", "listeners.ingress");
 
     let mut twin = listener("ingress");
-    (twin["name"], twin["port"]) = (json!("twin"), json!(9095));
+    twin["name"] = json!("twin");
+    twin["port"] = json!(9095);
     world.change(json!({ "listeners": [listener("ingress"), twin] }));
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidSpecification", "kafka.example.com");
@@ -222,10 +221,8 @@ async fn a_route_that_the_gateway_refuses_is_stalled() {
     });
     let gateway = &listener("tlsRoute")["gateways"][0];
     let parent = json!({ "parentRef": gateway, "conditions": [refusal] });
-    let (path, status) = (
-        format!("{ROUTES}/demo-kafka-out-2"),
-        json!({ "parents": [parent] }),
-    );
+    let path = format!("{ROUTES}/demo-kafka-out-2");
+    let status = json!({ "parents": [parent] });
     world.server.patch(&path, json!({ "status": status }));
     world.settle().await;
     world.assert_says("Stalled", "RouteNotAccepted", "namespace is not allowed");

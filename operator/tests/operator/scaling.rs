@@ -19,7 +19,8 @@ use super::{
 
 /// Three brokers that serve a topic.
 async fn begin() -> (ApiServer, MemoryBrokers) {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
     server.put_cluster(json!({ "replicas": 3 }));
     settle(&server, &brokers).await;
     let replicas = |index| (0..3).map(|nth| (index + nth) % 3).collect();
@@ -37,7 +38,8 @@ fn scale(server: &ApiServer, brokers: &MemoryBrokers, replicas: i32) {
 /// Lets the operator and Kubernetes work in turns until nothing changes any more.
 async fn settle(server: &ApiServer, brokers: &MemoryBrokers) {
     for _ in 0..40 {
-        let (version, replicas) = (server.contents(), replicas(brokers));
+        let version = server.contents();
+        let replicas = replicas(brokers);
         let context = operator(server, brokers);
         let looked = reconcile("demo", "default", &context).await;
         looked.expect("nothing fails now");
@@ -150,7 +152,8 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
     }
     let (server, brokers) = begin().await;
     for writes in 0.. {
-        let (server, brokers) = (server.fork(), brokers.fork());
+        let server = server.fork();
+        let brokers = brokers.fork();
         let mut killed = false;
         for replicas in [5, 3] {
             scale(&server, &brokers, replicas);
@@ -258,7 +261,8 @@ fn voters(world: &World) -> Vec<i32> {
 /// Two brokers become three. Also returns whether the operator was killed after `writes` writes.
 async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
     let world = World::new(json!({ "replicas": 2 })).await;
-    let (server, brokers) = (&world.server, &world.brokers);
+    let server = &world.server;
+    let brokers = &world.brokers;
     brokers.put_orders((0..6).map(|index| vec![index % 2]).collect());
     set_voters(&world, &[0]);
     *brokers.second_is_broker_only.lock() = true;

@@ -27,7 +27,8 @@ impl World {
 
     /// Asserts that clients of the listener `out` can verify these hosts.
     pub(crate) fn assert_certified(&self, hosts: &[&str]) {
-        let (server, trusted) = (&self.presented("out"), &self.client_bundle());
+        let server = &self.presented("out");
+        let trusted = &self.client_bundle();
         for host in hosts {
             let dial = Dial {
                 server,
@@ -269,7 +270,8 @@ async fn a_mistake_is_named_and_restarts_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_deleted_service_does_not_wait_for_the_requests_that_need_it() {
     for name in ["demo-kafka", "demo-brokers"] {
-        let (world, began) = (World::new(json!({})).await, Instant::now());
+        let world = World::new(json!({})).await;
+        let began = Instant::now();
         *world.brokers.delay.lock() = Duration::from_secs(30);
         let delete = async {
             sleep(Duration::from_secs(1)).await;

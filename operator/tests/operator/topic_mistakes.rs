@@ -41,7 +41,8 @@ async fn all_cases(world: &mut World<impl Brokers>) {
 async fn bad_resources_are_stalled_beside_good_ones(world: &mut World<impl Brokers>) {
     let config = |key: &str, value: Value| json!({ "config": { key: value } });
     let name = |name: &str| json!({ "topicName": name });
-    let (long_name, invalid) = ("n".repeat(253), "InvalidSpecification");
+    let long_name = "n".repeat(253);
+    let invalid = "InvalidSpecification";
     let cases = [
         ("copy", name("orders"), "Conflict"),
         ("collides", name("a_b"), "Conflict"),
@@ -125,10 +126,8 @@ async fn an_existing_topic_shows_the_values_that_adopt_it(world: &mut World<impl
 }
 
 async fn values_need_no_quotes(world: &mut World<impl Brokers>) {
-    let (ratio, unclean) = (
-        "min.cleanable.dirty.ratio",
-        "unclean.leader.election.enable",
-    );
+    let ratio = "min.cleanable.dirty.ratio";
+    let unclean = "unclean.leader.election.enable";
     let spec = json!({ "config": { ratio: 0.5, unclean: false } });
     assert_eq!(reason(&world.apply("pasted", spec).await), "TopicReady");
     let config = &world.read("pasted").await.configs["pasted"];

@@ -222,7 +222,8 @@ struct Running {
 
 impl Running {
     async fn tell(scope: Scope, story: impl AsyncFnOnce(&Self)) {
-        let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+        let server = ApiServer::default();
+        let brokers = MemoryBrokers::new(3);
         let context = Arc::new(operator(&server, &brokers));
         let running = Self { server, brokers };
         let operator = Box::pin(reconcile_all(&scope, context, Metrics::default()));

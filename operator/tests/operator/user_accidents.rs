@@ -119,7 +119,8 @@ async fn a_user_that_is_deleted_beside_strimzi_opens_no_topic() {
     world.server.remove_strimzi();
     world.run_operator().await;
 
-    let (left, old) = (account(), before.acls.first().unwrap());
+    let left = account();
+    let old = before.acls.first().unwrap();
     let acls = left.acls.iter().map(|it| (&it.resource, it.permission));
     assert_eq!(acls.collect::<Vec<_>>(), [(&old.resource, DENY)]);
     assert!(!left.has_password);

@@ -367,7 +367,8 @@ async fn the_first_user_keeps_a_name_and_the_second_gets_no_certificate_until_it
 
 #[tokio::test(start_paused = true)]
 async fn no_user_gets_the_name_of_the_operator_or_a_name_that_cannot_work() {
-    let (world, long) = (World::new(protected()).await, "a".repeat(65));
+    let world = World::new(protected()).await;
+    let long = "a".repeat(65);
     let cases = [
         ("a", "external", "CN=operator,O=odradek", "the operator"),
         ("b", "external", "CN=broker,O=odradek", "the brokers"),

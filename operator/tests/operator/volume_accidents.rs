@@ -54,7 +54,8 @@ pub(crate) async fn watch(world: &World, accident: impl FnOnce()) {
 #[tokio::test]
 async fn the_pvcs_of_a_released_operator_pass_to_the_kafkacluster_without_a_restart() {
     let world = World::new(json!({ "deletionPolicy": "Delete" })).await;
-    let (server, field) = (&world.server, "persistentVolumeClaimRetentionPolicy");
+    let server = &world.server;
+    let field = "persistentVolumeClaimRetentionPolicy";
     let policy = |it| json!({ "whenDeleted": it, "whenScaled": it });
     server.patch(SET, json!({ "spec": { field: policy("Delete") } }));
     let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s" });
@@ -286,7 +287,8 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
     ] {
         let spec = json!({ "deletionPolicy": policy });
         let world = World::with_storage(spec.clone()).await;
-        let (server, volumes) = (&world.server, world.bound_volumes());
+        let server = &world.server;
+        let volumes = world.bound_volumes();
         let ca = world.identity("demo-kafka-ca");
         let namespace = |deleted: Option<&str>| {
             let metadata = json!({ "name": "default", "deletionTimestamp": deleted });
@@ -345,7 +347,8 @@ async fn beside_strimzi_a_deleted_cluster_leaves_its_data_whatever_its_policy() 
         "listeners": [{ "name": "apps", "port": 9092, "tls": true, "authentication": "scram" }],
     });
     let world = World::with_storage(spec.clone()).await;
-    let (server, volumes) = (&world.server, world.bound_volumes());
+    let server = &world.server;
+    let volumes = world.bound_volumes();
     let ca = world.identity("demo-kafka-ca");
     topic_world::put(server, "shop/orders", json!({}));
     world.put_user("alice", &writer("scram"));

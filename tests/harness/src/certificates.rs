@@ -101,7 +101,8 @@ impl Authority {
     /// # Panics
     /// When the folder is not writable.
     pub fn write(&self, name: &str, content: &str) -> String {
-        let (path, new) = (self.path(name), self.path("new"));
+        let path = self.path(name);
+        let new = self.path("new");
         fs::write(&new, content).expect("the temporary directory is writable");
         fs::rename(&new, &path).expect("the temporary directory is writable");
         path

@@ -87,7 +87,8 @@ impl Power {
 /// The inode and the folder of a file, which a rename does not change, and its synced size.
 fn note(line: &str) -> Option<((u64, &Path), u64)> {
     let mut fields = line.splitn(3, ' ');
-    let (inode, size) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    let inode = fields.next()?.parse().ok()?;
+    let size = fields.next()?.parse().ok()?;
     Some(((inode, Path::new(fields.next()?).parent()?), size))
 }
 

@@ -227,7 +227,8 @@ impl Server {
 
 /// The settings of Kafka's own example of a single broker.
 fn kafka_defaults(port: u16, data: &Path) -> String {
-    let (data, controller) = (data.display(), port + 1);
+    let data = data.display();
+    let controller = port + 1;
     let listeners = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
     format!(
         "process.roles=broker,controller\nnode.id=1\n\

@@ -22,7 +22,8 @@ fn tool(broker: &Broker, name: &str, arguments: &str) -> (i32, String, String) {
     let mut tool = Command::new(program::cli());
     tool.arg(name);
     let bootstrap = ["--bootstrap-server", &broker.bootstrap()].map(str::to_owned);
-    let (mut before, mut after) = (Vec::new(), Vec::new());
+    let mut before = Vec::new();
+    let mut after = Vec::new();
     if name == "features" {
         before.extend(bootstrap);
     } else {
@@ -51,7 +52,8 @@ fn register(broker: &Broker, controller_port: u16, broker_id: i32, features: Vec
         serde_json::from_str(&body).unwrap()
     };
     let cluster_id = status["cluster_id"].as_str().unwrap().to_owned();
-    let (incarnation_id, directory_id) = (Uuid::new_v4(), Uuid::from_u128(9));
+    let incarnation_id = Uuid::new_v4();
+    let directory_id = Uuid::from_u128(9);
     let mut wire = Wire::over(TcpStream::connect(("127.0.0.1", controller_port)).unwrap());
     let hello = PeerHelloRequest {
         cluster_id: cluster_id.clone(),

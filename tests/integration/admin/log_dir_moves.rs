@@ -10,7 +10,8 @@ use crate::{cli::said, raw::wire::Wire};
 /// Asks in both versions to move a partition of the topic `t`.
 #[track_caller]
 fn check(broker: &Broker, path: &str, partition: u8, expected: ErrorCode) {
-    let (path, len) = (path.as_bytes(), u8::try_from(path.len()).unwrap());
+    let len = u8::try_from(path.len()).unwrap();
+    let path = path.as_bytes();
     let compact_len = if len < 127 {
         vec![len + 1]
     } else {
@@ -19,7 +20,9 @@ fn check(broker: &Broker, path: &str, partition: u8, expected: ErrorCode) {
     let code = &expected.number().to_be_bytes()[..];
     let classic = &[0, 0, 0, 1, 0, 1, b't', 0, 0, 0, 1, 0, 0, 0, partition][..];
     let compact = &[2, 2, b't', 2, 0, 0, 0, partition][..];
-    let (id, throttle, tags) = (&[0, 0, 0, 7][..], &[0; 4][..], &[0; 3][..]);
+    let id = &[0, 0, 0, 7][..];
+    let throttle = &[0; 4][..];
+    let tags = &[0; 3][..];
     let mut wire = Wire::connect(broker);
     for (version, body, response) in [
         (

@@ -167,10 +167,8 @@ async fn a_topic_grows_under_a_running_group_and_a_running_producer() {
     let broker = Broker::start();
     create_topic(&broker, "grows", 1, &[]).await;
     let metadata_age = [("topic.metadata.refresh.interval.ms", "200")];
-    let (producer, consumer) = (
-        producer(&broker, &metadata_age),
-        member(&broker, "g", "grows"),
-    );
+    let producer = producer(&broker, &metadata_age);
+    let consumer = member(&broker, "g", "grows");
     let before = values("before", 20);
     send_all(&producer, "grows", None, &before).await;
     consume(&consumer, named(&before));

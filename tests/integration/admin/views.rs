@@ -209,7 +209,8 @@ async fn topics_are_described_page_by_page_as_metadata_describes_them_at_once() 
             expected.push((name.clone(), topic.topic_id, partition.partition_index));
         }
     }
-    let (mut found, mut cursor) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut cursor = None;
     for pages in 1.. {
         let answer = page(&mut wire, &[], 2000, cursor);
         for topic in answer.topics {

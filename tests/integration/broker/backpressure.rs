@@ -126,7 +126,8 @@ async fn large_responses_wait_for_memory_and_small_ones_pass_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_tls_consumer_costs_about_one_record_of_memory_and_loses_no_byte() {
     const CONSUMERS: u64 = 300;
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = Setup::default()
         .listener("SSL", port)
         .set("ssl.keystore.location", &authority.issue("broker"))
@@ -134,7 +135,8 @@ async fn a_slow_tls_consumer_costs_about_one_record_of_memory_and_loses_no_byte(
         .set(SMALLEST_BUDGET.0, SMALLEST_BUDGET.1)
         .start();
     create_topic(&broker, "t", 1, &[]).await;
-    let (mut plain, trusted) = (Wire::connect(&broker), authority.trusted());
+    let mut plain = Wire::connect(&broker);
+    let trusted = authority.trusted();
     let id = topic_id(&mut plain, "t");
     produce(&mut plain, id, 0, batch_of(1000, 1000)).unwrap();
     let fetch = encoded(

@@ -86,7 +86,8 @@ async fn what_a_client_asked_before_it_closed_its_side_is_done_and_answered() {
 
 #[test]
 fn clients_are_told_the_address_of_the_listener_they_came_in_by() {
-    let (inside, outside) = (port::unused(), port::unused());
+    let inside = port::unused();
+    let outside = port::unused();
     let listeners = format!("INSIDE://127.0.0.1:{inside},OUTSIDE://0.0.0.0:{outside}");
     let broker = Broker::start_with(&[
         ("listeners", &listeners),

@@ -122,7 +122,8 @@ pub(crate) fn unregister(wire: &mut Wire, controller_id: i32) -> ErrorCode {
 
 #[test]
 fn offsets_by_topic_id_never_reach_a_new_topic_of_the_same_name() {
-    let (fine, unknown) = (ErrorCode::None, ErrorCode::UnknownTopicId);
+    let fine = ErrorCode::None;
+    let unknown = ErrorCode::UnknownTopicId;
     let broker = Broker::start();
     let wire = &mut Wire::connect(&broker);
     create(wire, 7, &[("t", 1)]);

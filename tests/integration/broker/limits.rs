@@ -246,7 +246,8 @@ async fn more_produce_requests_than_memory_wait_their_turn() {
     thread::scope(|scope| {
         let senders: Vec<_> = (0..100)
             .map(|number| {
-                let (broker, batch) = (&broker, batch.clone());
+                let broker = &broker;
+                let batch = batch.clone();
                 scope.spawn(move || {
                     let mut wire = Wire::connect(broker);
                     produce(&mut wire, id, number % 8, batch).unwrap();
@@ -277,11 +278,14 @@ async fn a_request_larger_than_the_whole_budget_passes_and_leaves_nothing_behind
     create_topic(&broker, "huge", 2, &[("max.message.bytes", "60000000")]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "huge");
-    let (huge, small) = (batch_of(1, 40_000_000), batch_of(1, 100));
+    let huge = batch_of(1, 40_000_000);
+    let small = batch_of(1, 100);
     for _ in 0..2 {
         thread::scope(|scope| {
             for partition in 0..2 {
-                let (broker, huge, small) = (&broker, huge.clone(), small.clone());
+                let broker = &broker;
+                let huge = huge.clone();
+                let small = small.clone();
                 scope.spawn(move || {
                     let mut wire = Wire::connect(broker);
                     for _ in 0..20 {
@@ -394,7 +398,8 @@ async fn without_room_for_another_session_a_client_does_without() {
         );
         response.session_id
     };
-    let (first, second) = (session(), session());
+    let first = session();
+    let second = session();
     assert!(0 < first && 0 < second && first != second);
     assert_eq!(session(), 0);
 }

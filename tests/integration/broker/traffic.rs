@@ -40,7 +40,8 @@ fn assert_series(broker: &Broker, name: &str, expected: &[(&str, u64)]) {
 /// Creates a topic with two partitions, and writes to the first one. Returns the bytes.
 async fn fill(broker: &Broker, wire: &mut Wire, topic: &str, records: usize) -> u64 {
     create_topic(broker, topic, 2, &[]).await;
-    let (id, batch) = (topic_id(wire, topic), batch_of(records, 100));
+    let id = topic_id(wire, topic);
+    let batch = batch_of(records, 100);
     produce(wire, id, 0, batch.clone()).unwrap();
     batch.len() as u64
 }
@@ -53,7 +54,8 @@ async fn a_deleted_topic_loses_its_series_and_stays_in_the_total() {
     let id = topic_id(&mut wire, "t");
     fetch(&mut wire, id, 0, 0);
     fetch(&mut Wire::connect(&broker), id, 0, 0);
-    let (client, read) = ("user=ANONYMOUS,client_id=wire", 2 * bytes);
+    let client = "user=ANONYMOUS,client_id=wire";
+    let read = 2 * bytes;
     assert_series(&broker, BYTES_IN, &[("", bytes), ("topic=t", bytes)]);
     assert_series(&broker, BYTES_OUT, &[("", read), ("topic=t", read)]);
     assert_series(&broker, PRODUCED, &[(client, bytes)]);

@@ -36,12 +36,11 @@ fn wait_for_objects(bucket: &Bucket, at_most: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_records_stay_deleted_also_if_the_store_was_down_and_the_broker_crashes() {
-    let (bucket, folder) = (Bucket::new(), tempfile::tempdir().unwrap());
+    let bucket = Bucket::new();
+    let folder = tempfile::tempdir().unwrap();
     let mut broker = start(&bucket).await;
-    let (before, file) = (
-        bucket.objects(".segment").len(),
-        folder.path().join("offsets.json"),
-    );
+    let before = bucket.objects(".segment").len();
+    let file = folder.path().join("offsets.json");
     let wanted = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":15}]}"#;
     std::fs::write(&file, wanted).unwrap();
     bucket.fail();
@@ -65,7 +64,8 @@ async fn retention_by_size_counts_a_record_in_both_tiers_once() {
     let broker = bucket.setup().start();
     create_topic(&broker, "t", 1, TIERED).await;
     let mut wire = Wire::connect(&broker);
-    let (id, bytes) = (topic_id(&mut wire, "t"), batch_of(1, 1000).len());
+    let id = topic_id(&mut wire, "t");
+    let bytes = batch_of(1, 1000).len();
     for end in 1..=4 {
         produce(&mut wire, id, 0, batch_of(1, 1000)).unwrap();
         wait_until_tiered(&broker, "t", end);

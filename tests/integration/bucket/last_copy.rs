@@ -29,7 +29,8 @@ async fn start(bucket: &Bucket, fold_ms: &str) -> (Broker, Vec<String>) {
     client.init_transactions(PATIENCE).unwrap();
     let mut committed = Vec::new();
     for number in 0..8 {
-        let (value, timestamp) = (format!("value-{number}"), now_ms() + number / 2 * 120_000);
+        let value = format!("value-{number}");
+        let timestamp = now_ms() + number / 2 * 120_000;
         let record = FutureRecord::to("t")
             .key(&value)
             .payload(&value)

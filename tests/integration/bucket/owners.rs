@@ -134,7 +134,8 @@ async fn a_copy_of_the_data_folder_is_fenced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_url_loses_nothing_until_a_person_abandons_the_claim() {
-    let (bucket, other) = (Bucket::new(), Bucket::new());
+    let bucket = Bucket::new();
+    let other = Bucket::new();
     let mut broker = original(&bucket).await;
     broker.kill();
     broker.set("tier.url", &other.url());

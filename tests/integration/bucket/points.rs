@@ -84,7 +84,8 @@ async fn a_pause_outlasts_a_restart_and_the_retention_changes_without_one() {
 async fn a_cluster_returns_to_a_time_and_the_later_points_stay() {
     let bucket = Bucket::new();
     let broker = original(&bucket).await;
-    let (id, early) = (cluster_id(&broker), now());
+    let id = cluster_id(&broker);
+    let early = now();
     append(&broker, "t", 10..15);
     wait_for_backup(&broker);
     let late = now();
@@ -171,12 +172,11 @@ async fn no_retention_deletes_restored_records_until_the_hold_ends() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_twin_writes_nothing_into_a_gap_between_restore_points() {
-    let (bucket, folder) = (Bucket::new(), tempfile::tempdir().unwrap());
+    let bucket = Bucket::new();
+    let folder = tempfile::tempdir().unwrap();
     let mut broker = original(&bucket).await;
-    let (copy, points) = (
-        folder.path().join("data"),
-        bucket.path().join("checkpoints"),
-    );
+    let copy = folder.path().join("data");
+    let points = bucket.path().join("checkpoints");
     assert!(broker.stop().success());
     let copied = Command::new("cp")
         .arg("-a")

@@ -61,7 +61,8 @@ async fn a_search_by_time_finds_the_first_record_in_either_tier() {
     let bucket = Bucket::new();
     let broker = bucket.setup().start();
     create_topic(&broker, "t", 1, TIERED).await;
-    let (mut wire, old) = (Wire::connect(&broker), now_ms() - 100_000);
+    let mut wire = Wire::connect(&broker);
+    let old = now_ms() - 100_000;
     let id = topic_id(&mut wire, "t");
     for (end, time) in [(2, 10), (4, 50), (6, 30)] {
         produce(&mut wire, id, 0, batch_at(old + time, 2, 10)).unwrap();

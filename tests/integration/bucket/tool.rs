@@ -101,9 +101,11 @@ async fn the_list_is_short_and_names_the_id_with_which_a_restore_works() {
     });
     let first = cluster_id(&broker);
     drop(broker);
-    let (all, before) = (checkpoints(&bucket), bucket.objects(""));
+    let all = checkpoints(&bucket);
+    let before = bucket.objects("");
     let list = backup(&bucket, "list", 0);
-    let (shown, newest) = (rows(&list), number(all.last().unwrap()).to_string());
+    let shown = rows(&list);
+    let newest = number(all.last().unwrap()).to_string();
     assert_eq!(shown.len(), 10, "{list}");
     assert_eq!(shown[0][..3], [newest.as_str(), "1", &first]);
     assert_eq!(shown[0][5..], ["2", "3", "complete"]);
@@ -115,7 +117,8 @@ async fn the_list_is_short_and_names_the_id_with_which_a_restore_works() {
     let (key, id) = list.lines().last().unwrap().split_once('=').unwrap();
     let restored = bucket.setup().set(key, id).start();
     wait_for_backup(&restored);
-    let (second, list) = (cluster_id(&restored), backup(&bucket, "list", 0));
+    let second = cluster_id(&restored);
+    let list = backup(&bucket, "list", 0);
     let owners = list.lines().skip(1).take(2);
     let owners: Vec<_> = owners
         .flat_map(|it| it.split_whitespace().take(2))
@@ -163,7 +166,8 @@ fn verify_during(mut command: Command, brake: &Path, sweep: impl FnOnce()) -> (b
     rustix::fs::mkfifoat(CWD, brake, Mode::RWXU).unwrap();
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
-    let (mut out, mut text) = (BufReader::new(child.stdout.take().unwrap()), String::new());
+    let mut out = BufReader::new(child.stdout.take().unwrap());
+    let mut text = String::new();
     out.read_line(&mut text).unwrap();
     has(&text, "Checking checkpoint");
     sweep();
@@ -178,7 +182,8 @@ fn verify_during(mut command: Command, brake: &Path, sweep: impl FnOnce()) -> (b
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sweep_during_the_check_is_no_damage() {
-    let (bucket, aside) = (Bucket::new(), TempDir::new().unwrap());
+    let bucket = Bucket::new();
+    let aside = TempDir::new().unwrap();
     let broker = filled(&bucket).await;
     let old = checkpoints(&bucket).pop().unwrap();
     delete_topic(&broker, "t").await;
@@ -249,7 +254,8 @@ async fn strange_checkpoints_are_named_and_their_text_stays_text() {
 
 #[test]
 fn a_brokers_file_works_as_people_save_it() {
-    let (bucket, folder) = (Bucket::new(), TempDir::new().unwrap());
+    let bucket = Bucket::new();
+    let folder = TempDir::new().unwrap();
     let _broker = bucket.setup().set("tier.backup.enable", "false").start();
     wait::until("a checkpoint", || checkpoints(&bucket).pop());
     let text = "\u{feff}tier.url = ${env:PLACE} \r\nssl.key.password=${env:ELSEWHERE}\r\n\

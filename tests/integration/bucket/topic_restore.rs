@@ -287,7 +287,8 @@ async fn a_restore_needs_alter_on_the_cluster_and_a_bucket() {
         &broker,
         &format!("acls --add --allow-principal User:ANONYMOUS {rights}"),
     );
-    let (admin, source) = (admin(&broker), RestoreSource::default());
+    let admin = admin(&broker);
+    let source = RestoreSource::default();
     for error in [
         admin
             .restore_topic(&source, "t", &BTreeMap::new())
@@ -303,10 +304,8 @@ async fn a_restore_needs_alter_on_the_cluster_and_a_bucket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
-    let (bucket, class) = (
-        Bucket::new(),
-        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    );
+    let bucket = Bucket::new();
+    let class = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let mut broker = bucket.setup().start();
     for topic in ["open", "secret"] {
         tool(
@@ -332,7 +331,8 @@ async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
     ] {
         tool(&broker, &format!("acls --add --{rule}"));
     }
-    let (admin, no_configs) = (admin(&broker), BTreeMap::new());
+    let admin = admin(&broker);
+    let no_configs = BTreeMap::new();
     let source = |name: &str| RestoreSource {
         name: name.to_owned(),
         ..Default::default()

@@ -328,7 +328,8 @@ async fn a_deletion_that_a_cluster_restore_has_undone_adds_no_records() {
     let broker = bucket.setup().start();
     create_topic(&broker, "t", 1, &[]).await;
     append(&broker, "t", 0..3);
-    let (good, id) = (restore_point(&broker), super::cluster_id(&broker));
+    let good = restore_point(&broker);
+    let id = super::cluster_id(&broker);
     bucket.fail();
     append(&broker, "t", 100..120);
     delete_topic(&broker, "t").await;

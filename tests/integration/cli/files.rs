@@ -18,7 +18,8 @@ fn saved(folder: &TempDir, name: &str, text: &str) -> String {
 
 #[test]
 fn one_client_file_and_files_from_windows_work_with_the_tools() {
-    let (broker, folder) = (Broker::start(), TempDir::new().unwrap());
+    let broker = Broker::start();
+    let folder = TempDir::new().unwrap();
     let shared = "acks=all\nclient.dns.lookup=use_all_dns_ips\nenable.auto.commit=true\n\
                   key.deserializer=org.apache.kafka.common.serialization.StringDeserializer\n";
     let client = saved(&folder, "client.properties", shared);
@@ -48,7 +49,8 @@ fn one_client_file_and_files_from_windows_work_with_the_tools() {
 
 #[test]
 fn an_error_in_a_file_names_the_value() {
-    let (broker, folder) = (Broker::start(), TempDir::new().unwrap());
+    let broker = Broker::start();
+    let folder = TempDir::new().unwrap();
     let run = |arguments: &str| said_by(&broker.bootstrap(), arguments, "");
     assert_eq!(run("topics --create --topic t --partitions 1").0, 0);
     let reset = "consumer-groups --reset-offsets --group g --dry-run --from-file";

@@ -36,7 +36,8 @@ impl Desk {
     /// open by a broker that it leaves behind.
     fn run(&self, script: &Path, arguments: &[&str]) -> (i32, String, String) {
         let path = |name: &str| self.directory.path().join(name);
-        let (out, error) = (path("out"), path("error"));
+        let out = path("out");
+        let error = path("error");
         let status = self
             .command(script)
             .args(arguments)

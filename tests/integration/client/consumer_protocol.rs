@@ -35,7 +35,8 @@ async fn refusal(member: &mut Consumer) -> Option<ErrorCode> {
 async fn members_of_both_protocols_read_each_record_once() {
     let broker = broker_with_quick_heartbeats();
     create_topic(&broker, "t", 6, &[]).await;
-    let (mut members, mut records) = (Vec::new(), Vec::new());
+    let mut members = Vec::new();
+    let mut records = Vec::new();
     for step in 0..5 {
         match step {
             0 => members.push(reader(&broker, "t", &[])),
@@ -65,7 +66,8 @@ async fn members_of_both_protocols_read_each_record_once() {
 async fn a_static_member_gets_its_partition_back_and_the_other_member_notices_nothing() {
     let broker = broker_with_quick_heartbeats();
     create_topic(&broker, "t", 2, &[]).await;
-    let (mut members, diary) = (vec![member(&broker, &[])], Diary::default());
+    let mut members = vec![member(&broker, &[])];
+    let diary = Diary::default();
     let shared = |members: &[Consumer], _: &[_]| is_shared(members, "t", 2);
     poll_until("one has all", &mut members, shared).await;
     members[0].set_rebalance_listener(Box::new(diary.clone()));

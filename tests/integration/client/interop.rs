@@ -82,7 +82,8 @@ async fn records_survive_kills_of_the_broker_once_each_and_in_order() {
     ));
     let enough = Arc::new(AtomicBool::new(false));
     let sending = tokio::spawn({
-        let (producer, enough) = (Arc::clone(&producer), Arc::clone(&enough));
+        let producer = Arc::clone(&producer);
+        let enough = Arc::clone(&enough);
         async move {
             let mut deliveries = Vec::new();
             while !enough.load(Ordering::Relaxed) {

@@ -33,7 +33,8 @@ async fn queue(count: usize) -> Broker {
 
 /// Resets only partition 0.
 async fn start_at_zero(broker: &Broker) {
-    let (admin, start) = (Admin::new(cluster(broker)), [(jobs(), 0)].into());
+    let admin = Admin::new(cluster(broker));
+    let start = [(jobs(), 0)].into();
     let results = admin.alter_share_group_offsets("workers", &start).await;
     results.unwrap()[&jobs()].as_ref().unwrap();
 }
@@ -139,7 +140,8 @@ async fn a_partition_that_a_reset_does_not_name_starts_by_the_config_of_the_grou
     send_all(&producer(&broker, &[]), "jobs", Some(1), &values("old", 3)).await;
     start_at_zero(&broker).await;
     let mut worker = worker(&broker, AcknowledgementMode::Explicit);
-    let (admin, began) = (Admin::new(cluster(&broker)), Instant::now());
+    let admin = Admin::new(cluster(&broker));
+    let began = Instant::now();
     let mut start = None;
     while start.is_none() && began.elapsed() < PATIENCE {
         worker.poll(Duration::from_millis(50)).await.unwrap();

@@ -295,7 +295,8 @@ async fn repair_from_a_follower(is_away: bool) {
     send_all(&cluster.producer(), "t", Some(0), &values("t", 20)).await;
     wait_until_tiered(cluster.broker(1), "t", 20);
 
-    let (lost, mut all) = (bucket.objects(".segment"), texts("t", 20));
+    let lost = bucket.objects(".segment");
+    let mut all = texts("t", 20);
     if is_away {
         cluster.broker_mut(3).kill();
         send_all(&cluster.producer(), "t", Some(0), &values("new", 5)).await;

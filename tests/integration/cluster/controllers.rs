@@ -376,7 +376,8 @@ fn tools_and_nodes_log_in_to_a_controller_over_tls() {
 
     let broker = site.start(2, "broker", &[]);
     assert!(said(&broker, "acls --list", "").1.contains("User:a"));
-    let (controller, server) = (site.address(0), broker.bootstrap());
+    let controller = site.address(0);
+    let server = broker.bootstrap();
     for (arguments, expected) in [
         (format!("-C {controller} {guest}"), "authoriz"),
         (
@@ -423,7 +424,8 @@ async fn a_controller_writes_the_backup_and_restores_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_controller_that_restarts_with_a_slow_clock_does_not_make_the_backup_younger() {
-    let (bucket, mut site) = (Bucket::new(), Site::new(0, &[]));
+    let bucket = Bucket::new();
+    let mut site = Site::new(0, &[]);
     site.set("tier.url", &bucket.url());
     site.keys
         .extend(QUICK.iter().map(|&(key, value)| (key, value.to_owned())));

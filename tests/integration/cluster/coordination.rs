@@ -162,7 +162,8 @@ async fn topics_are_created_through_every_broker_while_the_controller_is_killed(
         let created = AtomicUsize::new(0);
         thread::scope(|scope| {
             for node in NODES.into_iter().filter(|node| *node != controller) {
-                let (broker, created) = (cluster.broker(node), &created);
+                let broker = cluster.broker(node);
+                let created = &created;
                 scope.spawn(move || {
                     for number in 0..TOPICS {
                         create_through(broker, &format!("round-{round}-{node}-{number}"));

@@ -28,7 +28,8 @@ async fn roll(cluster: &mut Cluster, load: &Load, change: impl Fn(&mut Broker, u
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_rolls_move_a_cluster_to_tls_while_a_client_writes() {
-    let (mut cluster, authority) = (Cluster::start(), Authority::new());
+    let mut cluster = Cluster::start();
+    let authority = Authority::new();
     let keystore = authority.issue("broker");
     cluster.create_topic("kept").await;
     let load = Load::start(cluster.producer(), "kept");

@@ -192,10 +192,8 @@ impl Sweep {
 
     /// Gives each partition three segments. Each has an aborted transaction or a tombstone.
     async fn fill(&mut self) {
-        let (transactions, plain) = (
-            transactional(&self.cluster, "sweep"),
-            self.cluster.producer(),
-        );
+        let transactions = transactional(&self.cluster, "sweep");
+        let plain = self.cluster.producer();
         let begin = now_ms() - 600_000;
         for step in 0..9 {
             let timestamp = now_ms() + step / 3 * 120_000;
@@ -206,7 +204,8 @@ impl Sweep {
                 1 => transactions.abort_transaction(wait::PATIENCE).unwrap(),
                 _ => transactions.commit_transaction(wait::PATIENCE).unwrap(),
             }
-            let (timestamp, value) = (begin + step / 3 * 120_000, (step != 1).then_some("value"));
+            let timestamp = begin + step / 3 * 120_000;
+            let value = (step != 1).then_some("value");
             self.send(&plain, "compact", timestamp, &step.to_string(), value)
                 .await;
             self.remember();
@@ -330,7 +329,8 @@ impl Sweep {
     /// `None` while the replica refuses, or has an open transaction.
     fn read(&self, node: i32, case: &Case) -> Option<Served> {
         let mut wire = Wire::connect(self.cluster.broker(node));
-        let (mut served, mut next) = (Served::default(), 0);
+        let mut served = Served::default();
+        let mut next = 0;
         loop {
             let mut request =
                 fetch::request(case.topic_id, vec![fetch::asked(case.partition, next)]);
@@ -523,7 +523,8 @@ async fn a_broker_with_a_damaged_identity_serves_everything_or_names_the_file() 
         for damage in DAMAGES {
             let moment = format!("{damage:?} in {}", path.display());
             sweep.cluster.broker_mut(1).stop();
-            let (content, said) = (fs::read(&path), sweep.cluster.broker(1).printed().len());
+            let content = fs::read(&path);
+            let said = sweep.cluster.broker(1).printed().len();
             sweep.damage(&path, damage);
             if !sweep.starts() {
                 let message = sweep.cluster.broker(1).printed().split_off(said);

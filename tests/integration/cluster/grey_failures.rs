@@ -40,7 +40,9 @@ impl Proxied {
     async fn start() -> Self {
         let mut plan = Plan::new();
         let mut ports = Vec::new();
-        let (mut peers, mut controllers, mut brokers) = (Vec::new(), Vec::new(), Vec::new());
+        let mut peers = Vec::new();
+        let mut controllers = Vec::new();
+        let mut brokers = Vec::new();
         for (_, port, _) in &mut plan.voters {
             let proxy = Proxy::to(*port).await;
             ports.push(std::mem::replace(port, proxy.port));

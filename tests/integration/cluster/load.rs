@@ -19,7 +19,8 @@ async fn create_hot(cluster: &Cluster, assignment: &str) {
         cluster,
         &format!("{create} --replica-assignment {assignment}"),
     );
-    let (producer, records) = (cluster.producer(), vec![(None, "x".repeat(10_000)); 100]);
+    let producer = cluster.producer();
+    let records = vec![(None, "x".repeat(10_000)); 100];
     for (index, _) in (0..).zip(assignment.split(',')) {
         send_all(&producer, "hot", Some(index), &records).await;
     }

@@ -24,7 +24,8 @@ async fn a_leader_whose_writes_hang_says_so_and_stays_alive() {
         (1, "console.listener", "127.0.0.1:0"),
     ]);
     create(&cluster, "pair", &[1, 2]).await;
-    let (id, leader) = (cluster.topic("pair").await.id, cluster.broker(1));
+    let id = cluster.topic("pair").await.id;
+    let leader = cluster.broker(1);
     let mut wire = Wire::connect(leader);
     wait::until("a commit", || {
         produce(&mut wire, id, 0, batch_of(1, 10)).ok()
@@ -58,7 +59,8 @@ async fn each_broker_changes_its_own_loggers_even_without_a_controller() {
     let mut cluster = Cluster::start();
     cluster.create_topic("t").await;
     for node in NODES {
-        let (broker, name) = (cluster.broker(node), node.to_string());
+        let broker = cluster.broker(node);
+        let name = node.to_string();
         assert_eq!(value(broker, LOGGERS, &name, LOGGER).0, "INFO");
         let mixed = vec![
             changes(LOGGERS, &name, &[(LOGGER, SET, Some("WARN"))]),

@@ -120,10 +120,8 @@ async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_b
         let batch = batch.record(now_ms(), None, None).build().to_bytes();
         produce(wire, topic, 0, batch).map_err(|refused| refused.error_code)
     };
-    let (wire, moved) = (
-        &mut Wire::connect(cluster.broker(leader)),
-        Err(ErrorCode::NotLeaderOrFollower),
-    );
+    let wire = &mut Wire::connect(cluster.broker(leader));
+    let moved = Err(ErrorCode::NotLeaderOrFollower);
     let wait_for_role = |leads: bool| {
         let mut other = Wire::connect(cluster.broker(leader));
         wait::until("the broker knows its role", || {

@@ -76,7 +76,8 @@ fn page(cluster: &Cluster, path: &str) -> String {
 
 /// Each tool with its exit code and its two outputs. They run at once, because some wait long.
 fn run_tools(cluster: &Cluster) -> Vec<(&'static str, (i32, String, String))> {
-    let (folder, broker) = (tempfile::TempDir::new().unwrap(), cluster.broker(1));
+    let folder = tempfile::TempDir::new().unwrap();
+    let broker = cluster.broker(1);
     let config = folder.path().join("client.properties");
     let limits = "default.api.timeout.ms=4000\nrequest.timeout.ms=2000\n";
     std::fs::write(&config, limits).unwrap();

@@ -81,10 +81,8 @@ async fn a_burst_of_many_times_the_budget_is_replicated_and_acknowledged() {
     let cluster = Cluster::start_with(&NODES.map(|it| (it, "queued.max.request.bytes", "200000")));
     cluster.create_topic("burst").await;
     let leader = cluster.broker(cluster.leader("burst").await);
-    let (id, batch) = (
-        topic_id(&mut Wire::connect(leader), "burst"),
-        batch_of(1, 100_000),
-    );
+    let id = topic_id(&mut Wire::connect(leader), "burst");
+    let batch = batch_of(1, 100_000);
     let together = Barrier::new(PRODUCERS);
     let send = || {
         let mut wire = Wire::connect(leader);
@@ -104,7 +102,8 @@ async fn a_follower_gets_in_when_clients_have_taken_all_connections_of_a_shared_
     let mut cluster = Cluster::start_with(&NODES.map(|it| (it, "max.connections", "40")));
     cluster.create_topic("full").await;
     let leader = cluster.leader("full").await;
-    let (follower, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let follower = leader % 3 + 1;
+    let other = (leader + 1) % 3 + 1;
     cluster.broker_mut(follower).stop();
     let served = || {
         let mut wire = Wire::connect(cluster.broker(leader));

@@ -93,7 +93,8 @@ async fn pose_as_broker(cluster: &Cluster, port: u16, client: ClientConfig) -> (
 
 #[tokio::test(flavor = "multi_thread")]
 async fn brokers_work_together_over_mutual_tls_and_nobody_else_is_a_broker() {
-    let (of_brokers, of_controllers) = (Authority::new(), Authority::new());
+    let of_brokers = Authority::new();
+    let of_controllers = Authority::new();
     let mut cluster = start(&of_brokers, &of_controllers);
     let servers = cluster.bootstrap();
     let admin = client(&servers, &of_brokers, "admin");
@@ -101,7 +102,8 @@ async fn brokers_work_together_over_mutual_tls_and_nobody_else_is_a_broker() {
     let denied = create_topic(&client(&servers, &of_brokers, "alice"), "other").await;
     assert_eq!(denied, Some(ErrorCode::TopicAuthorizationFailed));
 
-    let (port, (_, controller_port, _)) = (cluster.broker(1).port(), cluster.plan.voters[0]);
+    let port = cluster.broker(1).port();
+    let (_, controller_port, _) = cluster.plan.voters[0];
     let refused = (ErrorCode::ClusterAuthorizationFailed, false);
     for (port, authority, user, expected) in [
         (port, &of_brokers, "alice", refused),
@@ -150,7 +152,8 @@ async fn brokers_work_together_over_mutual_tls_and_nobody_else_is_a_broker() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_state_of_a_share_group_travels_with_the_keys_of_the_listener_for_brokers() {
-    let (of_brokers, of_controllers) = (Authority::new(), Authority::new());
+    let of_brokers = Authority::new();
+    let of_controllers = Authority::new();
     let cluster = start(&of_brokers, &of_controllers);
     let config = client(&cluster.bootstrap(), &of_brokers, "admin");
     assert_eq!(create_topic(&config, "jobs").await, None);

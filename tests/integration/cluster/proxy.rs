@@ -75,7 +75,8 @@ impl Proxy {
         caller.set_nodelay(true)?;
         callee.set_nodelay(true)?;
         let number = self.accepted.fetch_add(1, Relaxed);
-        let (caller, callee) = (caller.split(), callee.split());
+        let caller = caller.split();
+        let callee = callee.split();
         tokio::select! {
             ended = self.copy(number, caller.0, callee.1) => ended,
             ended = self.copy(number, callee.0, caller.1) => ended,
@@ -88,7 +89,8 @@ impl Proxy {
         mut from: ReadHalf<'_>,
         mut to: WriteHalf<'_>,
     ) -> io::Result<()> {
-        let (mut buffer, mut total) = (vec![0; 16 << 10], 0);
+        let mut buffer = vec![0; 16 << 10];
+        let mut total = 0;
         loop {
             let len = from.read(&mut buffer).await?;
             while self.is_blocked.load(Relaxed) || number < self.dropped_below.load(Relaxed) {

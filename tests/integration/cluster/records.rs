@@ -43,8 +43,10 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn start(producer: Closable<FutureProducer>, topic: &'static str) -> Self {
-        let (acknowledged, enough) = (Arc::<AtomicUsize>::default(), Arc::<AtomicBool>::default());
-        let (count, end) = (Arc::clone(&acknowledged), Arc::clone(&enough));
+        let acknowledged = Arc::<AtomicUsize>::default();
+        let enough = Arc::<AtomicBool>::default();
+        let count = Arc::clone(&acknowledged);
+        let end = Arc::clone(&enough);
         let sending = tokio::spawn(async move {
             let mut longest = Duration::ZERO;
             while !end.load(Ordering::Relaxed) {

@@ -26,10 +26,8 @@ fn move_voters(cluster: &mut Cluster, nodes: &[i32]) {
         cluster.plan.voters[place(node)].1 = port::unused();
     }
     for &node in nodes {
-        let (folder, port) = (
-            cluster.broker(node).log_dir(),
-            cluster.plan.voters[place(node)].1,
-        );
+        let folder = cluster.broker(node).log_dir();
+        let port = cluster.plan.voters[place(node)].1;
         let setup = cluster.plan.setup(node).controller_port(port);
         cluster.brokers[place(node)] = setup.launch_on(|to| copy(&folder, to));
     }

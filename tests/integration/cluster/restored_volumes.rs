@@ -28,8 +28,10 @@ fn copy(from: &Path, to: &Path) {
 /// complete log.
 async fn restore_last_leader(cluster: &mut Cluster) -> Vec<u8> {
     create(cluster, "t", &NODES).await;
-    let (producer, snapshot) = (cluster.producer(), TempDir::new().unwrap());
-    let (folder, copied) = (cluster.broker(1).log_dir(), snapshot.path().join("data"));
+    let producer = cluster.producer();
+    let snapshot = TempDir::new().unwrap();
+    let folder = cluster.broker(1).log_dir();
+    let copied = snapshot.path().join("data");
     send_all(&producer, "t", None, &values("old", 10)).await;
     cluster.broker(1).signal(Signal::STOP);
     copy(&folder, &copied);

@@ -25,7 +25,8 @@ async fn a_voter_rejoins_after_another_one_has_answered_at_its_address() {
             .into_iter()
             .find(|it| 0.0 < metric(cluster.broker(*it), active))
     });
-    let (absent, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let absent = leader % 3 + 1;
+    let other = (leader + 1) % 3 + 1;
     let [from, to] =
         [absent, other].map(|it| (Ipv4Addr::LOCALHOST, cluster.plan.voters[place(it)].1));
     cluster.broker_mut(absent).stop();

@@ -31,7 +31,8 @@ async fn restore_until(
         name: "t".to_owned(),
         ..Default::default()
     };
-    let (admin, configs) = (cluster.admin(), BTreeMap::new());
+    let admin = cluster.admin();
+    let configs = BTreeMap::new();
     let wanted = async {
         loop {
             let restore = admin.restore_topic(&source, "t", &configs).await.unwrap();
@@ -117,7 +118,8 @@ async fn a_transaction_comes_back_in_all_partitions_or_in_none() {
             .as_i64()
             .unwrap()
     };
-    let (first, began) = (checkpoint(), Instant::now());
+    let first = checkpoint();
+    let began = Instant::now();
     while checkpoint() < first + 3 {
         assert!(began.elapsed() < PATIENCE);
         commit().await;

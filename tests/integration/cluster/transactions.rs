@@ -162,7 +162,8 @@ fn commit(copier: &FutureProducer, consumer: &BaseConsumer, next: i64) -> bool {
         .unwrap();
     wait::until("the position is sent", || {
         let group = consumer.group_metadata().unwrap();
-        let (sender, position) = (copier.clone(), position.clone());
+        let sender = copier.clone();
+        let position = position.clone();
         let send = move || sender.send_offsets_to_transaction(&position, &group, PATIENCE / 4);
         match wait::at_most(PATIENCE / 2, send) {
             None => Some(false),

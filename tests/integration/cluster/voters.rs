@@ -19,7 +19,8 @@ pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, Strin
     tool.args(["metadata-quorum", "--bootstrap-server", &asked.bootstrap()]);
     let output = tool.args(arguments).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    let (said, problem) = (text(output.stdout), text(output.stderr));
+    let said = text(output.stdout);
+    let problem = text(output.stderr);
     (output.status.success(), said, problem)
 }
 

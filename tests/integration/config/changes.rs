@@ -426,10 +426,8 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
             ((resource, key), (kind, change == "running"))
         })
         .collect();
-    let (topic, of_broker) = (
-        describe(&broker, TOPIC, "t"),
-        describe(&broker, BROKER, "1"),
-    );
+    let topic = describe(&broker, TOPIC, "t");
+    let of_broker = describe(&broker, BROKER, "1");
     let ours = topic.iter().map(|found| ("topic", found));
     let ours = ours.chain(of_broker.iter().map(|found| ("broker", found)));
     let mut unseen: BTreeSet<_> = kafkas.keys().collect();

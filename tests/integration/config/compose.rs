@@ -87,7 +87,8 @@ fn containers(file: &str, ports: &mut Ports) -> Vec<Container> {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let services = document["services"].as_mapping().unwrap().iter();
     let containers = services.map(|(name, service)| {
-        let (name, folder) = (text(name), TempDir::new().unwrap());
+        let name = text(name);
+        let folder = TempDir::new().unwrap();
         let written = service["environment"].as_mapping().unwrap().iter();
         let mut variables: Vec<_> = written
             .map(|(key, value)| (text(key), ports.moved(&name, &text(value))))

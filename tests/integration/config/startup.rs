@@ -22,7 +22,8 @@ fn refused(command: &mut Command) -> Vec<String> {
         stderr,
     } = broker::run(command);
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    let (stdout, stderr) = (text(stdout), text(stderr));
+    let stdout = text(stdout);
+    let stderr = text(stderr);
     assert_eq!(status.code(), Some(1), "{stdout}{stderr}");
     assert!(stdout.is_empty(), "{stdout}");
     assert!(!stderr.contains("panicked"), "{stderr}");

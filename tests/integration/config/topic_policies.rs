@@ -25,10 +25,8 @@ pub(super) fn expect(broker: &Broker, command: &str, options: &str, refusal: &st
 
 #[test]
 fn the_tools_name_the_rule_that_refuses_a_change() {
-    let (partitions, retention) = (
-        "topic.policy.partitions.max=2",
-        "topic.policy.retention.ms.max=9000",
-    );
+    let partitions = "topic.policy.partitions.max=2";
+    let retention = "topic.policy.retention.ms.max=9000";
     let one = "configs --alter --entity-type brokers --entity-name 1";
     let broker = Broker::start_with(&[("num.partitions", "3")]);
     expect(

@@ -125,7 +125,8 @@ fn an_older_metadata_version_takes_only_the_defaults_and_the_file() {
 
 #[test]
 fn both_keys_are_restored_without_racks_and_leave_the_topic_editable() {
-    let (bucket, mut plan) = (Bucket::new(), Plan::new());
+    let bucket = Bucket::new();
+    let mut plan = Plan::new();
     // Neither the claim nor a restore may mind a leftover of the relay.
     let relay = bucket.path().join("relay");
     fs::create_dir_all(&relay).unwrap();

@@ -64,7 +64,8 @@ async fn the_pages_show_where_the_records_are() {
     visitor.get("/topic?topic=plain").hides("Local start");
 
     let tier = tier_when(&broker, "sizes", |it| it["tiered_bytes"] != 0);
-    let (local, only_there) = (&tier["local_bytes"], &tier["tiered_bytes"]);
+    let local = &tier["local_bytes"];
+    let only_there = &tier["tiered_bytes"];
     let facts =
         format!("On local disks {local} B Remote only {only_there} B Waiting for upload 0 B");
     let page = wait_for_text(&mut visitor, "/bucket", &facts);
@@ -196,7 +197,8 @@ fn a_deleted_topic_is_offered_and_restored_with_the_rights_of_the_person() {
     wait_for_backup(&broker);
     tool(&broker, "topics --delete --topic orders|secret-topic");
     let [mut admin, mut alice] = ["admin", "alice"].map(|user| Visitor::logged_in(&broker, user));
-    let (list, form) = ("/topics/deleted", "/topics/restore");
+    let list = "/topics/deleted";
+    let form = "/topics/restore";
     admin.get("/topics").shows(list);
     wait_for_text(&mut admin, list, "2 deleted topics");
     admin.get(list).shows("/topics/restore?id=");

@@ -118,7 +118,8 @@ fn a_redrive_sends_the_letters_of_its_preview_once() {
     );
     tool(&broker, "topics --create --topic jobs");
     write_letters(&broker, &[("jobs", 0, Some("seen")), ("jobs", 1, None)]);
-    let (path, fields) = ("/topic/redrive", "topic=dlq.jobs&source=jobs");
+    let path = "/topic/redrive";
+    let fields = "topic=dlq.jobs&source=jobs";
     let mut visitor = Visitor::new(&broker);
     visitor.get("/topic?topic=dlq.jobs").shows(path);
     visitor.get("/topic?topic=jobs").hides(path);

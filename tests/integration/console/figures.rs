@@ -108,7 +108,8 @@ fn a_broker_shows_each_config_of_the_tool_and_no_secret() {
     let broker = protected().start();
     let mut admin = Visitor::logged_in(&broker, "admin");
     let listed = tool(&broker, "configs --describe --all --broker 1");
-    let (total, mut shown) = (listed.matches(" sensitive=").count(), 0);
+    let total = listed.matches(" sensitive=").count();
+    let mut shown = 0;
     for number in 1..=total.div_ceil(100) {
         let page = admin
             .get(&format!("/brokers/configs?broker=1&page={number}"))
@@ -138,10 +139,8 @@ async fn only_an_open_transaction_is_pending() {
         .set("transaction.state.log.num.partitions", "1")
         .start();
     tool(&broker, "topics --create --topic t");
-    let (mut slow, mut quick) = (
-        producer(&broker, "slow").await,
-        producer(&broker, "quick").await,
-    );
+    let mut slow = producer(&broker, "slow").await;
+    let mut quick = producer(&broker, "quick").await;
     let mut first = slow.begin().await.unwrap();
     first
         .send(ProducerRecord::new("t", ""))

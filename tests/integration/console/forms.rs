@@ -11,7 +11,8 @@ async fn an_acl_is_trimmed_or_refused_and_a_padded_one_can_be_deleted() {
         .set("authorizer.class.name", AUTHORIZER)
         .set("super.users", "User:ANONYMOUS")
         .start();
-    let (mut visitor, add) = (Visitor::anonymous(&broker), "/access/acls/add");
+    let mut visitor = Visitor::anonymous(&broker);
+    let add = "/access/acls/add";
     let acl = "permission=deny&operation=read&type=topic&name=pay&principal=User:bob";
     for (fault, message) in [
         ("principal=user:bob", "capital U"),
@@ -45,7 +46,8 @@ async fn an_acl_is_trimmed_or_refused_and_a_padded_one_can_be_deleted() {
     rules[0].principal.push(' ');
     admin.create_acls(&rules).await.unwrap();
     visitor.get("/access").shows("ends with a blank");
-    let (delete, padded) = ("/access/acls/delete", format!("{acl}+"));
+    let delete = "/access/acls/delete";
+    let padded = format!("{acl}+");
     visitor.post(delete, &padded).expect(200).hides("--remove");
     visitor.confirm(delete, &padded).expect(303);
     assert_eq!(tool(&broker, "acls --list"), listed);
@@ -112,7 +114,8 @@ fn a_preview_has_the_warnings_and_the_refusals_of_the_tool() {
         "share-groups --group jobs --reset-offsets --topic orders --to-latest --execute",
     );
     let mut visitor = Visitor::anonymous(&broker);
-    let (create, reset) = ("/topics/create", "/group/reset");
+    let create = "/topics/create";
+    let reset = "/group/reset";
     for (path, fields, status, text) in [
         (create, "topic=new", 200, "3 partitions, with 1 replica"),
         (create, "topic=orders", 409, "exists"),
@@ -167,7 +170,8 @@ fn a_form_names_the_topic_policy_that_refuses_it() {
         .start();
     tool(&broker, "topics --create --topic t --partitions 1");
     let mut visitor = Visitor::anonymous(&broker);
-    let (partitions, retention) = ("policy.partitions.max", "policy.retention.ms.max");
+    let partitions = "policy.partitions.max";
+    let retention = "policy.retention.ms.max";
     let preview = "topic=new&partitions=3";
     visitor
         .post("/topics/create", preview)

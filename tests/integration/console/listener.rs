@@ -77,10 +77,8 @@ fn two_brokers_get_a_console_on_loopback_although_the_default_port_is_taken() {
 
 #[test]
 fn a_configured_port_that_is_taken_stops_the_start() {
-    let (folder, taken) = (
-        TempDir::new().unwrap(),
-        TcpListener::bind("127.0.0.1:0").unwrap(),
-    );
+    let folder = TempDir::new().unwrap();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let setting = format!("console.listener={}", taken.local_addr().unwrap());
     let refusal = refusal(&mut command(&folder, &setting));
     assert!(refusal.contains("console.listener"), "{refusal}");

@@ -103,7 +103,9 @@ impl Case {
 
     /// The query has everything that would make a POST succeed.
     fn get(&self, visitor: &Visitor) -> Response {
-        let (path, fields, token) = (self.route.path, self.fields, &visitor.token);
+        let path = self.route.path;
+        let fields = self.fields;
+        let token = &visitor.token;
         visitor
             .clone()
             .get(&format!("{path}?{fields}&confirmed=yes&csrf={token}"))

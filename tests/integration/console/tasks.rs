@@ -27,7 +27,8 @@ fn a_tombstone_reaches_each_partition_of_its_key_and_a_value_the_newest() {
         ..ProducerRecord::new("t", "old").key(key).partition(at)
     });
     send(&broker, records);
-    let (mut visitor, path) = (Visitor::anonymous(&broker), "/records/produce");
+    let mut visitor = Visitor::anonymous(&broker);
+    let path = "/records/produce";
     for (format, value, expected) in [
         ("text", Some("new"), vec![5]),
         ("tombstone", None, vec![2, 5]),
@@ -58,7 +59,8 @@ async fn a_record_is_sent_again_byte_for_byte() {
         max_request_size: 2 << 20,
         ..ProducerConfig::new(cluster(&broker))
     });
-    let (mut visitor, path) = (Visitor::anonymous(&broker), "/records/resend");
+    let mut visitor = Visitor::anonymous(&broker);
+    let path = "/records/resend";
     // The last record fits into the topic only if it is compressed.
     for sample in [
         None,
@@ -154,7 +156,8 @@ fn a_purge_deletes_only_the_records_of_its_preview() {
         );
     };
     let starts = || tool(&broker, "get-offsets --topic t --time earliest");
-    let (mut visitor, path) = (Visitor::anonymous(&broker), "/topic/purge");
+    let mut visitor = Visitor::anonymous(&broker);
+    let path = "/topic/purge";
     write();
     visitor
         .confirm(path, "topic=t&to=offset&at=2")

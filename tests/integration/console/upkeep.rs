@@ -38,7 +38,8 @@ fn anonymous_use_ends_when_clients_get_a_listener_with_a_login() {
         .start();
     let mut visitor = Visitor::new(&broker);
     visitor.get("/brokers").expect(200);
-    let (own, new) = (broker.port(), port::unused());
+    let own = broker.port();
+    let new = port::unused();
     let listeners = format!("PLAINTEXT://127.0.0.1:{own},SASL_PLAINTEXT://127.0.0.1:{new}");
     tool(
         &broker,

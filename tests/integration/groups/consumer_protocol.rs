@@ -123,7 +123,8 @@ fn classic(broker: &Broker) -> Member {
 }
 
 fn assignment(partitions: &[i32]) -> bytes::Bytes {
-    let (topic, partitions) = ("t".to_owned(), partitions.to_vec());
+    let topic = "t".to_owned();
+    let partitions = partitions.to_vec();
     let assignment = Assignment {
         assigned_partitions: vec![TopicPartitions { topic, partitions }],
         user_data: None,
@@ -169,7 +170,8 @@ async fn a_running_group_converts_and_converts_back_with_a_restart_after_each_st
     let mut new = Consumer::new("new");
     new.wait_for(&mut wire, &[]);
 
-    (wire, old.wire) = (restart(&mut broker), Wire::connect(&broker));
+    wire = restart(&mut broker);
+    old.wire = Wire::connect(&broker);
     assert_eq!(document(&broker, "g")["kind"], "consumer");
     old.wait_for_rebalance();
     assert_eq!(old.join().leader, "");
@@ -178,7 +180,8 @@ async fn a_running_group_converts_and_converts_back_with_a_restart_after_each_st
     new.leave(&mut wire);
     assert_eq!(document(&broker, "g")["kind"], "classic");
 
-    (wire, old.wire) = (restart(&mut broker), Wire::connect(&broker));
+    wire = restart(&mut broker);
+    old.wire = Wire::connect(&broker);
     assert_eq!(old.heartbeat(), ErrorCode::RebalanceInProgress);
     assert_eq!(old.join().leader, id);
     assert_eq!(old.leave(), ErrorCode::None);

@@ -156,10 +156,8 @@ async fn the_active_cluster_keeps_its_rules_while_one_topic_has_diverged() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_follow_after_the_switch_of_one_topic_and_for_topics_that_do_not_exist() {
     let pair = standby(with_acls, "--acls").await;
-    let (group, report) = (
-        "--allow-principal User:bob --group g",
-        "--allow-principal User:eve --topic report",
-    );
+    let group = "--allow-principal User:bob --group g";
+    let report = "--allow-principal User:eve --topic report";
     for acl in [group, report, "--deny-principal User:mal --topic salaries"] {
         change_acl(&pair.source, "add", acl);
     }
@@ -259,7 +257,8 @@ async fn a_new_topic_that_the_mirror_may_not_see_blocks_the_end_of_the_move() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rules_of_a_discarded_rehearsal_follow_the_next_mirror() {
     let pair = Pair::start_with(with_acls(), with_acls());
-    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    let there = admin(&pair.source);
+    let here = admin(&pair.target);
     create_topic(&pair.source, "t", 1, &[]).await;
     grant(&there, "bob", "t", 1.0).await;
     create(&pair.target, &pair.source, "t --acls --quotas");
@@ -276,7 +275,8 @@ async fn the_rules_of_a_discarded_rehearsal_follow_the_next_mirror() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_that_were_tried_out_and_deleted_here_come_from_a_one_way_source() {
     let pair = Pair::start_with(with_acls(), with_acls());
-    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    let there = admin(&pair.source);
+    let here = admin(&pair.target);
     create(&pair.target, &pair.source, "t --acls --quotas");
     says(&pair.target, "pause", "");
     grant(&here, "bob", "t", 1.0).await;

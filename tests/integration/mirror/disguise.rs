@@ -102,7 +102,8 @@ impl Disguise {
         header: &RequestHeader,
         mut request: FetchRequest,
     ) -> io::Result<Vec<u8>> {
-        (request.is_mirror, request.max_bytes) = (false, i32::MAX);
+        request.is_mirror = false;
+        request.max_bytes = i32::MAX;
         for asked in request.topics.iter_mut().flat_map(|it| &mut it.partitions) {
             asked.partition_max_bytes = 1 << 20;
         }
@@ -141,7 +142,8 @@ pub(super) fn edit<M: Message>(
     frame: &Bytes,
     change: impl FnOnce(&mut M),
 ) -> Vec<u8> {
-    let (body, version) = (frame.slice(4..), header.api_version);
+    let body = frame.slice(4..);
+    let version = header.api_version;
     let mut decoder = Decoder::new(&body);
     ResponseHeader::decode(&mut decoder, header.api_key, version).unwrap();
     let mut response: M = Message::decode(&mut decoder, version).unwrap();

@@ -86,11 +86,9 @@ fn copied(pair: &Pair, topic: &str) -> Vec<i64> {
 #[tokio::test]
 async fn a_mirror_says_what_its_login_lacks_and_needs_no_restart_for_a_new_file() {
     const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
-    let (authority, port, dir) = (
-        Authority::new(),
-        port::unused(),
-        tempfile::tempdir().unwrap(),
-    );
+    let authority = Authority::new();
+    let port = port::unused();
+    let dir = tempfile::tempdir().unwrap();
     let source = setup()
         .listener("SASL_SSL", port)
         .set("ssl.keystore.location", &authority.issue("broker"))
@@ -152,7 +150,8 @@ async fn a_mirror_leaves_a_wrong_broker_that_has_answered_at_the_leaders_address
     for (_, created) in admin(&source).create_topics(vec![topic]).await.unwrap() {
         created.unwrap();
     }
-    let (proxy, pair) = (Disguise::start(&wrong, 12), Pair { source, target });
+    let proxy = Disguise::start(&wrong, 12);
+    let pair = Pair { source, target };
     mirror_from(&pair, proxy.bootstrap()).await;
     problem(&pair, &ErrorCode::NotLeaderOrFollower.to_string()).await;
 
@@ -269,8 +268,10 @@ fn copy(from: &Path, to: &Path) {
 
 #[tokio::test]
 async fn a_source_from_a_disk_snapshot_has_diverged_although_its_epochs_agree() {
-    let (mut pair, dir) = (Pair::start(), tempfile::tempdir().unwrap());
-    let (live, snapshot) = (pair.source.log_dir(), dir.path().join("data"));
+    let mut pair = Pair::start();
+    let dir = tempfile::tempdir().unwrap();
+    let live = pair.source.log_dir();
+    let snapshot = dir.path().join("data");
     create_topic(&pair.source, "t", 1, &[]).await;
     write_keys(&pair.source, "t", "a b c");
     pair.source.stop();
@@ -296,7 +297,8 @@ async fn a_source_from_a_disk_snapshot_has_diverged_although_its_epochs_agree() 
 
 #[track_caller]
 fn assert_exports(pair: &Pair, count: usize) {
-    let (source, dir) = (pair.source.bootstrap(), tempfile::tempdir().unwrap());
+    let source = pair.source.bootstrap();
+    let dir = tempfile::tempdir().unwrap();
     let export = format!(
         "mirror export --mirror {NAME} --source {source} --output {}",
         dir.path().join("lost").display()
@@ -310,8 +312,10 @@ fn assert_exports(pair: &Pair, count: usize) {
 
 /// Lets the source lose its last records and write others, as an unclean election does.
 async fn diverge(fetch_version: i16) {
-    let (mut pair, dir) = (Pair::start(), tempfile::tempdir().unwrap());
-    let (live, old) = (pair.source.log_dir().join("t-0"), dir.path().join("t-0"));
+    let mut pair = Pair::start();
+    let dir = tempfile::tempdir().unwrap();
+    let live = pair.source.log_dir().join("t-0");
+    let old = dir.path().join("t-0");
     create_topic(&pair.source, "t", 1, &[]).await;
     append(&pair.source, "t", 0..2);
     copy(&live, &old);
@@ -485,7 +489,8 @@ async fn a_rate_limit_slows_the_copy_until_it_is_lifted() {
     for _ in 0..400 {
         produce(&mut wire, id, 0, batch_of(1, 10_000)).unwrap();
     }
-    let (admin, began) = (admin(&pair.target), Instant::now());
+    let admin = admin(&pair.target);
+    let began = Instant::now();
     let mut spec = MirrorSpec::new(pair.source.bootstrap(), ["t"]);
     spec.bytes_per_second = 20_000;
     Box::pin(admin.create_mirror(NAME, &spec)).await.unwrap();

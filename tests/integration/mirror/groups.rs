@@ -75,7 +75,8 @@ pub(super) fn start(broker: &Broker, group: &str) -> Result<i64, ErrorCode> {
         name: "t".to_owned(),
         partition_indexes: vec![0],
     };
-    let (group_id, topics) = (group.to_owned(), Some(vec![topic]));
+    let group_id = group.to_owned();
+    let topics = Some(vec![topic]);
     let request = OffsetFetchRequest {
         group_id,
         topics,
@@ -94,7 +95,8 @@ pub(super) fn started(broker: &Broker, group: &str) -> i64 {
 }
 
 async fn promotion_waits_for(pair: &Pair, text: &str) {
-    let (admin, topics) = (admin(&pair.target), ["t".to_owned()]);
+    let admin = admin(&pair.target);
+    let topics = ["t".to_owned()];
     Box::pin(admin.promote_mirror_topics(NAME, &topics, Promotion::Confirmed))
         .await
         .unwrap();
@@ -153,7 +155,8 @@ async fn move_a_consumer(protocol: &str) {
         consumer.subscribe(&["t"]).unwrap();
         consumer
     };
-    let (old, tick) = (consumer(&pair.source), Duration::from_millis(20));
+    let old = consumer(&pair.source);
+    let tick = Duration::from_millis(20);
     wait::until("offset 6", || {
         old.poll(tick)
             .filter(|it| it.as_ref().unwrap().offset() == 6)
@@ -161,7 +164,8 @@ async fn move_a_consumer(protocol: &str) {
     });
     assert_eq!(start(&pair.target, "g"), HELD);
 
-    let (new, began) = (consumer(&pair.target), Instant::now());
+    let new = consumer(&pair.target);
+    let began = Instant::now();
     while began.elapsed() < Duration::from_secs(1) {
         let polled = new.poll(tick);
         assert!(polled.is_none(), "{polled:?}");

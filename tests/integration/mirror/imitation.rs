@@ -62,7 +62,8 @@ pub(super) struct Imitation {
 impl Imitation {
     pub(super) fn start(broker: &str, kind: Kind) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (port, broker) = (listener.local_addr().unwrap().port(), broker.to_owned());
+        let port = listener.local_addr().unwrap().port();
+        let broker = broker.to_owned();
         let imitation = Self {
             kind,
             port,
@@ -95,7 +96,8 @@ impl Imitation {
     }
 
     fn serve(&self, mut client: TcpStream) -> io::Result<()> {
-        let (mut broker, mut session_end) = (TcpStream::connect(&self.broker)?, Instant::now());
+        let mut broker = TcpStream::connect(&self.broker)?;
+        let mut session_end = Instant::now();
         loop {
             let request = read_frame(&mut client)?;
             let body = request.slice(4..);
@@ -195,8 +197,8 @@ impl Imitation {
         for result in &mut response.results {
             match (self.kind, result.resource_type) {
                 (Kind::Redpanda, TOPIC) if result.resource_name.ends_with("tiered") => {
-                    let (name, value) =
-                        ("redpanda.remote.write".to_owned(), Some("true".to_owned()));
+                    let name = "redpanda.remote.write".to_owned();
+                    let value = Some("true".to_owned());
                     result.configs.push(DescribeConfigsResourceResult {
                         name,
                         value,
@@ -207,7 +209,8 @@ impl Imitation {
                 (_, TOPIC) | (Kind::Msk | Kind::Distant(_), _) => {}
                 (Kind::Redpanda, _) => result.configs.clear(),
                 (Kind::Confluent, _) => {
-                    (result.error_code, result.configs) = (ErrorCode::InvalidRequest, Vec::new());
+                    result.error_code = ErrorCode::InvalidRequest;
+                    result.configs = Vec::new();
                 }
             }
         }

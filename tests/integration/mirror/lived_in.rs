@@ -270,8 +270,10 @@ async fn a_check_names_a_hanging_transaction_and_the_configs_that_will_differ() 
 
 #[test]
 fn a_check_names_the_mistake_in_the_security_protocol() {
-    let (authority, folder) = (Authority::new(), TempDir::new().unwrap());
-    let (tls, sasl) = (port::unused(), port::unused());
+    let authority = Authority::new();
+    let folder = TempDir::new().unwrap();
+    let tls = port::unused();
+    let sasl = port::unused();
     let login = "org.apache.kafka.common.security.plain.PlainLoginModule required user_a=\"a\";";
     let broker = setup()
         .listener("SSL", tls)
@@ -280,7 +282,8 @@ fn a_check_names_the_mistake_in_the_security_protocol() {
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("listener.name.sasl_plaintext.plain.sasl.jaas.config", login)
         .start();
-    let (file, trusted) = (folder.path().join("file"), authority.trusted());
+    let file = folder.path().join("file");
+    let trusted = authority.trusted();
     let [tls, sasl] = [tls, sasl].map(|it| format!("127.0.0.1:{it}"));
     for (server, protocol, expected) in [
         (tls, "PLAINTEXT", "this listener speaks TLS"),

@@ -66,14 +66,13 @@ fn next_record(broker: &Broker, group: &str, topic: &str) -> String {
 
 #[test]
 fn msk_takes_a_login_with_iam_that_is_renewed_and_gets_no_fence() {
-    let (source, folder) = (Source::start(), TempDir::new().unwrap());
+    let source = Source::start();
+    let folder = TempDir::new().unwrap();
     source.fill("msk", "a\nb\n");
     source.fill("__amazon_msk_canary", "a\n");
     let msk = Imitation::start(&source.address, Kind::Msk);
-    let (file, keys) = (
-        folder.path().join("move.properties"),
-        folder.path().join("keys"),
-    );
+    let file = folder.path().join("move.properties");
+    let keys = folder.path().join("keys");
     let set_key = |id| {
         fs::write(
             &keys,
@@ -81,7 +80,8 @@ fn msk_takes_a_login_with_iam_that_is_renewed_and_gets_no_fence() {
         )
         .unwrap();
     };
-    let (servers, path) = (msk.bootstrap(), keys.display());
+    let servers = msk.bootstrap();
+    let path = keys.display();
     let text = format!(
         "bootstrap.servers={servers}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=AWS_MSK_IAM\n\
          sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;\n\
@@ -128,10 +128,8 @@ fn msk_takes_a_login_with_iam_that_is_renewed_and_gets_no_fence() {
 #[test]
 fn confluent_cloud_shows_no_sizes_and_gets_few_requests_for_many_groups() {
     const GROUPS: usize = 8;
-    let (source, target) = (
-        Source::start(),
-        setup().set("mirror.sync.interval.ms", "1000").start(),
-    );
+    let source = Source::start();
+    let target = setup().set("mirror.sync.interval.ms", "1000").start();
     source.fill("cloud", "a\nb\n");
     for number in 0..GROUPS {
         source.commit(&format!("cloud-{number}"), "cloud");
@@ -159,7 +157,8 @@ fn confluent_cloud_shows_no_sizes_and_gets_few_requests_for_many_groups() {
 
 #[test]
 fn redpanda_lets_groups_move_and_its_acls_count_as_no_fence() {
-    let (source, target) = (Source::start(), setup().start());
+    let source = Source::start();
+    let target = setup().start();
     source.fill("panda", "a\nb\n");
     source.fill("panda-tiered", "a\n");
     source.commit("panda", "panda");
@@ -206,7 +205,8 @@ fn redpanda_lets_groups_move_and_its_acls_count_as_no_fence() {
 
 #[test]
 fn a_topic_without_an_id_that_is_created_again_unseen_does_not_continue_its_copy() {
-    let (source, target) = (Source::start(), setup().start());
+    let source = Source::start();
+    let target = setup().start();
     source.fill("prices", "old\nold\n");
     let panda = Imitation::start(&source.address, Kind::Redpanda);
     says(

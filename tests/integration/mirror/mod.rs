@@ -135,7 +135,8 @@ pub(crate) async fn status_when(
     what: &str,
     is_wanted: impl Fn(&MirrorStatus) -> bool,
 ) -> MirrorStatus {
-    let (admin, began) = (admin(broker), Instant::now());
+    let admin = admin(broker);
+    let began = Instant::now();
     loop {
         match Box::pin(admin.describe_mirror(name)).await {
             Ok(status) if is_wanted(&status) => return status,

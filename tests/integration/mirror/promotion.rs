@@ -110,7 +110,8 @@ async fn a_blocked_promotion_holds_all_its_topics_can_be_cancelled_and_survives_
     producer.begin_transaction().unwrap();
     send_all(&producer, "u", Some(0), &values("u", 1)).await;
     pair.wait_in_sync("u").await;
-    let (admin, topics) = (admin(&pair.target), ["t", "u"].map(String::from));
+    let admin = admin(&pair.target);
+    let topics = ["t", "u"].map(String::from);
     let promote = || Box::pin(admin.promote_mirror_topics(NAME, &topics, Promotion::Fenced));
 
     promote().await.unwrap();
@@ -208,7 +209,9 @@ async fn the_end_of_a_chain_is_promoted_only_after_its_middle() {
         source,
         target: setup().start(),
     };
-    let (middle, end, topics) = (admin(&pair.source), admin(&pair.target), ["t".to_owned()]);
+    let middle = admin(&pair.source);
+    let end = admin(&pair.target);
+    let topics = ["t".to_owned()];
     Box::pin(middle.pause_mirror(NAME)).await.unwrap();
     append(&origin, "t", 3..5);
     pair.mirror(&["t"]).await;

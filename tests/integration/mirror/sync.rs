@@ -69,7 +69,8 @@ pub(super) async fn revoke(admin: &Admin, user: &str) {
 }
 
 async fn set_quota(admin: &Admin, user: &str, limit: Option<f64>) {
-    let (entity, change) = (QuotaEntity::user(user), [(QuotaKind::Produce, limit)]);
+    let entity = QuotaEntity::user(user);
+    let change = [(QuotaKind::Produce, limit)];
     Box::pin(admin.alter_client_quotas(&entity, &change))
         .await
         .unwrap();
@@ -91,7 +92,8 @@ pub(super) async fn access_of(admin: &Admin, user: &str) -> (bool, Option<f64>) 
 #[tokio::test]
 async fn partitions_and_configs_follow_the_source_and_no_topic_is_overwritten_or_deleted() {
     let pair = Pair::start_with(setup().set("log.retention.ms", "-1"), setup());
-    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    let there = admin(&pair.source);
+    let here = admin(&pair.target);
     create_topic(&pair.source, "t", 1, &[("segment.ms", "70000")]).await;
     for name in ["taken", "temporary", "other"] {
         create_topic(&pair.source, name, 1, &[]).await;
@@ -143,7 +145,8 @@ async fn copied_acls_and_quotas_never_replace_those_made_here() {
             .set("super.users", "User:ANONYMOUS")
     };
     let pair = Pair::start_with(secure(), secure());
-    let (there, here) = (admin(&pair.source), admin(&pair.target));
+    let there = admin(&pair.source);
+    let here = admin(&pair.target);
     for topic in ["t", "u"] {
         create_topic(&pair.source, topic, 1, &[]).await;
     }
@@ -155,7 +158,8 @@ async fn copied_acls_and_quotas_never_replace_those_made_here() {
     grant(&there, "elsewhere", "not-copied", 1.0).await;
     grant(&here, "both", "t", 5.0).await;
     let mut spec = MirrorSpec::new(pair.source.bootstrap(), ["t", "u"]);
-    (spec.acls, spec.quotas) = (true, true);
+    spec.acls = true;
+    spec.quotas = true;
     spec.excluded_principals.push("User:excluded".to_owned());
     Box::pin(here.create_mirror(NAME, &spec)).await.unwrap();
     pair.status_when("the copies", |it| (it.acls, it.quotas) == (5, 6))

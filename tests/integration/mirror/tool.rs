@@ -244,7 +244,8 @@ async fn a_standby_takes_over_and_hands_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_losses_of_a_forced_promotion_are_exported_before_the_old_cluster_follows() {
     let pair = copying(Pair::start()).await;
-    let (old, new) = (&pair.source, &pair.target);
+    let old = &pair.source;
+    let new = &pair.target;
     let writer = producer(old, &[("transactional.id", "w")]);
     writer.init_transactions(PATIENCE).unwrap();
     writer.begin_transaction().unwrap();
@@ -299,7 +300,8 @@ async fn the_losses_of_a_forced_promotion_are_exported_before_the_old_cluster_fo
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_copy_is_deleted_only_while_the_source_can_replace_it() {
     let pair = copying(Pair::start()).await;
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     let recopy = "recopy --topics t --execute --discard-records";
     // The brokers make the tool's checks too.
     let id = pair.status().await.topics[0].id;
@@ -330,7 +332,8 @@ async fn a_failed_copy_is_deleted_only_while_the_source_can_replace_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn recopy_deletes_no_topic_that_only_shares_its_name_with_one_in_the_source() {
     let pair = Pair::start();
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     let recopy = "recopy --topics .* --execute --discard-records";
     create_topic(source, "t", 1, &[]).await;
     create_topic(target, "t", 1, &[]).await;
@@ -423,7 +426,8 @@ fn mistakes_in_a_new_mirror_are_explained() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_an_administrator_changes_a_mirror_and_sees_all_its_topics() {
     let pair = copying(Pair::start_with(setup(), with_acls())).await;
-    let (admin, topics) = (admin(&pair.target), ["t".to_owned()]);
+    let admin = admin(&pair.target);
+    let topics = ["t".to_owned()];
     deny(&pair.target, &["All --topic t"]);
     let id = pair.status().await.topics[0].id;
     for (name, code) in [

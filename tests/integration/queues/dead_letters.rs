@@ -158,10 +158,8 @@ async fn a_record_that_fits_only_when_compressed_is_copied_and_sent_back() {
     let jobs = Jobs::start(&[]).await;
     create_topic(&jobs.broker, "dlq.jobs", 1, &[ENABLED]).await;
     configure_group(&jobs.broker, &[TOPIC, COPY]);
-    let (zstd, large) = (
-        BatchBuilder::new().compression(Compression::Zstd),
-        "x".repeat(1_400_000),
-    );
+    let zstd = BatchBuilder::new().compression(Compression::Zstd);
+    let large = "x".repeat(1_400_000);
     for codec in ["producer", "zstd", "lz4"] {
         super::configure(&jobs.broker, 2, "dlq.jobs", &[("compression.type", codec)]);
         let batch = zstd.clone().record(now_ms(), None, Some(large.as_bytes()));

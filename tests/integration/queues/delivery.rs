@@ -29,12 +29,14 @@ use crate::{
 async fn every_acquired_offset_has_its_batch_in_the_response() {
     let jobs = Jobs::start(&[]).await;
     jobs.fill(6);
-    let (mut ann, mut bob) = (jobs.member("ann"), jobs.member("bob"));
+    let mut ann = jobs.member("ann");
+    let mut bob = jobs.member("bob");
     ann.request.max_bytes = 1;
     assert_eq!(ann.take(), [(0..10, 1)]);
     ann.request.max_bytes = 3000;
     assert_eq!(ann.take(), [(10..30, 1)]);
-    (bob.request.max_records, bob.request.share_acquire_mode) = (13, 1);
+    bob.request.max_records = 13;
+    bob.request.share_acquire_mode = 1;
     assert_eq!(bob.take(), [(30..43, 1)]);
     ann.note(2..4, RELEASE);
     ann.note(4..30, ACCEPT);
@@ -53,10 +55,8 @@ async fn one_batch_wakes_all_fetches_that_can_have_a_part_of_it() {
     let jobs = Jobs::start(&[]).await;
     let members = ["ann", "bob", "eve"].map(|name| {
         let mut member = jobs.member(name);
-        (
-            member.request.max_records,
-            member.request.share_acquire_mode,
-        ) = (3, 1);
+        member.request.max_records = 3;
+        member.request.share_acquire_mode = 1;
         member.begin_fetch();
         member
     });
@@ -70,7 +70,8 @@ async fn one_batch_wakes_all_fetches_that_can_have_a_part_of_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_that_waits_for_more_bytes_holds_up_no_other_fetch() {
     let jobs = Jobs::start(&[]).await;
-    let (mut patient, mut ann) = (jobs.member("patient"), jobs.member("ann"));
+    let mut patient = jobs.member("patient");
+    let mut ann = jobs.member("ann");
     patient.request.min_bytes = 5000;
     patient.begin_fetch();
     jobs.wait_for_metric("sessions", 1);
@@ -90,7 +91,8 @@ async fn an_expired_lock_gives_the_records_to_a_waiting_member_after_the_back_of
     ];
     let jobs = Jobs::start(&settings).await;
     jobs.fill(1);
-    let (mut ann, began_ms) = (jobs.member("ann"), now_ms());
+    let mut ann = jobs.member("ann");
+    let began_ms = now_ms();
     assert_eq!(ann.take(), [(0..10, 1)]);
     assert_eq!(jobs.member("bob").take(), [(0..10, 2)]);
     assert!(began_ms + 1300 <= now_ms());
@@ -194,7 +196,8 @@ async fn a_failed_read_keeps_no_lock_and_skips_no_record() {
         .broker
         .log_dir()
         .join("jobs-0/00000000000000000000.log");
-    let (file, magic_at) = (File::options().write(true).open(path).unwrap(), 16);
+    let file = File::options().write(true).open(path).unwrap();
+    let magic_at = 16;
     file.write_all_at(&[9], magic_at).unwrap();
     let mut ann = jobs.member("ann");
     assert_eq!(ann.fetch().error_code, ErrorCode::KafkaStorageError);
@@ -211,7 +214,8 @@ async fn a_damaged_last_offset_does_not_hide_the_next_batches() {
         .broker
         .log_dir()
         .join("jobs-0/00000000000000000000.log");
-    let (file, delta_at) = (File::options().write(true).open(path).unwrap(), 23);
+    let file = File::options().write(true).open(path).unwrap();
+    let delta_at = 23;
     file.write_all_at(&29_i32.to_be_bytes(), delta_at).unwrap();
     let error = jobs.member("ann").fetch().error_code;
     assert_eq!(error, ErrorCode::KafkaStorageError);

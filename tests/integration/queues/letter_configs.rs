@@ -32,7 +32,8 @@ struct Shop {
 
 impl Shop {
     fn start() -> Self {
-        let (port, files) = (port::unused(), Authority::new());
+        let port = port::unused();
+        let files = Authority::new();
         let users = format!("{PLAIN} user_shop=\"example\";");
         let broker = Setup::default()
             .listener("SASL_PLAINTEXT", port)
@@ -94,7 +95,8 @@ impl Shop {
 #[test]
 fn each_letter_needs_the_current_permissions_of_the_user_who_set_the_topic() {
     let shop = Shop::start();
-    let (jobs, name) = (&shop.jobs, set("topic.name=dlq.jobs"));
+    let jobs = &shop.jobs;
+    let name = set("topic.name=dlq.jobs");
     shop.run(&name, 1, "lacks WRITE on the topic dlq.jobs");
     shop.acl("allow", "Write --topic dlq.jobs");
     shop.run(&name, 1, "lacks CREATE on the topic dlq.jobs");
@@ -131,7 +133,8 @@ fn each_letter_needs_the_current_permissions_of_the_user_who_set_the_topic() {
 #[test]
 fn a_copy_and_its_redrive_need_the_permissions_of_the_user_who_asks_for_them() {
     let shop = Shop::start();
-    let (jobs, copy) = (&shop.jobs, set("copy.record.enable=TRUE"));
+    let jobs = &shop.jobs;
+    let copy = set("copy.record.enable=TRUE");
     tool(&jobs.broker, &set("topic.name=dlq.jobs"));
     shop.run(&copy, 1, "lacks WRITE");
     shop.acl("allow", "Write --operation Create --topic dlq.jobs");

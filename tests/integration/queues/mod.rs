@@ -156,7 +156,8 @@ fn configure(broker: &Broker, resource_type: i8, name: &str, settings: Settings<
         config_operation: 0,
         value: Some(value.to_owned()),
     });
-    let (resource_name, configs) = (name.to_owned(), configs.collect());
+    let resource_name = name.to_owned();
+    let configs = configs.collect();
     let request = IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
             resource_type,

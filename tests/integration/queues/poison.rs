@@ -27,7 +27,9 @@ async fn of_a_compressed_batch_only_the_job_that_crashes_its_workers_is_given_up
     let batch = BatchBuilder::new().compression(Compression::Zstd);
     let batch = (0..100).fold(batch, |it, job| it.record(now_ms(), None, Some(&[job])));
     jobs.append(batch.build().to_bytes());
-    let (mut worker, mut crashes, mut done) = (jobs.member("ann"), Vec::new(), 0);
+    let mut worker = jobs.member("ann");
+    let mut crashes = Vec::new();
+    let mut done = 0;
     while done < 99 {
         let [(offsets, _)] = worker.take().try_into().unwrap();
         if offsets.contains(&3) {

@@ -49,7 +49,8 @@ fn shows(broker: &Broker, command: &str, texts: &[&str]) {
 
 /// Writes one batch to `dlq.jobs` in Kafka's format: a letter for each topic, offset and value.
 pub(crate) fn write_letters(broker: &Broker, letters: &[(&str, i64, Option<&str>)]) {
-    let (mut batch, mut wire) = (BatchBuilder::new(), Wire::connect(broker));
+    let mut batch = BatchBuilder::new();
+    let mut wire = Wire::connect(broker);
     for (topic, offset, value) in letters {
         let offset = offset.to_string();
         let headers = [
@@ -163,7 +164,8 @@ async fn headers_never_choose_the_topic_and_each_source_has_its_own_progress() {
 async fn a_deleted_source_is_not_created_and_its_successor_gets_letters_only_on_request() {
     let jobs = Jobs::start_with(&[CREATES], &[], &[TOPIC, COPY]).await;
     jobs.append(batch_of(2, 1));
-    let (broker, mut ann) = (&jobs.broker, jobs.member("ann"));
+    let broker = &jobs.broker;
+    let mut ann = jobs.member("ann");
     ann.take();
     ann.tell(0..2, REJECT);
     jobs.wait_for_metric("dead_letters_total", 2);
@@ -183,7 +185,8 @@ async fn a_refused_letter_stops_the_run_and_the_next_run_begins_with_it() {
         ("max.message.bytes", "1000"),
         ("compression.type", "uncompressed"),
     ];
-    let (broker, large) = (&with_topics(&small).await, "x".repeat(2000));
+    let broker = &with_topics(&small).await;
+    let large = "x".repeat(2000);
     let all = ["a", "b", &large, "c"];
     write_letters(broker, &all.map(|it| ("jobs", 0, Some(it))));
     fails(broker, EXECUTE, "offset 2 of dlq.jobs-0 was not sent");
@@ -198,7 +201,8 @@ async fn a_refused_letter_stops_the_run_and_the_next_run_begins_with_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_or_overtaken_run_loses_and_repeats_nothing() {
-    let (broker, all) = (&with_topics(&[]).await, ["a", "b", "c", "d"]);
+    let broker = &with_topics(&[]).await;
+    let all = ["a", "b", "c", "d"];
     for value in all {
         write_letters(broker, &[("jobs", 0, Some(value))]);
     }

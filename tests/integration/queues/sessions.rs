@@ -13,7 +13,8 @@ use crate::raw::produce::now_ms;
 async fn a_close_or_a_lost_connection_releases_records_after_the_current_back_off() {
     let jobs = Jobs::start(&[("share.retry.backoff.ms", "600000")]).await;
     jobs.fill(1);
-    let (mut ann, mut bob) = (jobs.member("ann"), jobs.member("bob"));
+    let mut ann = jobs.member("ann");
+    let mut bob = jobs.member("bob");
     ann.take();
     ann.request.share_session_epoch = -1;
     ann.tell(0..4, ACCEPT);

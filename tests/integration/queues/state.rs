@@ -56,7 +56,8 @@ async fn a_new_group_begins_where_its_configuration_says() {
 async fn a_leader_drops_its_state_after_a_reset() {
     let jobs = Jobs::start(&[]).await;
     jobs.fill(1);
-    let (mut ann, mut bob) = (jobs.member("ann"), jobs.member("bob"));
+    let mut ann = jobs.member("ann");
+    let mut bob = jobs.member("bob");
     ann.take();
     ann.tell(0..10, ACCEPT);
     jobs.fill(1);

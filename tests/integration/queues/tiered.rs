@@ -26,7 +26,8 @@ async fn tiered_records_are_delivered_and_copied_into_dead_letters() {
         append(&jobs.broker, "jobs", number..number + 1);
         wait_until_tiered(&jobs.broker, "jobs", number + 1);
     }
-    let (mut ann, mut offsets) = (jobs.member("ann"), Vec::new());
+    let mut ann = jobs.member("ann");
+    let mut offsets = Vec::new();
     odradek_harness::wait::until("both records are delivered", || {
         offsets.extend(ann.take().into_iter().flat_map(|(offsets, _)| offsets));
         (2 <= offsets.len()).then_some(())
@@ -47,7 +48,8 @@ async fn a_group_beyond_the_backup_of_its_partition_skips_no_new_record() {
     append(&jobs.broker, "jobs", 0..10);
     super::initialize(&jobs.broker, super::GROUP, jobs.id, 10);
     wait_for_backup(&jobs.broker);
-    let (id, old) = (jobs.id, cluster_id(&jobs.broker));
+    let id = jobs.id;
+    let old = cluster_id(&jobs.broker);
     drop(jobs);
 
     let jobs = Jobs {

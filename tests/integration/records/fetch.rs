@@ -283,7 +283,8 @@ async fn a_busy_partition_does_not_hold_back_a_large_batch_in_a_session() {
 async fn a_lookup_on_disk_ends_at_the_high_watermark_while_a_producer_appends() {
     let broker = Broker::start();
     create_topic(&broker, "busy", 1, &[]).await;
-    let (mut reader, mut writer) = (Wire::connect(&broker), Wire::connect(&broker));
+    let mut reader = Wire::connect(&broker);
+    let mut writer = Wire::connect(&broker);
     let id = topic_id(&mut reader, "busy");
     let mut append = move || produce(&mut writer, id, 0, batch_of(2, 10)).unwrap();
     append();

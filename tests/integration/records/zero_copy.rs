@@ -32,7 +32,8 @@ async fn a_consumer_that_keeps_up_reads_no_log_data_into_memory() {
     let broker = Broker::start();
     create_topic(&broker, "hot", 1, &[]).await;
     let mut wire = Wire::connect(&broker);
-    let (id, mut offset) = (topic_id(&mut wire, "hot"), 0);
+    let id = topic_id(&mut wire, "hot");
+    let mut offset = 0;
     // The first round is verified, and so is one that a busy machine delays by a second.
     wait::until("a round without a read", || {
         let Some(trace) = Trace::begin(&broker, &format!("sendfile,{READS}")) else {

@@ -29,7 +29,8 @@ fn the_isr_stays_whole_under_steady_load_on_a_slow_store() {
     zones
         .store
         .inject(&[Put, Get], Fault::Delay(Duration::from_millis(400)));
-    let (load, began) = (Load::start(&zones, "t", LEADER_ONLY), Instant::now());
+    let load = Load::start(&zones, "t", LEADER_ONLY);
+    let began = Instant::now();
     // A leader notices a slow follower after at most 1.5 times the lag time.
     while began.elapsed() < Duration::from_secs(16) {
         zones.write("t", "probe");

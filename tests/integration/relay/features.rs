@@ -134,7 +134,8 @@ fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
     let first = zones.write_with_acks("t", "first", -1);
     initialize(zones.broker(coordinator(leader, id)), GROUP, id, first);
     let mut ann = Member::new(leader, id, "ann");
-    let (second, end) = (first + 1, first + 2);
+    let second = first + 1;
+    let end = first + 2;
     assert_eq!(ann.take(), [(first..second, 1)]);
     ann.tell(first..second, ACCEPT);
     zones.assert_all_relayed(|| {

@@ -102,7 +102,8 @@ fn many_partitions_share_one_put_in_each_interval() {
     };
     eventually("all partitions are relayed", &mut relays_all);
 
-    let (began, before) = (Instant::now(), zones.store.count(Put).requests);
+    let began = Instant::now();
+    let before = zones.store.count(Put).requests;
     for _ in 0..8 {
         assert!(relays_all());
     }

@@ -259,7 +259,8 @@ impl Request {
         let mut lines = reader.by_ref().lines().map_while(Result::ok);
         let first = lines.next()?.replace("%2F", "/");
         let mut words = first.split(' ');
-        let (method, target) = (words.next()?, words.next()?);
+        let method = words.next()?;
+        let target = words.next()?;
         let (method, key) = match target.split_once("prefix=") {
             Some((_, rest)) => ("LIST", rest.split('&').next()?),
             None => (method, target.strip_prefix("/bucket/")?),

@@ -72,7 +72,8 @@ impl Zones {
 
     /// A cluster without topics. Only broker 3 gets the settings `of_third`.
     pub(super) fn start(settings: &[Setting], of_third: &[Setting]) -> Self {
-        let (store, keys) = (Store::start(), NamedTempFile::new().unwrap());
+        let store = Store::start();
+        let keys = NamedTempFile::new().unwrap();
         fs::write(
             keys.path(),
             "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n",

@@ -79,7 +79,8 @@ fn flag_today(program: &Path, command: &str) -> Option<String> {
 
 #[test]
 fn released_commands_and_flags_are_known() {
-    let (operator, plugin) = (program::operator(), program::plugin());
+    let operator = program::operator();
+    let plugin = program::plugin();
     let ask = |line: &str| {
         let program = match line.split(' ').next() {
             Some("odradek-broker") => broker::binary(),
@@ -141,7 +142,8 @@ fn released_keys_keep_their_effect_type_and_default() {
 /// One line for each metric: its type, its labels in the reference, and each set of labels in the
 /// scrape. The reference alone does not show whether a total has other series beside it.
 fn describe_metrics(reference: &str, scrape: &str) -> Facts {
-    let (mut sets, mut metric) = (BTreeMap::<_, Facts>::new(), "");
+    let mut sets = BTreeMap::<_, Facts>::new();
+    let mut metric = "";
     for line in scrape.lines() {
         if let Some(declared) = line.strip_prefix("# TYPE ") {
             metric = declared.split(' ').next().unwrap();
@@ -153,7 +155,8 @@ fn describe_metrics(reference: &str, scrape: &str) -> Facts {
         }
     }
     let describe = |row: Vec<&str>| {
-        let (name, labels) = (row[0].trim_end_matches('`'), sorted(in_backticks(row[2])));
+        let name = row[0].trim_end_matches('`');
+        let labels = sorted(in_backticks(row[2]));
         let series = String::from_iter(sets.remove(name).unwrap_or_default());
         format!("{name} {} [{labels}]{series}", row[1])
     };
@@ -168,8 +171,10 @@ fn sorted<'a>(labels: impl Iterator<Item = &'a str>) -> String {
 
 #[test]
 fn a_new_set_of_labels_changes_the_line_of_a_metric_even_if_the_reference_hides_it() {
-    let (plain, labelled) = ("| `in` | counter |  | .", "| `in` | counter | `topic` | .");
-    let (total, topic) = ("in 1\n", "in{topic=\"a\"} 1\n");
+    let plain = "| `in` | counter |  | .";
+    let labelled = "| `in` | counter | `topic` | .";
+    let total = "in 1\n";
+    let topic = "in{topic=\"a\"} 1\n";
     for (reference, series, line) in [
         (plain, [total, ""], "in counter [] {}"),
         (plain, [total, topic], "in counter [] {topic} {}"),
@@ -206,7 +211,8 @@ fn broker_in_use(bucket: &Bucket) -> Broker {
 
 #[test]
 fn released_metrics_keep_their_type_and_exactly_their_sets_of_labels() {
-    let (bucket, source) = (Bucket::new(), Broker::start());
+    let bucket = Bucket::new();
+    let source = Broker::start();
     let broker = broker_in_use(&bucket);
     run(&source, "topics --create --topic copied", "");
     let mirror = format!("--mirror old --source {}", source.bootstrap());
@@ -276,7 +282,8 @@ fn released_routes_answer_with_their_fields() {
             "GET" => http::get(broker.admin_port(), request[1]),
             _ => http::post(broker.admin_port(), request[1]),
         };
-        let (request, (status, body)) = (request.join(" "), answer.unwrap());
+        let request = request.join(" ");
+        let (status, body) = answer.unwrap();
         today.insert(format!("{request} {status}"));
         if let Ok(json) = serde_json::from_str::<Value>(&body) {
             describe_json(&format!("{request} $"), &json, &mut today);

@@ -101,7 +101,8 @@ fn is_wider(new: &str, old: &str) -> bool {
 /// Adds the released limits that today's wider limits include. Returns the new constraints of
 /// released fields.
 fn compare(released: &Facts, today: &mut Facts) -> Vec<String> {
-    let (added, mut narrowing) = (&*today - released, Vec::new());
+    let added = &*today - released;
+    let mut narrowing = Vec::new();
     for new in added {
         let Some((path, constraint)) = new.split_once(HAS) else {
             continue;
@@ -197,7 +198,8 @@ fn only_changes_that_keep_old_objects_valid_and_unchanged_are_compatible() {
     ] {
         let mut new = old.clone();
         new[keyword] = value;
-        let (released, mut today) = (facts(&old), facts(&new));
+        let released = facts(&old);
+        let mut today = facts(&new);
         let is_kept = compare(&released, &mut today).is_empty() && released.is_subset(&today);
         assert_eq!(is_kept, is_compatible, "{new}");
     }

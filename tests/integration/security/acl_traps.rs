@@ -164,7 +164,8 @@ fn a_fetch_session_follows_the_acls() {
 #[test]
 fn later_versions_need_the_same_rights() {
     let mut scene = Scene::new();
-    let (alice, id) = (&mut scene.alice(), scene.secret);
+    let alice = &mut scene.alice();
+    let id = scene.secret;
     later::await_coordinator(&mut scene.admin);
     assert_eq!(later::commit(&mut scene.admin, &[id]), [ErrorCode::None]);
     let of_cluster = [
@@ -232,7 +233,8 @@ fn cluster_action_on_a_client_listener_does_not_make_a_super_user() {
 #[test]
 fn only_a_broker_gets_the_documents_for_its_console() {
     let scene = Scene::new();
-    let (mut alice, status) = (scene.alice(), BrokerDocumentRequest::default());
+    let mut alice = scene.alice();
+    let status = BrokerDocumentRequest::default();
     assert_eq!(scene.pose_as_broker(&mut alice), ClusterAuthorizationFailed);
     let refused = call(&mut alice, &status);
     assert!(refused.error_code == ClusterAuthorizationFailed && refused.json.is_empty());

@@ -116,7 +116,8 @@ fn why_denied_names_the_acl_and_needs_the_token() {
 #[test]
 fn the_tool_uses_tls_and_the_token_and_the_certificate_is_renewed() {
     let authority = Authority::new();
-    let (token, keystore) = (authority.write("token", "secret"), authority.issue("admin"));
+    let token = authority.write("token", "secret");
+    let keystore = authority.issue("admin");
     let broker = with_authorizer()
         .set("admin.token.file", &token)
         .set("admin.ssl.enable", "true")

@@ -106,10 +106,8 @@ fn log_in(port: u16, password: &str) -> Wire {
 
 #[test]
 fn each_change_is_recorded_once_by_the_broker_that_has_the_client() {
-    let (files, ports) = (
-        [AuditFile::new(), AuditFile::new()],
-        [port::unused(), port::unused()],
-    );
+    let files = [AuditFile::new(), AuditFile::new()];
+    let ports = [port::unused(), port::unused()];
     let plan = Plan::of([(1, port::unused())]);
     let mut controller = plan.launch_static(1, with_acls(Setup::default(), &files[0], ports[0]));
     controller.wait_until_ready();
@@ -197,7 +195,8 @@ fn without_an_authorizer_changes_accesses_and_the_admin_port_are_recorded() {
 
 #[test]
 fn a_broken_sink_refuses_each_change_and_no_login_produce_or_fetch() {
-    let (file, port) = (AuditFile::new(), port::unused());
+    let file = AuditFile::new();
+    let port = port::unused();
     let broker = with_acls(Setup::default(), &file, port)
         .set("audit.failure", "refuse-changes")
         .set("audit.events", "login,access")
@@ -228,7 +227,8 @@ fn a_broken_sink_refuses_each_change_and_no_login_produce_or_fetch() {
 
 #[test]
 fn a_controller_that_allows_more_makes_no_change_without_a_record() {
-    let (file, port) = (AuditFile::new(), port::unused());
+    let file = AuditFile::new();
+    let port = port::unused();
     let plan = Plan::of([(1, port::unused())]);
     let mut controller = plan.launch_static(1, Setup::default());
     controller.wait_until_ready();

@@ -67,8 +67,8 @@ impl Sender<'_> {
         resource: &'static str,
         request: &impl odradek_protocol::Wire,
     ) {
-        let (response, mut encoder): (A, _) =
-            (self.0.call_api(api, version, request), Encoder::new());
+        let response: A = self.0.call_api(api, version, request);
+        let mut encoder = Encoder::new();
         odradek_protocol::Wire::encode(&response, &mut encoder, api.format(version)).unwrap();
         self.1.push((
             api.name(),

@@ -110,7 +110,8 @@ fn each_acl_that_one_filter_removes_has_its_event() {
 #[test]
 fn a_pasted_key_and_the_admin_tool_leave_no_secret_and_no_denial() {
     const LINE: &str = "MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg";
-    let (file, files) = (AuditFile::new(), Authority::new());
+    let file = AuditFile::new();
+    let files = Authority::new();
     let token = files.write("token", "secret");
     let broker = Broker::start_with(&[
         AUTHORIZER,
@@ -151,7 +152,9 @@ fn a_denied_deletion_is_found_as_a_deletion_and_is_no_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_certificate_is_found_under_its_principal() {
-    let (file, authority, port) = (AuditFile::new(), Authority::new(), port::unused());
+    let file = AuditFile::new();
+    let authority = Authority::new();
+    let port = port::unused();
     let mut keys = tls::trusting(&authority, port);
     keys.push(("ssl.keystore.location", authority.issue("alice")));
     let settings = [

@@ -32,7 +32,8 @@ fn logs_in(wire: &mut Wire, message: &[u8]) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_users_are_added_and_removed_and_their_passwords_stay_hidden() {
-    let (alice, carol) = (b"\0alice\0wonderland", b"\0carol\0christmas");
+    let alice = b"\0alice\0wonderland";
+    let carol = b"\0carol\0christmas";
     let port = port::unused();
     let mut broker = sasl::broker(port, &[]);
     let is_known = |login: &[u8]| logs_in(&mut connect(port), login);
@@ -72,7 +73,9 @@ async fn plain_users_are_added_and_removed_and_their_passwords_stay_hidden() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listener_switches_to_another_keystore_only_if_it_can_be_read() {
-    let (old, new, port) = (Authority::new(), Authority::new(), port::unused());
+    let old = Authority::new();
+    let new = Authority::new();
+    let port = port::unused();
     let mut broker = tls::broker(&old, port, &[]);
     let admin_port = broker.admin_port();
     let wait_for_expiry = |seconds: u64| {

@@ -21,7 +21,8 @@ use crate::broker::bad_input::cpu_seconds;
 /// for a debug build on a slow machine.
 #[expect(clippy::print_stdout, reason = "the test reports its figures")]
 pub(super) fn check_cost(broker: &Broker, what: &str, count: u32, mut client: impl FnMut()) {
-    let (cpu, memory) = (cpu_seconds(broker.pid()), broker.resident_bytes());
+    let cpu = cpu_seconds(broker.pid());
+    let memory = broker.resident_bytes();
     let lines = broker.printed().lines().count();
     (0..count).for_each(|_| client());
     let each_ms = (cpu_seconds(broker.pid()) - cpu) * 1000.0 / f64::from(count);
@@ -36,7 +37,8 @@ pub(super) fn check_cost(broker: &Broker, what: &str, count: u32, mut client: im
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_unfinished_handshakes_keep_nobody_out() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let settings = [
         ("socket.listen.backlog.size", "2000"),
         ("memory.budget.bytes", "67108864"),
@@ -61,9 +63,11 @@ async fn ten_thousand_unfinished_handshakes_keep_nobody_out() {
 
 #[test]
 fn expired_certificates_cost_little() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = tls::broker(&authority, port, &[("ssl.client.auth", "required")]);
-    let (trusted, expired) = (authority.trusted(), authority.issue_until("old", 2001));
+    let trusted = authority.trusted();
+    let expired = authority.issue_until("old", 2001);
     let settings = TlsSettings::read(|key| match key {
         "ssl.truststore.location" => Some(trusted.as_str()),
         "ssl.keystore.location" => Some(expired.as_str()),

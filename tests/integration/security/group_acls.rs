@@ -93,13 +93,15 @@ fn may_write(wire: &mut Wire) -> bool {
         ..Default::default()
     };
     let response: MetadataResponse = wire.call(12, &request);
-    let (mut topics, write) = (response.topics.iter(), 1 << Operation::Write.number());
+    let mut topics = response.topics.iter();
+    let write = 1 << Operation::Write.number();
     topics.any(|it| it.topic_authorized_operations & write != 0)
 }
 
 #[test]
 fn groups_decide_forwarded_requests_and_change_with_a_re_authentication() {
-    let (files, port) = ([Authority::new(), Authority::new()], port::unused());
+    let files = [Authority::new(), Authority::new()];
+    let port = port::unused();
     let plan = Plan::of([(1, port::unused())]);
     let voter = with_groups(Setup::default(), &files[0], port::unused());
     let mut controller = plan.launch_static(1, voter);
@@ -126,7 +128,8 @@ fn groups_decide_forwarded_requests_and_change_with_a_re_authentication() {
 
 #[test]
 fn groups_count_for_dead_letters_and_explanations() {
-    let (files, port) = (Authority::new(), port::unused());
+    let files = Authority::new();
+    let port = port::unused();
     let mut broker = with_groups(Setup::default(), &files, port).start();
     add_acls(&broker);
     let opt_in = "--config errors.deadletterqueue.group.enable=true";
@@ -164,7 +167,8 @@ fn groups_count_for_dead_letters_and_explanations() {
 
 #[test]
 fn a_token_with_groups_is_refused_until_the_upgrade_is_finalized() {
-    let (files, port) = (Authority::new(), port::unused());
+    let files = Authority::new();
+    let port = port::unused();
     let broker = with_groups(Setup::default(), &files, port).start_on(golden::restore);
     assert!(log_in(port, &token("alice", &[])).is_some());
     assert!(log_in(port, &token("root", &["ops"])).is_some());

@@ -12,7 +12,8 @@ use crate::{broker::quotas::configs, cli::said};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listener_moves_with_its_logins_and_stays_moved_after_a_restart() {
-    let (old, new) = (port::unused(), port::unused());
+    let old = port::unused();
+    let new = port::unused();
     let mut broker = sasl::broker(old, &[]);
     let is_open = |port: u16| TcpStream::connect(("127.0.0.1", port)).is_ok();
     let mut wire = connect(old);

@@ -42,7 +42,8 @@ pub(super) fn key(number: u8) -> Ed25519KeyPair {
 }
 
 pub(super) fn key_set(number: u8) -> String {
-    let (kid, x) = (number.to_string(), BASE64.encode(key(number).public_key()));
+    let kid = number.to_string();
+    let x = BASE64.encode(key(number).public_key());
     json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": kid, "x": x}]}).to_string()
 }
 
@@ -92,7 +93,8 @@ impl Provider {
     }
 
     fn answer(&self, stream: impl Read + Write) -> io::Result<()> {
-        let (mut stream, mut request) = (BufReader::new(stream), String::new());
+        let mut stream = BufReader::new(stream);
+        let mut request = String::new();
         while "\r\n".len() < stream.read_line(&mut request)? {}
         let length = request
             .lines()
@@ -177,8 +179,9 @@ pub(super) fn log_in(port: u16, token: &str) -> Option<(Wire, i64)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
-    let (authority, provider, port) =
-        (Authority::new(), Arc::<Provider>::default(), port::unused());
+    let authority = Authority::new();
+    let provider = Arc::<Provider>::default();
+    let port = port::unused();
     let url = Arc::clone(&provider).start(&authority);
     let trusting = |it: &Authority| format!("ssl.truststore.location=\"{}\"", it.trusted());
     let broker = start(port, &format!("{url}/keys"), &trusting(&authority));
@@ -214,7 +217,8 @@ async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
     create(&admin(&app("secret12", &authority)), "t")
         .await
         .unwrap();
-    let (before, began) = (provider.key_requests.load(Relaxed), Instant::now());
+    let before = provider.key_requests.load(Relaxed);
+    let began = Instant::now();
     thread::scope(|scope| {
         for withdrawn_or_unknown in [1, 3, 4, 5, 6, 7, 8, 9] {
             scope.spawn(move || assert!(log_in(port, &good_token(withdrawn_or_unknown)).is_none()));
@@ -230,7 +234,8 @@ async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_and_tokens_come_from_files_and_bad_tokens_are_refused() {
-    let (files, port) = (Authority::new(), port::unused());
+    let files = Authority::new();
+    let port = port::unused();
     let broker = start(
         port,
         &format!("file:{}", files.write("keys", &key_set(1))),

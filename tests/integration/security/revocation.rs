@@ -25,7 +25,8 @@ fn wait_for_metric(broker: &Broker, name: &str, is_expected: impl Fn(u64) -> boo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_client_is_disconnected_and_no_bad_file_lets_it_back_in() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let file = authority.revoke(1, &[], 2100);
     let broker = tls::broker(&authority, port, &[REQUIRED, ("ssl.crl.location", &file)]);
     let [alice, bob] = ["alice", "bob"].map(|name| client(&authority, port, name));
@@ -58,7 +59,8 @@ async fn a_revoked_client_is_disconnected_and_no_bad_file_lets_it_back_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_list_refuses_clients_until_it_is_renewed() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let file = authority.revoke(1, &[], 2001);
     let mut broker = tls::broker(&authority, port, &[REQUIRED, ("ssl.crl.location", &file)]);
     broker.expect_error("expired at 2001-01-01T00:00:00Z");
@@ -75,7 +77,8 @@ async fn an_expired_list_refuses_clients_until_it_is_renewed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_that_is_configured_later_reaches_open_connections() {
     const KEY: &str = "listener.name.ssl.ssl.crl.location";
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = tls::broker(&authority, port, &[REQUIRED]);
     let connected = admin(&client(&authority, port, "alice"));
     connected.list_topics().await.unwrap();
@@ -96,7 +99,9 @@ async fn a_list_that_is_configured_later_reaches_open_connections() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_is_disconnected_although_its_ca_has_left_the_truststore() {
-    let (old, new, port) = (Authority::new(), Authority::new(), port::unused());
+    let old = Authority::new();
+    let new = Authority::new();
+    let port = port::unused();
     let read = |path: String| fs::read_to_string(path).unwrap();
     let file = old.write("lists", &read(old.revoke(1, &[], 2100)));
     let broker = tls::broker(&old, port, &[REQUIRED, ("ssl.crl.location", &file)]);
@@ -110,7 +115,9 @@ async fn a_client_is_disconnected_although_its_ca_has_left_the_truststore() {
 
 #[test]
 fn a_trusted_ca_without_a_list_shows_in_the_metric_the_log_and_the_status() {
-    let (east, west, port) = (Authority::new(), Authority::new(), port::unused());
+    let east = Authority::new();
+    let west = Authority::new();
+    let port = port::unused();
     let read = |path: String| fs::read_to_string(path).unwrap();
     let trusted = east.write(
         "trusted",
@@ -140,7 +147,8 @@ fn a_trusted_ca_without_a_list_shows_in_the_metric_the_log_and_the_status() {
 
 #[test]
 fn a_broker_whose_lists_would_lock_the_other_brokers_out_does_not_start() {
-    let (brokers, clients) = (Authority::new(), Authority::new());
+    let brokers = Authority::new();
+    let clients = Authority::new();
     let read = |path: String| fs::read_to_string(path).unwrap();
     let trusted = [brokers.trusted(), clients.trusted()].map(read).concat();
     let plan = Plan::new();

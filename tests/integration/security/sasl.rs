@@ -283,7 +283,8 @@ fn after_handshake_version_0_the_messages_have_no_headers() {
     let port = port::unused();
     let _broker = broker(port, &[]);
     let send = |message: &[u8]| {
-        let (mut wire, mechanism) = (connect(port), "PLAIN".to_owned());
+        let mut wire = connect(port);
+        let mechanism = "PLAIN".to_owned();
         let _: SaslHandshakeResponse = wire.call(0, &SaslHandshakeRequest { mechanism });
         let length = (message.len() as u32).to_be_bytes();
         wire.stream.write_all(&[&length, message].concat()).unwrap();

@@ -34,7 +34,8 @@ pub(super) fn trusting(authority: &Authority, port: u16) -> Keys<'static> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_of_every_size_go_through_tls_unchanged() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let _broker = broker(&authority, port, &[]);
     let client = keys(
         port,
@@ -44,10 +45,8 @@ async fn records_of_every_size_go_through_tls_unchanged() {
             ("max.request.size", "900000"),
         ],
     );
-    let (admin, sizes) = (
-        admin(&client[..3].to_vec()),
-        [1, 16_384, 16_385, 70_000, 800_000],
-    );
+    let admin = admin(&client[..3].to_vec());
+    let sizes = [1, 16_384, 16_385, 70_000, 800_000];
     create(&admin, "sizes").await.unwrap();
     let value = |size: usize| (0..size).map(|at| (at * 7 % 251) as u8).collect::<Vec<_>>();
     for size in sizes {
@@ -65,7 +64,8 @@ async fn records_of_every_size_go_through_tls_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_good_certificate_nobody_gets_in() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = broker(&authority, port, &[("ssl.client.auth", "required")]);
     let stranger = Authority::new();
     let trusted = authority.trusted();
@@ -102,7 +102,8 @@ async fn without_a_good_certificate_nobody_gets_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_certificate_is_used_without_a_restart_and_rubbish_never() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = broker(&authority, port, &[]);
     let expiry = || {
         let (_, metrics) = http::get(broker.admin_port(), "/metrics").unwrap();
@@ -133,7 +134,8 @@ async fn a_new_certificate_is_used_without_a_restart_and_rubbish_never() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_principal_comes_from_the_certificate_and_the_mapping_rules() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let settings = [
         ("ssl.client.auth", "requested"),
@@ -184,7 +186,8 @@ async fn a_client_tries_again_after_a_broken_handshake() {
 /// response. A TLS client on a plaintext listener fails too.
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_text_and_tls_do_not_mix() {
-    let (authority, port) = (Authority::new(), port::unused());
+    let authority = Authority::new();
+    let port = port::unused();
     let broker = broker(&authority, port, &[]);
     refused(&keys(port, &[])).await;
     let tls = trusting(&authority, broker.port());

@@ -186,7 +186,8 @@ async fn a_topic_is_compacted_under_load_while_consumers_read() {
     let mut readers = Vec::new();
     for codec in ["none", "zstd"] {
         create_topic(&broker, codec, 1, COMPACTED).await;
-        let (broker, done) = (Arc::clone(&broker), Arc::clone(&done));
+        let broker = Arc::clone(&broker);
+        let done = Arc::clone(&done);
         readers.push(std::thread::spawn(move || {
             while !done.load(Ordering::Acquire) {
                 read_to_end(&broker, codec);

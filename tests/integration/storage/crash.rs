@@ -154,7 +154,9 @@ async fn what_was_acknowledged_stays_where_it_was_said_to_be() {
         let dying = AtomicBool::new(false);
         thread::scope(|scope| {
             for thread in 0..4_u64 {
-                let (broker, acknowledged, dying) = (&broker, &acknowledged, &dying);
+                let broker = &broker;
+                let acknowledged = &acknowledged;
+                let dying = &dying;
                 scope.spawn(move || {
                     let mut wire = Wire::connect(broker);
                     let ended =

@@ -381,7 +381,8 @@ async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() 
     create_topic(&broker, "damaged", 2, &[]).await;
     create_topic(&broker, "whole", 1, &[]).await;
     let mut wire = Wire::connect(&broker);
-    let (damaged, whole) = (topic_id(&mut wire, "damaged"), topic_id(&mut wire, "whole"));
+    let damaged = topic_id(&mut wire, "damaged");
+    let whole = topic_id(&mut wire, "whole");
     let logs = [(damaged, 0), (damaged, 1), (whole, 0)];
     for (topic, partition) in logs {
         for _ in 0..10 {

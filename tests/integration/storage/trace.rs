@@ -81,7 +81,8 @@ impl Trace {
         self.strace.wait().unwrap();
         let lines = fs::read_to_string(self.directory.path().join("trace")).unwrap();
         // A call that another thread interrupts has two lines, which begin with its thread.
-        let (mut whole, mut begun) = (Vec::<String>::new(), BTreeMap::new());
+        let mut whole = Vec::<String>::new();
+        let mut begun = BTreeMap::new();
         for line in lines.lines() {
             let thread = line.split(' ').next().unwrap_or_default();
             if let Some((_, end)) = line.split_once(" resumed>")

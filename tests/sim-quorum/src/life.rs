@@ -81,7 +81,8 @@ impl Machines {
         machine.life = life.clone();
         let is_founder = at == 0 && machine.key.directory_id.as_u128() == 1;
         let plan = machine.plan(around, is_founder);
-        let (machines, around) = (self.clone(), around.clone());
+        let machines = self.clone();
+        let around = around.clone();
         spawn(async move {
             let started = plan.start(life.clone()).await;
             let machine = &mut machines.0.lock()[at];
@@ -151,7 +152,8 @@ async fn run(around: &Surroundings, random: fastrand::Rng, plant: Option<Plant>)
     }
     let is_over = Arc::new(Mutex::new(false));
     let clients = [1, 2, 3].map(|client| {
-        let (machines, is_over) = (machines.clone(), Arc::clone(&is_over));
+        let machines = machines.clone();
+        let is_over = Arc::clone(&is_over);
         spawn(clients::run(client, machines, around.clone(), is_over))
     });
     let voters = Arc::new(Mutex::new(trouble::Voters::default()));

@@ -114,7 +114,8 @@ impl Plan {
             is_slow,
             around,
         } = self;
-        let (random, trace) = (Arc::clone(&around.random), around.trace.clone());
+        let random = Arc::clone(&around.random);
+        let trace = around.trace.clone();
         let node_id = config.key.node_id;
         let delays = Delays::new(move || {
             let mut random = random.lock();
@@ -139,7 +140,8 @@ impl Plan {
             Quorum::start_here(Arc::new(disk), &config, ledger.clone(), connection, delays);
         let quorum = started.await?;
         if life.is_going_on() {
-            let (life, quorum) = (life.clone(), quorum.clone());
+            let life = life.clone();
+            let quorum = quorum.clone();
             around.network.connect(config.key, life, quorum);
         }
         Ok(Process {

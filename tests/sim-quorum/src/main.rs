@@ -145,7 +145,8 @@ fn main() -> anyhow::Result<()> {
             scope.spawn(work);
         }
     });
-    let (done, broken) = (done.into_inner(), broken.into_inner());
+    let done = done.into_inner();
+    let broken = broken.into_inner();
     println!("{done} seeds in {} s", begun.elapsed().as_secs());
     let counts = counts.lock();
     for (event, count) in &*counts {

@@ -59,7 +59,8 @@ pub(crate) async fn operate(machines: Machines, around: Surroundings, voters: Ar
         let mut voters = voters.lock();
         voters.is_changing = false;
         if changed.is_ok() && leader.life.is_going_on() {
-            (voters.reached, voters.is_one_wiped) = (wanted, false);
+            voters.reached = wanted;
+            voters.is_one_wiped = false;
             let name = match wanted {
                 1 => "voters are 1",
                 3 => "voters are 3",
@@ -197,7 +198,8 @@ fn start_later(machines: &Machines, around: &Surroundings, at: usize, random: &m
         1 => random.u64(30..300),
         _ => random.u64(300..2_500),
     };
-    let (machines, around) = (machines.clone(), around.clone());
+    let machines = machines.clone();
+    let around = around.clone();
     let down = machines.0.lock()[at].life.clone();
     spawn(async move {
         sleep(Duration::from_millis(pause)).await;

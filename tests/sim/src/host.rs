@@ -368,7 +368,8 @@ impl Host {
 
     fn go_down(&mut self, until_ms: u64, is_off: bool) {
         self.life = Life::Down { until_ms, is_off };
-        (self.paused_until_ms, self.missed) = (0, Duration::ZERO);
+        self.paused_until_ms = 0;
+        self.missed = Duration::ZERO;
     }
 
     fn boot(&mut self, now_ms: u64) {
@@ -380,7 +381,8 @@ impl Host {
             .build()
             .expect("a runtime without sockets needs nothing");
         self.starts += 1;
-        (self.had_bad_disk, self.had_failing_disk) = (false, false);
+        self.had_bad_disk = false;
+        self.had_failing_disk = false;
         let (clients, from_clients) = mpsc::channel(BACKLOG);
         let (controllers, from_controllers) = mpsc::channel(BACKLOG);
         let ports = Ports {

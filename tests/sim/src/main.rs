@@ -238,7 +238,8 @@ fn main() -> anyhow::Result<()> {
     let limit = arguments.seconds.map(Duration::from_secs);
     let without_number = if limit.is_some() { u64::MAX } else { 100 };
     let seeds = arguments.seeds.unwrap_or(without_number);
-    let (next, done) = (AtomicU64::new(arguments.seed), AtomicU64::new(0));
+    let next = AtomicU64::new(arguments.seed);
+    let done = AtomicU64::new(0);
     let events = Mutex::new(BTreeMap::new());
     let broken = Mutex::new(Vec::new());
     let work = || {
@@ -266,7 +267,8 @@ fn main() -> anyhow::Result<()> {
             scope.spawn(work);
         }
     });
-    let (done, events) = (done.into_inner(), events.into_inner());
+    let done = done.into_inner();
+    let events = events.into_inner();
     println!("{done} seeds in {} s", begun.elapsed().as_secs());
     let missing = print_events(&arguments, &events);
     if let Some(seed) = broken.lock().first() {

@@ -189,7 +189,8 @@ impl Network {
 
     /// Whether the two hosts can reach each other in both directions.
     pub(crate) fn connects(&self, one: usize, other: usize) -> bool {
-        let (one, other) = (self.index(one), self.index(other));
+        let one = self.index(one);
+        let other = self.index(other);
         let state = self.state.lock();
         !state.is_cut(one, other) && !state.is_cut(other, one)
     }

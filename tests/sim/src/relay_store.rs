@@ -109,7 +109,8 @@ impl RelayStore {
     /// Ends the faults.
     pub(crate) fn calm_down(&self) {
         let state = &mut *self.0.lock();
-        (state.fault_percent, state.outage) = (0, None);
+        state.fault_percent = 0;
+        state.outage = None;
     }
 
     /// Describes an object that exists or may still land, if there is one.
@@ -119,7 +120,8 @@ impl RelayStore {
             return Some("a late request has not reached the relay's store".to_owned());
         }
         let keys = state.objects.keys();
-        let (count, first) = (keys.len(), keys.first()?);
+        let count = keys.len();
+        let first = keys.first()?;
         Some(format!("{count} relay objects are left, such as {first}"))
     }
 
@@ -129,7 +131,8 @@ impl RelayStore {
         state.now_ms = now_ms;
         state.objects.set_time(EPOCH_MS + now_ms as i64);
         state.outage.take_if(|it| it.until_ms <= now_ms);
-        let (random, wait_ms) = (&mut state.random, state.wait_ms);
+        let random = &mut state.random;
+        let wait_ms = state.wait_ms;
         if 0 < state.fault_percent && state.outage.is_none() && random.u64(..100 * wait_ms) == 0 {
             let outage = Outage {
                 host: random.bool().then(|| random.usize(..hosts)),
@@ -178,7 +181,8 @@ impl State {
             .map(|it| it.fault)
             .or_else(|| self.draw(REQUEST_FAULTS));
         self.events.extend(fault);
-        let (usual_ms, wait_ms) = (self.latency_ms + self.random.u64(1..15), self.wait_ms);
+        let usual_ms = self.latency_ms + self.random.u64(1..15);
+        let wait_ms = self.wait_ms;
         match fault {
             None => (Some(usual_ms), None),
             Some(RelayEvent::Slow) => (Some(usual_ms + self.random.u64(..2 * wait_ms)), None),
@@ -202,12 +206,14 @@ impl State {
             return Some(bytes);
         };
         self.events.push(fault);
-        let (mut starts, mut end) = (Vec::new(), 0_usize);
+        let mut starts = Vec::new();
+        let mut end = 0_usize;
         for batch in Batches::new(bytes.clone()).map_while(Result::ok) {
             starts.push(end);
             end += batch.header().total_len();
         }
-        let (start, anywhere) = (self.random.choice(starts), self.random.usize(..bytes.len()));
+        let start = self.random.choice(starts);
+        let anywhere = self.random.usize(..bytes.len());
         let at = match (fault, start) {
             (RelayEvent::Loss, _) => return None,
             (RelayEvent::CutShort, _) => return Some(bytes.slice(..anywhere)),
@@ -263,11 +269,13 @@ impl Access {
     ) -> Call<'static, T> {
         let state = &mut *self.store.0.lock();
         let (reply, answer) = oneshot::channel::<Result<T, StoreError>>();
-        let (mut reply, key) = (Some(reply), key.to_owned());
+        let mut reply = Some(reply);
+        let key = key.to_owned();
         let name = format!("broker {} {verb} {key}", self.host + 1);
         let (effect_ms, failure_ms) = state.draw_fate(self.host);
         if let Some(after_ms) = failure_ms {
-            let (reply, line) = (reply.take(), format!("{name}: told of a failure"));
+            let reply = reply.take();
+            let line = format!("{name}: told of a failure");
             state.add(after_ms, move |_| {
                 drop(reply);
                 line

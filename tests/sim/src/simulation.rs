@@ -281,7 +281,8 @@ impl Simulation {
     /// Connects clients, checks the broker's offsets, and restarts a machine whose disk has failed.
     fn look_at_broker(&mut self) -> Result<(), String> {
         if self.is_failing && !self.host.disk().fault_pending() {
-            (self.is_failing, self.has_failed) = (false, true);
+            self.is_failing = false;
+            self.has_failed = true;
             self.world.count(Event::FailedOperation);
         }
         let Some(broker) = self.host.broker() else {

@@ -92,7 +92,8 @@ impl Cloud {
     /// Ends the faults.
     pub(crate) fn calm_down(&self) {
         let state = &mut *self.0.lock();
-        (state.fault_percent, state.outage) = (0, None);
+        state.fault_percent = 0;
+        state.outage = None;
     }
 
     /// Runs the requests that are due. Returns the faults since the last call.
@@ -147,11 +148,10 @@ impl Access {
         name: String,
         request: impl FnOnce(&MemoryStore) -> Result<T, StoreError> + Send + 'static,
     ) -> Call<'static, T> {
-        let (state, (reply, answer)) = (&mut *self.0.0.lock(), oneshot::channel());
-        let (name, mut delay_ms) = (
-            format!("broker {} {name}", self.1 + 1),
-            state.random.u64(1..15),
-        );
+        let state = &mut *self.0.0.lock();
+        let (reply, answer) = oneshot::channel();
+        let name = format!("broker {} {name}", self.1 + 1);
+        let mut delay_ms = state.random.u64(1..15);
         let is_cut_off = state
             .outage
             .is_some_and(|(host, _)| host.is_none_or(|it| it == self.1));
@@ -219,7 +219,8 @@ impl Store for Access {
 
     fn read<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> Call<'a, Bytes> {
         self.0.0.lock().note_read(self.1, key);
-        let (wrong, key) = (self.0.0.lock().wrong_answer(key), key.to_owned());
+        let wrong = self.0.0.lock().wrong_answer(key);
+        let key = key.to_owned();
         self.call(format!("reads {key}"), move |it| {
             let bytes = at_once(it.read(&key, range))?;
             match wrong {

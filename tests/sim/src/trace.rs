@@ -52,7 +52,8 @@ impl Trace {
             return None;
         }
         let line = |trace: &Self| trace.lines.get(equal).cloned().unwrap_or_default();
-        let (one, two) = (line(self), line(other));
+        let one = line(self);
+        let two = line(other);
         Some(format!("after {equal} equal lines\n- {one}\n+ {two}"))
     }
 }

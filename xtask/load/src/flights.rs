@@ -115,7 +115,8 @@ fn read(csv: &std::path::Path) -> anyhow::Result<Vec<Flight>> {
             .position(|column| *column == name)
             .with_context(|| format!("no {name}"))
     };
-    let (carrier, number) = (column("carrier")?, column("flight")?);
+    let carrier = column("carrier")?;
+    let number = column("flight")?;
     let mut flights = Vec::new();
     for (row, line) in lines.enumerate() {
         let fields: Vec<&str> = line.split(',').collect();

@@ -106,7 +106,8 @@ async fn consume_all(cluster: Properties, arguments: &Arguments) -> anyhow::Resu
 
 /// Reads at least `bytes_wanted` bytes of values. Returns the number of records and of bytes.
 async fn read(consumer: &mut Consumer, bytes_wanted: u64) -> anyhow::Result<(u64, u64)> {
-    let (mut records, mut bytes) = (0, 0);
+    let mut records = 0;
+    let mut bytes = 0;
     let mut silent_since = Instant::now();
     while bytes < bytes_wanted {
         let polled = consumer.poll(Duration::from_secs(1)).await?;

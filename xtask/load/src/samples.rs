@@ -34,7 +34,8 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let (mut timestamp, mut samples) = (arguments.timestamp, Vec::new());
+    let mut timestamp = arguments.timestamp;
+    let mut samples = Vec::new();
     for transaction in 0..TRANSACTIONS {
         let is_committed = transaction % 2 == 0;
         producer.begin_transaction()?;

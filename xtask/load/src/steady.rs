@@ -97,7 +97,8 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     let read_line = || thread::spawn(|| std::io::stdin().lines().next());
     let input = arguments.until_input.then(read_line);
     let is_stopped = || input.as_ref().is_some_and(JoinHandle::is_finished);
-    let (begin, mut sent) = (Instant::now(), 0);
+    let begin = Instant::now();
+    let mut sent = 0;
     for number in (0..arguments.records).take_while(|_| !is_stopped()) {
         let due = begin + Duration::from_secs(1) * number as u32 / arguments.rate;
         loop {
@@ -136,7 +137,8 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
     let deadline = Instant::now() + LIMIT;
     let metadata = insist(deadline, || consumer.fetch_metadata(Some(topic), LIMIT))?;
     let partitions = metadata.topics().first().context("find the topic")?;
-    let (mut assignment, mut left) = (TopicPartitionList::new(), 0);
+    let mut assignment = TopicPartitionList::new();
+    let mut left = 0;
     for partition in partitions.partitions() {
         let ask = || consumer.fetch_watermarks(topic, partition.id(), LIMIT);
         let (start, end) = insist(deadline, ask)?;

@@ -18,10 +18,8 @@ const PAIRS: usize = 21;
 const SECONDS: f64 = 2.0;
 
 pub(super) fn run() -> anyhow::Result<()> {
-    let (broker, client) = (
-        workspace::build_release("odradek-broker")?,
-        rows::build_franz_go()?,
-    );
+    let broker = workspace::build_release("odradek-broker")?;
+    let client = rows::build_franz_go()?;
     let program = Program::Odradek(broker.clone());
     let bench = Bench::alone(broker, "bench/audit", PORT)?;
     let start = |place, name, settings: &[&str]| {

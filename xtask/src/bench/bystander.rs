@@ -35,7 +35,8 @@ pub(super) fn setup<'a>() -> Setup<'a> {
 /// The bytes a second that the heavy producer's three replicas write to the disk of `folder`.
 pub(super) fn pace(folder: &Path) -> anyhow::Result<f64> {
     const BYTES: usize = 1 << 30;
-    let (mut file, chunk): (File, _) = (tempfile::tempfile_in(folder)?, vec![0; 1 << 20]);
+    let mut file: File = tempfile::tempfile_in(folder)?;
+    let chunk = vec![0; 1 << 20];
     rustix::fs::sync();
     let begin = Instant::now();
     (0..BYTES / chunk.len()).try_for_each(|_| file.write_all(&chunk))?;

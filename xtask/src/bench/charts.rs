@@ -88,7 +88,8 @@ pub(super) fn timeline(figures: &Figures) -> Option<String> {
         ),
     ];
     parts.extend([1.0, 10.0, 100.0, 1000.0, 10_000.0].map(|ms| {
-        let (line, text) = (y(ms), y(ms) + 5.0);
+        let line = y(ms);
+        let text = y(ms) + 5.0;
         format!(
             "<path d='M70 {line}H660' stroke='#d0d7de'/>\
              <text x='62' y='{text}' text-anchor='end'>{ms}</text>\n"
@@ -117,7 +118,8 @@ fn panel(title: &str, top: usize, medians: [Option<f64>; 2]) -> String {
     svg.extend(bars.map(|(number, ((_, name, colour), value))| {
         let width = value.map_or(0.0, |value| (value / greatest * BAR_WIDTH_MAX).max(1.0));
         let text = value.map_or_else(|| "no figure".to_owned(), short);
-        let (y, end) = (top + 40 + number * 22, 136.0 + width);
+        let y = top + 40 + number * 22;
+        let end = 136.0 + width;
         let line = y + 14;
         format!(
             "<text x='20' y='{line}'>{name}</text>\

@@ -58,7 +58,8 @@ pub(super) fn run(
 
 /// Evicts and reads the history again and again. Returns the bytes read.
 fn read_history(testbed: &Testbed, row: Row, duration: Duration) -> anyhow::Result<f64> {
-    let (begin, mut bytes) = (Instant::now(), 0.0);
+    let begin = Instant::now();
+    let mut bytes = 0.0;
     loop {
         testbed.evict(TOPIC)?;
         let Some(left) = duration.checked_sub(begin.elapsed()) else {

@@ -196,7 +196,8 @@ impl Subject<'_> {
             let gb = get("bytes")? / 1e9;
             add("records/s", get("records")? / get("seconds")?);
             add(CPU_PER_GB, job.reading.brokers.cpu_seconds / gb);
-            let (name, cost) = ("the client's time, s/GB", get("client_cpu_seconds")? / gb);
+            let name = "the client's time, s/GB";
+            let cost = get("client_cpu_seconds")? / gb;
             figures.add(Table::Conditions, row, name, self.name, cost);
         }
         Ok(())

@@ -182,7 +182,8 @@ fn idle(testbed: &Testbed, seconds: f64) -> anyhow::Result<Measured> {
 
 /// Creates 10 000 partitions in one request. Fails if that makes a broker miss its heartbeats.
 pub(super) fn create_idle(testbed: &Testbed, title: &'static str) -> anyhow::Result<Measured> {
-    let (before_mb, begin) = (testbed.memory_mb()?, Instant::now());
+    let before_mb = testbed.memory_mb()?;
+    let begin = Instant::now();
     let mut create = testbed.command("create", Row::Idle, 0.0);
     testbed.complete(create.args(["-partitions=10000", "-patience=10m"]))?;
     let seconds = begin.elapsed().as_secs_f64();

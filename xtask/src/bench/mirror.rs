@@ -95,12 +95,12 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         "--save needs an optimised broker"
     );
     let odradek = Program::Odradek(workspace::build_release("odradek-broker")?);
-    let (tool, load) = (
-        workspace::build_release("odradek")?,
-        workspace::build_load()?,
-    );
-    let (peer, folder) = (Peer::fetch()?, workspace::target_folder("bench/mirror")?);
-    let (kafka, port) = (peer.program(), arguments.port);
+    let tool = workspace::build_release("odradek")?;
+    let load = workspace::build_load()?;
+    let peer = Peer::fetch()?;
+    let folder = workspace::target_folder("bench/mirror")?;
+    let kafka = peer.program();
+    let port = arguments.port;
     let target = Cluster::start(&odradek, &folder.join("target"), port + 3, 3, &[])?;
     let testbed = Testbed {
         arguments,
@@ -265,10 +265,8 @@ impl Testbed<'_> {
         java.args(["wide", &(topics * PARTITIONS_PER_TOPIC).to_string()]);
         rustix::fs::sync();
         println!("measuring the lag");
-        let (mut client, seconds) = (
-            Dialogue::start(&mut java)?,
-            self.arguments.seconds.to_string(),
-        );
+        let mut client = Dialogue::start(&mut java)?;
+        let seconds = self.arguments.seconds.to_string();
         client.say::<Value>(&seconds)?;
         client.say(&seconds)
     }

@@ -170,7 +170,8 @@ impl Figures {
         let mut text = head(&["Row", "Figure", commit, &ratio, "Result"]);
         for figure in &self.figures {
             if figure.values.contains_key(BASELINE) && names.contains(&&*figure.name) {
-                let (cell, ratio) = (self.cell(figure, BASELINE), figure.ratio(BASELINE));
+                let cell = self.cell(figure, BASELINE);
+                let ratio = figure.ratio(BASELINE);
                 text += &row(&[
                     &*figure.row,
                     &figure.name,
@@ -252,7 +253,8 @@ impl Figure {
 
     /// `better` or `worse`, or `tie` if the ranges overlap. A single run has no range.
     fn verdict(&self, other: &str) -> &'static str {
-        let (ours, others) = (self.values("odradek"), self.values(other));
+        let ours = self.values("odradek");
+        let others = self.values(other);
         if self.name == OTHERS || ours.len().min(others.len()) < 2 {
             return "";
         }
@@ -263,7 +265,8 @@ impl Figure {
                 .zip(least)
                 .is_some_and(|(greatest, least)| greatest < least)
         };
-        let (is_less, is_more) = (is_below(ours, others), is_below(others, ours));
+        let is_less = is_below(ours, others);
+        let is_more = is_below(others, ours);
         if !is_less && !is_more {
             "tie"
         } else if is_more == self.name.ends_with("/s") {

@@ -147,11 +147,13 @@ impl Results {
             ..
         } = self;
         let tables = figures.table(Table::Products).unwrap_or_default();
-        let (megabytes, twice) = (seconds * MEGABYTES_PER_SECOND, 2 * seconds);
+        let megabytes = seconds * MEGABYTES_PER_SECOND;
+        let twice = 2 * seconds;
         let [limit, tls_limit] =
             [LIMIT, TLS_LIMIT].map(|row| spread(figures.values(row, CPU_PER_GB, MACHINE)));
         let dd = spread(figures.values(sustained::DD, sustained::RATE, MACHINE));
-        let (gb, mib) = (self.sustained_mb as f64 / 1000.0, sustained::MEMORY_MIB);
+        let gb = self.sustained_mb as f64 / 1000.0;
+        let mib = sustained::MEMORY_MIB;
         let baseline = self.baseline_table();
         let others = spread(&figures.in_all_rows(OTHERS, &["odradek", "kafka"]));
         let compiler = spread(&figures.in_all_rows(COMPILER, &["kafka"]));

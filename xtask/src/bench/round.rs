@@ -129,7 +129,9 @@ impl Rounds<'_> {
     }
 
     fn run_stage(&mut self, stage: &Stage, setup: &Setup<'_>) {
-        let (bench, client, seconds) = (self.bench, self.client, self.results.seconds);
+        let bench = self.bench;
+        let client = self.client;
+        let seconds = self.results.seconds;
         let mut testbeds = Vec::new();
         for (place, (subject, program)) in (0..).zip(self.subjects()) {
             let rows = stage.iter().filter(|(row, ..)| self.has(subject, *row));
@@ -195,7 +197,8 @@ impl Rounds<'_> {
             Row::TlsBatches => TLS_LIMIT,
             _ => return None,
         };
-        let (folder, seconds) = (&self.bench.folder, self.results.seconds);
+        let folder = &self.bench.folder;
+        let seconds = self.results.seconds;
         let limit = self.attempt(title, || {
             warm_memory(seconds)?;
             let plain = limit::measure(folder, megabytes(seconds))?;
@@ -215,7 +218,8 @@ impl Rounds<'_> {
     fn run_sustained(&mut self) {
         let bench = self.bench;
         let has = |row| self.rows.contains(&row);
-        let (has_fast, has_throttled) = (has(Row::Sustained), has(Row::Throttled));
+        let has_fast = has(Row::Sustained);
+        let has_throttled = has(Row::Throttled);
         if !has_fast && !has_throttled {
             return;
         }
@@ -244,7 +248,8 @@ impl Rounds<'_> {
     }
 
     fn sustain(&mut self, row: Row, title: &'static str, megabytes: u64, disk: Option<&Path>) {
-        let (bench, client) = (self.bench, self.client);
+        let bench = self.bench;
+        let client = self.client;
         for (subject, program) in self.subjects_of(row) {
             self.record(subject, title, || {
                 let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
@@ -261,7 +266,8 @@ impl Rounds<'_> {
 
     /// These rows have one round too.
     fn run_bystanders(&mut self) {
-        let (bench, client) = (self.bench, self.client);
+        let bench = self.bench;
+        let client = self.client;
         // Long enough for the flush interval, and for the kernel's own writeback.
         let seconds = 11.0 * f64::from(self.results.seconds);
         for (row, title) in BYSTANDERS {
@@ -315,7 +321,8 @@ impl Rounds<'_> {
     }
 
     fn run_failover(&mut self, row: Row, title: &'static str) {
-        let (bench, client) = (self.bench, self.client);
+        let bench = self.bench;
+        let client = self.client;
         let setup = Setup {
             name: "failover",
             ..Setup::default()

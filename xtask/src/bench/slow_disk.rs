@@ -54,7 +54,8 @@ impl SlowDisk {
     /// Zero removes the limit.
     fn limit(&self, bytes_per_second: u64) -> anyhow::Result<()> {
         let number = fs::metadata(&self.device)?.rdev();
-        let (major, minor) = (rustix::fs::major(number), rustix::fs::minor(number));
+        let major = rustix::fs::major(number);
+        let minor = rustix::fs::minor(number);
         fs::write(LIMITS, format!("{major}:{minor} {bytes_per_second}")).context(LIMITS)
     }
 }

@@ -31,7 +31,8 @@ const SYNCED: &[(Row, f64)] = &[(Row::SmallBatches, 1.0), (Row::SingleRecords, 8
 
 /// Runs the loads on clusters of this broker. Each process writes its counts at a clean stop.
 pub(crate) fn train(broker: PathBuf) -> anyhow::Result<()> {
-    let (client, program) = (rows::build_franz_go()?, Program::Odradek(broker.clone()));
+    let client = rows::build_franz_go()?;
+    let program = Program::Odradek(broker.clone());
     let bench = Bench::alone(broker, "pgo/training", PORT)?;
     let credentials = Credentials::make(&bench.empty_folder("tls")?)?;
     // Each record has its own key, so compaction runs and removes none.

@@ -144,7 +144,8 @@ impl Check {
             let topics = [PATIENT, LARGE, offsets::TOPIC].into_iter();
             topics.map(|topic| Digest::of(load, it, topic)).collect()
         };
-        let (before, folder) = (read(&cluster)?, &site.folder.join("restored"));
+        let before = read(&cluster)?;
+        let folder = &site.folder.join("restored");
         let mut cluster = Site { folder, ..site }.restore(&tiering::destroy(cluster)?)?;
         Layout::heal(&load.0, &mut cluster)?;
         let after = read(&cluster)?;
@@ -225,7 +226,8 @@ impl Check {
 
     fn outage(&self, cluster: &mut Cluster) -> anyhow::Result<()> {
         self.proxy.begin_outage(Outage::Silent, OUTAGE_MAX);
-        let (ids, begin) = (cluster.ids(), Instant::now());
+        let ids = cluster.ids();
+        let begin = Instant::now();
         ids.iter().try_for_each(|id| cluster.kill(*id))?;
         ids.iter().try_for_each(|id| cluster.spawn(*id))?;
         ids.iter()

@@ -178,7 +178,8 @@ impl Bucket {
 
     /// The faults and the deletions that no request has had yet.
     fn missing_requests(&self) -> Vec<String> {
-        let (counts, mut missing) = (self.proxy.counts(), Vec::new());
+        let counts = self.proxy.counts();
+        let mut missing = Vec::new();
         for fault in Fault::ALL {
             missing.extend((!counts.faults.contains_key(&fault)).then(|| format!("{fault:?}")));
         }

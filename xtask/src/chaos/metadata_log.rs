@@ -186,7 +186,8 @@ mod tests {
 
     #[test]
     fn a_partition_with_too_few_replicas_in_sync_is_named() {
-        let (replicas, isr) = ([3, 0, 0, 0, 1, 0, 0, 0, 2], [2, 0, 0, 0, 2]);
+        let replicas = [3, 0, 0, 0, 1, 0, 0, 0, 2];
+        let isr = [2, 0, 0, 0, 2];
         let record = [&[5, 0][..], &[7; 16], &[0; 4], &replicas, &[1], &isr].concat();
         let batch = [&[1, record.len() as u8][..], &record].concat();
         assert_eq!(check_batch(&batch, 1).unwrap(), 1);

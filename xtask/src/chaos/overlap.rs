@@ -23,7 +23,8 @@ type Batches = BTreeMap<i64, Vec<u8>>;
 /// Compares all replicas of the topic now. Returns the number of bytes that were compared.
 pub(super) fn compare(cluster: &Cluster, topic: &str, partitions: i32) -> anyhow::Result<usize> {
     let compare_once = |name: &str| {
-        let (replicas, mut bytes) = (read_replicas(cluster, name)?, 0);
+        let replicas = read_replicas(cluster, name)?;
+        let mut bytes = 0;
         for (number, (id, one)) in replicas.iter().enumerate() {
             for (other_id, other) in &replicas[..number] {
                 bytes += common_bytes(one, other).map_err(|offset| {
@@ -68,7 +69,8 @@ fn common_bytes(one: &Batches, other: &Batches) -> Result<usize, i64> {
         return Ok(0);
     };
     let starts = [one, other].map(|it| it.keys().next().copied().unwrap_or(last));
-    let (first, mut bytes) = (starts[0].max(starts[1]), 0);
+    let first = starts[0].max(starts[1]);
+    let mut bytes = 0;
     for (ours, theirs) in one.range(first..=last).zip(other.range(first..=last)) {
         if ours != theirs {
             return Err(*ours.0.min(theirs.0));

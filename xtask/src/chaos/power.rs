@@ -80,7 +80,8 @@ pub(super) fn run(arguments: &Arguments, cuts: u32) -> anyhow::Result<()> {
     };
     let mut cluster =
         Cluster::start_with(launch, &broker, &folder, arguments.port, 3, BROKER_SETTINGS)?;
-    let (seed, place) = (arguments.seed, folder.display());
+    let seed = arguments.seed;
+    let place = folder.display();
     disturb(arguments, cuts, &load, &power, &mut cluster)
         .with_context(|| format!("with --seed {seed}; data and logs are in {place}"))
 }
@@ -101,13 +102,15 @@ fn disturb(
     let mut dialogue = transactions::start_clients(load, cluster, flags)?;
     let mut audit = || -> anyhow::Result<Audit> {
         if arguments.synced {
-            let (clients, lost) = (dialogue.ask()?, Vec::new());
+            let clients = dialogue.ask()?;
+            let lost = Vec::new();
             return Ok(Audit { clients, lost });
         }
         dialogue.ask()
     };
     let mut random = fastrand::Rng::with_seed(arguments.seed);
-    let (mut lost_in_all, mut committed) = (0, 0);
+    let mut lost_in_all = 0;
+    let mut committed = 0;
     for round in 1..=cuts {
         std::thread::sleep(Duration::from_millis(random.u64(500..3000)));
         // This read gives the clients the offsets of records that are not synced yet.

@@ -62,7 +62,8 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let folder = workspace::target_folder(&format!("chaos/{}", arguments.port))?;
     let mut cluster = Cluster::start(&broker, &folder, arguments.port, 3, BROKER_SETTINGS)?;
     let clients = start_clients(&load, &cluster.bootstrap_servers(), arguments)?;
-    let (seed, folder) = (arguments.seed, folder.display());
+    let seed = arguments.seed;
+    let folder = folder.display();
     let mut nemesis = Nemesis::new(seed, load, Instant::now());
     let Fates {
         written,

@@ -104,7 +104,8 @@ impl Relay {
             Ok(before < Paths::of(cluster)?.downloaded_bytes)
         });
         waited.with_context(|| {
-            let (paths, counts) = (Paths::of(cluster).ok(), self.store.proxy.counts());
+            let paths = Paths::of(cluster).ok();
+            let counts = self.store.proxy.counts();
             format!("the brokers count {paths:?}, and the proxy {counts:?}")
         })
     }
@@ -150,9 +151,11 @@ struct Switch {
 impl Switch {
     /// Repeats a change that failed. Returns the number of confirmed changes.
     fn run(&self, stopped: &Receiver<()>) -> anyhow::Result<usize> {
-        let (mut switches, mut pause) = (0_usize, Duration::ZERO);
+        let mut switches = 0_usize;
+        let mut pause = Duration::ZERO;
         while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
-            let (begin, mut is_confirmed) = (Instant::now(), true);
+            let begin = Instant::now();
+            let mut is_confirmed = true;
             for topic in self.topics {
                 is_confirmed &= self.set(topic, ["bucket", "direct"][switches % 2])?;
             }

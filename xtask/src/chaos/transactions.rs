@@ -78,7 +78,8 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         brokers: 3,
         settings: &settings,
     };
-    let (seed, place) = (arguments.seed, folder.display());
+    let seed = arguments.seed;
+    let place = folder.display();
     disturb(arguments, load, site, bucket)
         .with_context(|| format!("with --seed {seed}; data and logs are in {place}"))
 }
@@ -93,7 +94,8 @@ fn disturb(
     let tiering = bucket.as_ref().map(|_| bucket::QUIET_TOPIC_CONFIGS);
     create_topics(&load, &cluster, &[], tiering.unwrap_or_default())?;
     let mut clients = start_clients(&load, &cluster, &[])?;
-    let (seed, begin) = (arguments.seed, Instant::now());
+    let seed = arguments.seed;
+    let begin = Instant::now();
     let mut nemesis = Nemesis::new(seed, load, begin);
     let mut coordinator_kills = 0;
     while nemesis.kills < arguments.kills || 3 * coordinator_kills < u64::from(nemesis.kills) {

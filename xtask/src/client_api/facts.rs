@@ -32,7 +32,9 @@ type Exports<'a> = BTreeMap<Vec<&'a str>, Vec<String>>;
 
 /// The facts about the first crate, and about the items of the other crates that it exposes.
 pub(super) fn of(crates: &[Value]) -> BTreeSet<String> {
-    let (mut exports, mut items, mut pending) = (Exports::new(), BTreeMap::new(), Vec::new());
+    let mut exports = Exports::new();
+    let mut items = BTreeMap::new();
+    let mut pending = Vec::new();
     for (position, krate) in crates.iter().enumerate() {
         let root = item(krate, &krate["root"]);
         let name = text(&root["name"]).trim_start_matches("odradek_");
@@ -50,7 +52,8 @@ pub(super) fn of(crates: &[Value]) -> BTreeSet<String> {
             pending.push(defined.clone());
         }
     }
-    let (mut lines, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    let mut lines = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     while let Some(defined) = pending.pop() {
         if defined.is_empty() || !seen.insert(defined.clone()) {
             continue;
@@ -61,7 +64,8 @@ pub(super) fn of(crates: &[Value]) -> BTreeSet<String> {
             lines.extend(paths.map(|path| format!("{path} from {}", defined[0])));
             continue;
         };
-        let (syntax, lines) = (Syntax::new(krate), &mut lines);
+        let syntax = Syntax::new(krate);
+        let lines = &mut lines;
         let mut facts = Facts { syntax, lines };
         for path in paths.unwrap_or_else(|| vec![text(&it["name"]).to_owned()]) {
             facts.describe(&path, it);
@@ -100,7 +104,8 @@ fn find_exports<'a>(krate: &'a Value, module: &Value, path: &str, exports: &mut 
         let child = item(krate, id);
         // An import has the same two fields as the item that it names.
         let child = child["inner"].get("use").unwrap_or(child);
-        let (name, target) = (text(&child["name"]), item(krate, &child["id"]));
+        let name = text(&child["name"]);
+        let target = item(krate, &child["id"]);
         if child["is_glob"] == true {
             find_exports(krate, target, path, exports);
         } else if target["inner"]["module"].is_object() {

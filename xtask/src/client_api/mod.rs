@@ -54,7 +54,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 /// Runs rustdoc on [`CRATES`]. Cargo runs it again each time, because it finds no HTML.
 fn document() -> anyhow::Result<Vec<Value>> {
-    let (root, target) = (workspace::root(), workspace::target());
+    let root = workspace::root();
+    let target = workspace::target();
     let folder = target.join("doc");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;

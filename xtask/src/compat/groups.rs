@@ -120,7 +120,8 @@ impl Suite {
         for (program, column) in built {
             let client = &column.client.id;
             println!("{client}: {} groups on {}", self.group_type, subject.name());
-            let (logs, environment) = (&logs.join(client), &environment);
+            let logs = &logs.join(client);
+            let environment = &environment;
             fs::create_dir_all(logs)?;
             let place = Place {
                 client,

@@ -106,7 +106,10 @@ pub(super) fn run_all(
     };
     let mut waiting: VecDeque<_> = cases.iter().map(|&case| Turn { case, run: 1 }).collect();
     let mut outcomes = BTreeMap::new();
-    let (mut kills, mut hit, mut leaderless, mut missed) = (0, 0, Vec::new(), Vec::new());
+    let mut kills = 0;
+    let mut hit = 0;
+    let mut leaderless = Vec::new();
+    let mut missed = Vec::new();
     while !waiting.is_empty() {
         let turns: Vec<_> = waiting.drain(..place.jobs.min(waiting.len())).collect();
         let victim = victims[kills % victims.len()];
@@ -233,7 +236,8 @@ impl Killer<'_> {
         sleep(SETTLING);
         let mut moves = Vec::new();
         for partition in Layout::heal(&self.load, &mut self.cluster)?.partitions {
-            let (topic, mut replicas) = (partition.topic, partition.replicas);
+            let topic = partition.topic;
+            let mut replicas = partition.replicas;
             let mut paused = cases.iter().filter(|case| case.is_paused);
             if partition.index == 0 && paused.any(|case| is_of(&case.prefix, &topic)) {
                 ensure!(replicas.len() == 3, "{topic} has the replicas {replicas:?}");

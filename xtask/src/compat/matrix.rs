@@ -155,7 +155,8 @@ impl Matrix {
     }
 
     fn clients(&self) -> String {
-        let (mut text, mut all) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut all = Vec::new();
         for (title, table, mut cases) in [
             (
                 "\n## Results\n\n",

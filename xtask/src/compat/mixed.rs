@@ -304,7 +304,8 @@ impl<'a> Group<'a> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let missing = self.seen.written.difference(&self.seen.read);
-            let (count, first) = (missing.clone().count(), missing.min());
+            let count = missing.clone().count();
+            let first = missing.min();
             if count == 0 {
                 ensure!(!self.seen.written.is_empty(), "nothing was written");
                 return Ok(());
@@ -456,7 +457,8 @@ mod tests {
 
     #[test]
     fn partitions_are_shared_when_each_has_one_reader_and_everybody_some() {
-        let (mut seen, now) = (Seen::default(), Instant::now());
+        let mut seen = Seen::default();
+        let now = Instant::now();
         assigned(&mut seen, "java", "= 0 1 2 3 4 5", now);
         assert!(seen.is_shared());
         assigned(&mut seen, "odradek", "=", now);
@@ -470,7 +472,8 @@ mod tests {
 
     #[test]
     fn two_readers_are_a_failure_as_soon_as_it_lasts() {
-        let (mut seen, now) = (Seen::default(), Instant::now());
+        let mut seen = Seen::default();
+        let now = Instant::now();
         assigned(&mut seen, "java", "= 0 1", now);
         assigned(&mut seen, "odradek", "= 1", now);
         assert!(seen.check_overlap(now).is_ok());

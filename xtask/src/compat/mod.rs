@@ -375,7 +375,8 @@ impl Run {
                     execution::run_all(&program, &Place { bootstrap, ..place }, cases)
                 })?
             };
-            let (id, name) = (&column.client.id, subject.name());
+            let id = &column.client.id;
+            let name = subject.name();
             println!("{id}: {name} in {} s", begin.elapsed().as_secs());
             column.outcomes.push((subject, outcomes));
         }

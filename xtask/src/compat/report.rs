@@ -125,7 +125,8 @@ impl Results {
         let mut lines = Vec::new();
         for Tested { id, exceptions, .. } in self.tested() {
             lines.extend(exceptions.iter().map(|it| {
-                let (cases, reason) = (it.cases.join(", "), &it.reason);
+                let cases = it.cases.join(", ");
+                let reason = &it.reason;
                 match it.mark {
                     Mark::NotRun => format!("{id}: skipped: {reason}"),
                     Mark::Unsupported => format!("{id}: {cases}: {reason}"),

@@ -172,7 +172,8 @@ impl Ground<'_> {
         let path = |name| self.credentials.path(name);
         let token_url = format!("file:{}", path("token"));
         let mut both = vec![format!("security.protocol={}", access.protocol)];
-        let (mut java, mut librdkafka) = (Vec::new(), Vec::new());
+        let mut java = Vec::new();
+        let mut librdkafka = Vec::new();
         if access.has_tls() {
             java.extend(self.credentials.settings("client"));
             librdkafka.extend([

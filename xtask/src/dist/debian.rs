@@ -63,7 +63,8 @@ fn add_completions(root: &Path) -> anyhow::Result<()> {
     for (shell, folder, pattern) in COMPLETIONS {
         let mut odradek = Command::new(root.join("usr/bin/odradek"));
         let mut script = workspace::output(odradek.args(["completions", shell]))?;
-        let (folder, file) = (root.join(folder), pattern.replace('*', "odradek"));
+        let folder = root.join(folder);
+        let file = pattern.replace('*', "odradek");
         fs::create_dir_all(&folder)?;
         let tools = packing::tool_names()?;
         if shell == "zsh" {

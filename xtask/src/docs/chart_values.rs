@@ -32,7 +32,8 @@ pub(super) fn page() -> anyhow::Result<String> {
 fn table(values: &str, schema: &Value) -> anyhow::Result<String> {
     let defaults: Value = serde_yaml::from_str(values)?;
     let mut table = head(&["Value", "Type", "Default", "Meaning"]);
-    let (mut path, mut comment) = (Vec::new(), Vec::new());
+    let mut path = Vec::new();
+    let mut comment = Vec::new();
     for line in values.lines() {
         let content = line.trim_start();
         if let Some(text) = content.strip_prefix('#') {
@@ -40,7 +41,8 @@ fn table(values: &str, schema: &Value) -> anyhow::Result<String> {
         } else if let Some((key, _)) = content.split_once(':') {
             path.truncate((line.len() - content.len()) / 2);
             path.push(key);
-            let (name, meaning) = (path.join("."), std::mem::take(&mut comment).concat());
+            let name = path.join(".");
+            let meaning = std::mem::take(&mut comment).concat();
             let schema = (path.iter()).try_fold(schema, |it, key| it["properties"].get(key));
             let schema = schema.with_context(|| format!("add {name} to the chart's schema"))?;
             if schema.get("properties").is_none() {

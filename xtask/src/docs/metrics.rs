@@ -54,7 +54,8 @@ struct Metric {
 }
 
 pub(super) fn page() -> anyhow::Result<String> {
-    let (files, declaration) = (workspace::files()?, Regex::new(DECLARATION)?);
+    let files = workspace::files()?;
+    let declaration = Regex::new(DECLARATION)?;
     let mut page = HEAD.to_owned();
     for (title, folder) in [("Broker", "broker/src/"), ("Operator", "operator/src/")] {
         let mut metrics = BTreeMap::new();
@@ -86,7 +87,8 @@ fn declared(declaration: &Regex, source: &str) -> anyhow::Result<BTreeMap<String
     for found in declaration.captures_iter(source) {
         let (before, after) = source.split_at(found.get_match().start());
         let argument = |name| found.name(name).map(|it| value_of(it.as_str(), before));
-        let (name, call) = (&found["name"], &found["call"]);
+        let name = &found["name"];
+        let call = &found["call"];
         let variable = found.name("variable").or_else(|| found.name("metric"));
         let rust_type = match variable.map(|it| it.as_str()) {
             _ if call.starts_with("Gauge") || call.starts_with("encode_gauge") => Some("Gauge"),

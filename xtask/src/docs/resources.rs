@@ -32,11 +32,10 @@ pub(super) fn page() -> anyhow::Result<String> {
 }
 
 fn resource(definition: &Value) -> Option<String> {
-    let (names, version) = (&definition["names"], &definition["versions"][0]);
-    let (kind, schema) = (
-        names["kind"].as_str()?,
-        &version["schema"]["openAPIV3Schema"],
-    );
+    let names = &definition["names"];
+    let version = &definition["versions"][0];
+    let kind = names["kind"].as_str()?;
+    let schema = &version["schema"]["openAPIV3Schema"];
     let short_names = names["shortNames"].as_array().into_iter().flatten();
     let mut text = format!(
         "\n## {kind}\n\n{}\n\n- `apiVersion: {}/{}`\n- Short name: {}\n",

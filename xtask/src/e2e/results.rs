@@ -62,7 +62,8 @@ mod tests {
 
     #[test]
     fn all_results_are_listed_and_only_a_failure_fails_the_run() {
-        let (mut results, time) = (Results::default(), Duration::from_secs(7));
+        let mut results = Results::default();
+        let time = Duration::from_secs(7);
         results.add("a".into(), Outcome::Skipped("needs jq".into()), time);
         assert!(results.verdict().is_ok());
         results.add("b".into(), Outcome::Failed(anyhow!("exit status: 1")), time);

@@ -64,10 +64,8 @@ pub(super) fn programs() -> anyhow::Result<Vec<PathBuf>> {
 
 /// Fills an empty folder. The layer below has the libraries in `present`.
 pub(super) fn fill(root: &Path, programs: &[PathBuf], present: &[PathBuf]) -> anyhow::Result<()> {
-    let (scripts, bin) = (
-        workspace::root().join("packaging/image/."),
-        root.join("bin"),
-    );
+    let scripts = workspace::root().join("packaging/image/.");
+    let bin = root.join("bin");
     workspace::run(Command::new("cp").arg("-R").arg(scripts).arg(root))?;
     let mut libraries = Vec::new();
     for (name, program) in PROGRAMS.iter().zip(programs) {

@@ -101,10 +101,8 @@ fn start_odradek(folder: &Path, port: u16, settings: &[&str]) -> anyhow::Result<
 /// Kafka's settings for TLS and SCRAM on `port + 2`.
 fn secure_listener(kind: Kind, credentials: &Credentials, port: u16) -> anyhow::Result<String> {
     // Kafka 2.8 reads no PEM file whose key is unencrypted.
-    let (pem, keystore) = (
-        credentials.path("broker.pem"),
-        credentials.path("broker.p12"),
-    );
+    let pem = credentials.path("broker.pem");
+    let keystore = credentials.path("broker.p12");
     let mut openssl = Command::new("openssl");
     openssl.args(["pkcs12", "-export", "-passout", "pass:secret"]);
     workspace::output(openssl.args(["-in", &pem, "-out", &keystore]))?;

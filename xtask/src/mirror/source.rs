@@ -123,7 +123,8 @@ impl OldKafka {
             anyhow::Ok(command)
         };
         let address = SocketAddr::from(([127, 0, 0, 1], port));
-        let (data, next_port) = (folder.display(), port + 1);
+        let data = folder.display();
+        let next_port = port + 1;
         let properties = format!(
             "dataDir={data}/zookeeper\nclientPortAddress=127.0.0.1\nclientPort={next_port}\n\
              admin.enableServer=false\n"

@@ -133,7 +133,8 @@ impl Proxy {
     /// From now on, this share of the requests gets a random fault.
     pub(crate) fn inject_randomly(&self, percent: u32, seed: u64) {
         let state = &mut *self.shared.lock();
-        (state.percent, state.random) = (percent, fastrand::Rng::with_seed(seed));
+        state.percent = percent;
+        state.random = fastrand::Rng::with_seed(seed);
     }
 
     /// From now on, every request reaches the server this much later.

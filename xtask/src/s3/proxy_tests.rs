@@ -54,7 +54,8 @@ fn a_request_takes_effect_whatever_happens_to_its_answer() {
 #[test]
 fn the_latency_delays_a_request_without_a_fault() {
     let (proxy, _server) = start();
-    let (latency, begin) = (Duration::from_millis(50), Instant::now());
+    let latency = Duration::from_millis(50);
+    let begin = Instant::now();
     proxy.set_latency(latency);
     assert_eq!(ask(&proxy), ANSWER);
     assert!(latency <= begin.elapsed());

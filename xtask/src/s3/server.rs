@@ -77,7 +77,8 @@ impl Server {
         command.args(["-dir=data", "-s3.config=identities.json"]);
         // The server would accept keys from the variables of AWS too.
         command.env_clear();
-        let (ports, mut sockets) = (PARTS.map(|_| [port::unused(), port::unused()]), Vec::new());
+        let ports = PARTS.map(|_| [port::unused(), port::unused()]);
+        let mut sockets = Vec::new();
         for (part, [http, grpc]) in PARTS.into_iter().zip(ports) {
             command.arg(format!("-{part}.port={http}"));
             command.arg(format!("-{part}.port.grpc={grpc}"));
@@ -190,7 +191,8 @@ impl Server {
         let entry = format!(r"(?s)<Key>([^<]*\.{extension})</Key>.*?<Size>(\d+)</Size>");
         let entry = Regex::new(&entry)?;
         let objects = entry.captures_iter(&listing).map(|found| {
-            let (key, bytes) = (found[1].to_owned(), found[2].parse()?);
+            let key = found[1].to_owned();
+            let bytes = found[2].parse()?;
             Ok(Object { key, bytes })
         });
         objects.collect()

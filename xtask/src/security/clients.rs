@@ -57,7 +57,8 @@ const BAD_CERTIFICATE: Expected<'_> = (false, "SslAuthenticationException|fatal 
 
 /// Runs all commands against the running broker. Prints and counts the unexpected results.
 pub(super) fn check(setup: &Setup, tools: &Tools, label: &str) -> anyhow::Result<usize> {
-    let (mut commands, mut failures) = (0, 0);
+    let mut commands = 0;
+    let mut failures = 0;
     let mut run = |client: Client, line: &str, (succeeds, pattern): Expected<'_>| {
         let (tool, arguments) = line.split_once(' ').context("find the tool")?;
         let mut command = tools.command(tool)?;

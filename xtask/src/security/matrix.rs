@@ -28,7 +28,8 @@ pub(super) fn compare(ours: &str, theirs: &str) -> anyhow::Result<usize> {
         0 < cells && cells == theirs.lines().count(),
         "answers are missing"
     );
-    let (mut named, mut unnamed) = (0, 0);
+    let mut named = 0;
+    let mut unnamed = 0;
     for (ours, theirs) in ours.lines().zip(theirs.lines()).filter(|(a, b)| a != b) {
         let (cell, ours) = ours.split_once(": ").context("find the answer")?;
         let theirs = theirs.strip_prefix(&format!("{cell}: "));

@@ -75,7 +75,8 @@ impl Setup {
     pub(super) fn broker_settings(&self) -> String {
         let listeners = LISTENERS.map(|name| format!("{name}://{}", self.address(name)));
         let listeners = listeners.join(",");
-        let (plain, scram) = (login_module("PLAIN"), login_module("SCRAM"));
+        let plain = login_module("PLAIN");
+        let scram = login_module("SCRAM");
         let stores = self.store("truststore", "ca") + &self.store("keystore", "broker");
         format!(
             "{stores}listeners={listeners}\n\

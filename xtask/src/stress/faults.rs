@@ -98,7 +98,8 @@ impl Injector<'_, '_> {
     pub(super) fn run(&mut self, fault: Fault) -> anyhow::Result<()> {
         let id = self.target(fault)?;
         self.monitor.print(&format!("{fault} at broker {id}"));
-        let (begin, usual) = (Instant::now(), self.monitor.stall_seconds);
+        let begin = Instant::now();
+        let usual = self.monitor.stall_seconds;
         self.monitor.stall_seconds = fault.stall_seconds(usual);
         self.monitor.longest_wait_seconds = 0.0;
         self.inject(fault, id)?;

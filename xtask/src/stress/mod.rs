@@ -194,7 +194,8 @@ fn verify(monitor: &mut Monitor) -> anyhow::Result<()> {
     monitor.complete(Job::Finish).context("at the end")?;
     monitor.print_progress();
     let status = &monitor.status;
-    let (acknowledged, verified) = (status.acknowledged, status.verified);
+    let acknowledged = status.acknowledged;
+    let verified = status.verified;
     ensure!(
         acknowledged == verified,
         "{acknowledged} records were acknowledged, but {verified} were read back"

@@ -61,7 +61,8 @@ fn offer(monitor: &mut Monitor, rate: f64, duration: Duration) -> anyhow::Result
     monitor.complete(Job::Flood {
         bytes_per_second: rate as u64,
     })?;
-    let (begin, before) = (Instant::now(), monitor.status.flood_bytes);
+    let begin = Instant::now();
+    let before = monitor.status.flood_bytes;
     monitor.watch(duration)?;
     let throughput = (monitor.status.flood_bytes - before) as f64 / begin.elapsed().as_secs_f64();
     monitor.print(&format!(

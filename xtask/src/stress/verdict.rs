@@ -147,9 +147,11 @@ mod tests {
     fn a_failure_names_the_loss_or_else_the_stalled_partition() {
         let failure = |status: &Status| check_clients(status, 30.0).err().map(|it| it.to_string());
         let mut status = Status::default();
-        (status.produce.partition, status.produce.seconds) = ("a-1".to_owned(), 30.0);
+        status.produce.partition = "a-1".to_owned();
+        status.produce.seconds = 30.0;
         assert_eq!(failure(&status), None);
-        (status.consume.partition, status.consume.seconds) = ("b-2".to_owned(), 31.0);
+        status.consume.partition = "b-2".to_owned();
+        status.consume.seconds = 31.0;
         let expected = "stall: a record of b-2 has not been consumed for 31 s";
         assert_eq!(failure(&status).as_deref(), Some(expected));
         status.produce.seconds = 32.0;

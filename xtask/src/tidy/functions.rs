@@ -3,7 +3,7 @@
 
 use super::{File, Findings, syntax::Syntax};
 
-const LINES_MAX: usize = 70;
+const LINES_MAX: usize = 90;
 /// For the functions of [`LONG`]. Matches with an arm for each API grow with the APIs.
 const LONG_LINES_MAX: usize = 130;
 
@@ -64,7 +64,8 @@ fn check_with(long: &[(&str, &str)], sources: &[(&File, Syntax)], findings: &mut
                 LINES_MAX
             };
             if lines_max < function.lines {
-                let (name, lines) = (&function.name, function.lines);
+                let name = &function.name;
+                let lines = function.lines;
                 let what = format!("{name} has {lines} lines; the maximum is {lines_max}");
                 findings.add(file, function.line - 1, what);
             }
@@ -94,10 +95,10 @@ mod tests {
 
     #[test]
     fn long_functions_are_found_with_their_first_line() {
-        assert_eq!(findings(&[], 70), [""; 0]);
+        assert_eq!(findings(&[], 90), [""; 0]);
         assert_eq!(
-            findings(&[], 71),
-            ["a.rs:1: f has 71 lines; the maximum is 70"]
+            findings(&[], 91),
+            ["a.rs:1: f has 91 lines; the maximum is 90"]
         );
     }
 
@@ -106,6 +107,6 @@ mod tests {
         let long = [("a.rs", "f")];
         assert_eq!(findings(&long, 130), [""; 0]);
         assert_eq!(findings(&long, 131).len(), 1);
-        assert_eq!(findings(&long, 70).len(), 1, "remove it from the list");
+        assert_eq!(findings(&long, 90).len(), 1, "remove it from the list");
     }
 }

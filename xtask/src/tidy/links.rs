@@ -141,14 +141,16 @@ fn resolve(page: &str, link: &str) -> String {
 
 /// The anchors of a page's headings. A repeated heading gets a number, as on GitHub.
 fn anchors(page: &str) -> BTreeSet<String> {
-    let (mut anchors, mut heading) = (BTreeSet::new(), String::new());
+    let mut anchors = BTreeSet::new();
+    let mut heading = String::new();
     for event in Parser::new_ext(page, Options::ENABLE_TABLES) {
         match event {
             Event::Start(Tag::Heading { .. }) => heading.clear(),
             Event::Text(text) | Event::Code(text) => heading.push_str(&text),
             Event::End(TagEnd::Heading(_)) => {
                 let first = anchor(&heading);
-                let (mut name, mut number) = (first.clone(), 0);
+                let mut name = first.clone();
+                let mut number = 0;
                 while !anchors.insert(name) {
                     number += 1;
                     name = format!("{first}-{number}");

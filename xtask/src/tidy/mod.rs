@@ -3,6 +3,7 @@
 //!
 //! - [`source`]: each Rust file: module documentation, sizes of lines and files.
 //! - [`functions`]: functions that are too long.
+//! - [`tuples`]: statements that bind unrelated values at once.
 //! - [`words`]: each text file: leftovers and paths of one machine.
 //! - [`templates`]: output of the console that would not be escaped.
 //! - [`blocking`]: calls that could stall the threads that serve clients.
@@ -35,6 +36,7 @@ mod modules;
 mod source;
 mod syntax;
 mod templates;
+mod tuples;
 mod words;
 
 use std::fs;
@@ -100,6 +102,7 @@ fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
         if file.is_rust() {
             source::check(file, findings);
             blocking::check(file, findings);
+            tuples::check(file, findings);
             match syntax::read(&file.text) {
                 Ok(syntax) => sources.push((file, syntax)),
                 Err(error) => findings.add(file, 0, format!("this is not Rust: {error}")),

@@ -95,7 +95,8 @@ mod tests {
                 2,
             ),
         ] {
-            let (path, mut findings) = (format!("{CONSOLE}{path}"), Findings::default());
+            let path = format!("{CONSOLE}{path}");
+            let mut findings = Findings::default();
             check(
                 &File {
                     path,

@@ -85,10 +85,12 @@ impl Groups {
     }
 
     fn wait_for_commit(&mut self) -> anyhow::Result<()> {
-        let (deadline, mut first) = (Instant::now() + PROGRESS_LIMIT, None);
+        let deadline = Instant::now() + PROGRESS_LIMIT;
+        let mut first = None;
         loop {
             self.member.check_alive()?;
-            let (before, now) = (&self.committed, self.clients.offsets(RUNNING)?);
+            let before = &self.committed;
+            let now = self.clients.offsets(RUNNING)?;
             let is_kept = before.iter().all(|(at, old)| Some(old) <= now.get(at));
             ensure!(is_kept, "{RUNNING} went back from {before:?} to {now:?}");
             let records = count(&now);

@@ -161,10 +161,12 @@ async fn refuse(ctx: &RequestContext, mut request: Request, decode: Decode) -> s
     };
     response.visit(&mut |_, code, message| {
         if code.is_error() {
-            (*code, *message) = (NotAudited::CODE, Some(NotAudited.to_string()));
+            *code = NotAudited::CODE;
+            *message = Some(NotAudited.to_string());
         }
     });
-    let (key, header) = (request.api(), &request.header);
+    let key = request.api();
+    let header = &request.header;
     let frame = response.framed(key, header.correlation_id, header.api_version);
     let frame = frame.map_err(|source| CloseConnection::Encode { key, source })?;
     Ok(Some(EncodedResponse {

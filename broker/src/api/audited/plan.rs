@@ -38,7 +38,8 @@ impl Plan {
         ctx: &RequestContext,
         request: &Request,
     ) -> Planned {
-        let (mut body, image): (Q, _) = (request.decode_body()?, ctx.services.metadata.image());
+        let mut body: Q = request.decode_body()?;
+        let image = ctx.services.metadata.image();
         let targets = body.targets(&image);
         let allowed = match authorize::guard(ctx, &mut body) {
             Verdict::Refuse(_) => BTreeSet::new(),
@@ -76,7 +77,8 @@ fn decode<R: Results + Wire + 'static>(
     request: &Request,
     frame: &EncodedFrame,
 ) -> Option<Box<dyn Results>> {
-    let (api, version) = (request.api(), request.header.api_version);
+    let api = request.api();
+    let version = request.header.api_version;
     // A broker's header has the correlation id, and never a tagged field.
     let header = size_of::<i32>() + usize::from(api.format(version).flexible);
     let body = Bytes::copy_from_slice(frame.bytes.get(LENGTH_PREFIX_LEN + header..)?);

@@ -29,7 +29,8 @@ pub(super) struct Target {
 
 impl Target {
     pub(super) fn new(right: Operation, kind: &'static str, name: &str, data: Value) -> Self {
-        let (name, key) = (name.to_owned(), name.to_owned());
+        let key = name.to_owned();
+        let name = name.to_owned();
         Self {
             right,
             kind,

@@ -260,7 +260,8 @@ fn id_key(id: Uuid) -> String {
 
 /// The mirror, and each topic that the change names.
 fn of_mirror(change: &MirrorChange) -> Vec<Target> {
-    let (spec, action) = (&change.spec, word(&MIRROR_ACTIONS, change.action));
+    let spec = &change.spec;
+    let action = word(&MIRROR_ACTIONS, change.action);
     let promotion = (change.action == action::PROMOTE)
         .then(|| word(&["NONE", "CONFIRMED", "FENCED", "FORCED"], change.promotion));
     let mut data = json!({"mirror": change.name, "action": action, "promotion": promotion});

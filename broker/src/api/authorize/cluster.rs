@@ -260,7 +260,8 @@ impl Guarded for DescribeClusterRequest {
                 ..Default::default()
             });
         }
-        let (judge, query) = (judge.clone(), self.backup.as_ref().map(|it| it.kind));
+        let judge = judge.clone();
+        let query = self.backup.as_ref().map(|it| it.kind);
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);

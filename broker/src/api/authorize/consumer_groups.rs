@@ -56,7 +56,8 @@ macro_rules! descriptions {
         impl Guarded for $request {
             fn guard(&mut self, judge: &Judge) -> Verdict<$response> {
                 let may = |id: &String| judge.may_to_group(Operation::Describe, id);
-                let (denied, judge) = (take_out(&mut self.group_ids, may), judge.clone());
+                let denied = take_out(&mut self.group_ids, may);
+                let judge = judge.clone();
                 let refused = |group_id, error_code| $module::DescribedGroup {
                     group_id,
                     error_code,
@@ -64,7 +65,8 @@ macro_rules! descriptions {
                 };
                 Verdict::Amend(Box::new(move |response| {
                     for group in &mut response.groups {
-                        let (id, operations) = (&group.group_id, &mut group.authorized_operations);
+                        let id = &group.group_id;
+                        let operations = &mut group.authorized_operations;
                         *operations = judge.operations(*operations, ResourceType::Group, id);
                         let sees_all = (group.members.iter())
                             .flat_map(|it| [$(&it.$assignment),*])

@@ -46,7 +46,8 @@ impl Judge {
             return;
         }
         for mirror in &mut answer.mirrors {
-            let (count, topics) = (mirror.topics.len(), &mut mirror.topics);
+            let count = mirror.topics.len();
+            let topics = &mut mirror.topics;
             topics.retain(|it| self.could(Operation::Describe, ResourceType::Topic, &it.name));
             if let hidden @ 1.. = count - topics.len() {
                 mirror.notes = vec![format!("{hidden} topic(s) are hidden: Describe is denied.")];

@@ -55,7 +55,8 @@ pub(in crate::api) async fn handle(
     {
         return controllers(&ctx.services, &request);
     }
-    let (image, node_id) = (ctx.services.metadata.image(), ctx.services.config.node_id);
+    let image = ctx.services.metadata.image();
+    let node_id = ctx.services.config.node_id;
     respond(&image, node_id, &ctx.connection.listener, &request)
 }
 
@@ -64,10 +65,8 @@ fn controllers(services: &Services, request: &DescribeClusterRequest) -> Describ
     if request.endpoint_type != CONTROLLERS {
         return wrong_endpoint(request.endpoint_type);
     }
-    let (image, quorum) = (
-        services.metadata.image(),
-        services.metadata.quorum().status(),
-    );
+    let image = services.metadata.image();
+    let quorum = services.metadata.quorum().status();
     let listed = quorum.members.iter().filter(|it| {
         it.is_voter || (votes::serves(it, &image) && !image.is_active(BrokerId(it.key.node_id)))
     });

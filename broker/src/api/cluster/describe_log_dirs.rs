@@ -111,7 +111,8 @@ fn topics(
 ) -> Vec<DescribeLogDirsTopic> {
     let mut topics = BTreeMap::<_, BTreeMap<_, _>>::new();
     for partition in open {
-        let (topic, index) = (partition.topic(), partition.index());
+        let topic = partition.topic();
+        let index = partition.index();
         let is_wanted = |wanted: &Wanted| {
             wanted
                 .get(&**topic)

@@ -37,7 +37,8 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: AlterConfigsRequest,
 ) -> AlterConfigsResponse {
-    let (mut named, mut asked) = (Vec::new(), Vec::new());
+    let mut named = Vec::new();
+    let mut asked = Vec::new();
     for resource in request.resources {
         named.push((resource.resource_type, resource.resource_name.clone()));
         asked.push(read(ctx, resource));
@@ -76,7 +77,8 @@ pub(in crate::api) async fn check_listeners(
     ctx: &RequestContext,
     alteration: &Alteration,
 ) -> Result<(), Refusal> {
-    let (config, before) = (&ctx.services.config, ctx.services.metadata.image());
+    let config = &ctx.services.config;
+    let before = ctx.services.metadata.image();
     if alteration.resource != ConfigResource::broker(config.node_id) {
         let is_checked = ctx.connection.is_forwarded || ctx.connection.is_privileged(config);
         if is_checked || !changes_listeners(alteration, &before.configs) {
@@ -212,7 +214,8 @@ pub(in crate::api) async fn alter(
     asked: Vec<Asked>,
     validate_only: bool,
 ) -> Vec<(ErrorCode, Option<String>)> {
-    let (mut outcomes, mut alterations) = (Vec::new(), Vec::new());
+    let mut outcomes = Vec::new();
+    let mut alterations = Vec::new();
     for (resource, changes) in asked {
         outcomes.push(match resource {
             Ok(resource) => {

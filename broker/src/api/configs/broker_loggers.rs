@@ -177,7 +177,8 @@ pub(in crate::api) async fn alter(
 type Changes = BTreeMap<String, Option<LevelFilter>>;
 
 fn changes(resource: AlterConfigsResource) -> Result<Changes, Refusal> {
-    let (known, mut changes) = (log_levels::current().loggers(), Changes::new());
+    let known = log_levels::current().loggers();
+    let mut changes = Changes::new();
     for config in resource.configs {
         let (logger, operation) = incremental_alter_configs::operation(config)?;
         let level = match operation {

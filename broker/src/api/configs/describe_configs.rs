@@ -54,7 +54,8 @@ fn describe(
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<EffectiveConfig>, Refusal> {
     let services = &ctx.services;
-    let (config, name) = (&services.config, resource.resource_name.as_str());
+    let config = &services.config;
+    let name = resource.resource_name.as_str();
     let me = config.node_id;
     if resource.resource_type == BROKER_LOGGER {
         return broker_loggers::describe(me, name);

@@ -20,7 +20,8 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
-    let (mut named, mut asked) = (Vec::new(), Vec::new());
+    let mut named = Vec::new();
+    let mut asked = Vec::new();
     for resource in request.resources {
         named.push((resource.resource_type, resource.resource_name.clone()));
         asked.push(read(ctx, resource));

@@ -192,7 +192,8 @@ impl RequestContext {
     /// The counters of the broker and of the client. A connection keeps the client id with which it
     /// first produced or fetched.
     pub(super) fn traffic(&self) -> [&Traffic; 2] {
-        let (metrics, connection) = (&self.services.metrics, &self.connection);
+        let metrics = &self.services.metrics;
+        let connection = &self.connection;
         let client = connection.traffic.get_or_init(|| {
             let client_id = self.client_id.as_deref().unwrap_or_default();
             let key = ClientKey::new(connection.principal().name(), client_id);
@@ -203,7 +204,8 @@ impl RequestContext {
 
     /// Where the client or the follower is. `stated_rack` is the rack in the request, or empty.
     pub(crate) fn distance(&self, stated_rack: &str) -> Distance {
-        let (config, connection) = (&self.services.config, &self.connection);
+        let config = &self.services.config;
+        let connection = &self.connection;
         let Some(own) = config.rack.as_deref() else {
             return Distance::Unknown;
         };

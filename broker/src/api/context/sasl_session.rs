@@ -76,7 +76,8 @@ impl SaslSession {
     /// Checks that a request may be served now.
     pub(in crate::api) fn check(&self, key: Api) -> Result<(), CloseConnection> {
         let mut state = self.state.lock();
-        let (is_exchanging, is_logged_in) = (state.exchange.is_some(), state.mechanism.is_some());
+        let is_exchanging = state.exchange.is_some();
+        let is_logged_in = state.mechanism.is_some();
         let is_in_order = match key {
             _ if state.has_failed => false,
             Api::Key(ApiKey::SaslHandshake) => !is_exchanging,

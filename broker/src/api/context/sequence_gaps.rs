@@ -144,7 +144,9 @@ mod tests {
 
     #[test]
     fn a_batch_follows_an_unacknowledged_one_until_that_is_stored() {
-        let (gaps, first, second) = (SequenceGaps::default(), batch("a", 0), batch("a", 2));
+        let gaps = SequenceGaps::default();
+        let first = batch("a", 0);
+        let second = batch("a", 2);
         assert!(!gaps.begin(first));
         assert!(gaps.begin(second), "the first is under way");
         gaps.end(first, MOVED);

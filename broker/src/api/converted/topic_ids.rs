@@ -31,7 +31,8 @@ pub(super) fn commit_request(
     image: &MetadataImage,
     request: OffsetCommitRequestV10,
 ) -> (OffsetCommitRequest, Vec<OffsetCommitRequestTopicV10>) {
-    let (mut topics, mut unknown) = (Vec::new(), Vec::new());
+    let mut topics = Vec::new();
+    let mut unknown = Vec::new();
     for topic in request.topics {
         match image.topic_by_id(topic.topic_id) {
             Some(known) => topics.push(OffsetCommitRequestTopic {
@@ -87,10 +88,12 @@ pub(super) fn fetch_request(
     image: &MetadataImage,
     request: OffsetFetchRequestV10,
 ) -> (OffsetFetchRequest, UnknownTopics) {
-    let (mut groups, mut unknown) = (Vec::new(), UnknownTopics::new());
+    let mut groups = Vec::new();
+    let mut unknown = UnknownTopics::new();
     for group in request.groups {
         let names_topics = group.topics.is_some();
-        let (mut topics, mut failed) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut failed = Vec::new();
         for topic in group.topics.into_iter().flatten() {
             match image.topic_by_id(topic.topic_id) {
                 Some(known) => topics.push(OffsetFetchRequestTopic {
@@ -129,7 +132,8 @@ pub(super) fn fetch_response(
     mut unknown: UnknownTopics,
 ) -> OffsetFetchResponseV10 {
     let with_id = |topic: OffsetFetchResponseTopic| {
-        let (topic_id, partitions) = (image.topic(&topic.name)?.id, topic.partitions);
+        let topic_id = image.topic(&topic.name)?.id;
+        let partitions = topic.partitions;
         Some(if now.topic_by_id(topic_id).is_some() {
             OffsetFetchResponseTopicV10 {
                 topic_id,

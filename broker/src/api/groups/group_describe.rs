@@ -58,7 +58,8 @@ fn describe(
     kind: Kind,
     with_rights: bool,
 ) -> consumer::DescribedGroup {
-    let (coordinator, image) = (&ctx.services.coordinator, ctx.services.metadata.image());
+    let coordinator = &ctx.services.coordinator;
+    let image = ctx.services.metadata.image();
     // The answer does not depend on the feature levels: a group outlives a lowered level, and
     // `GroupIdNotFound` makes every client look for a classic group.
     match coordinator.describe_consumer_group(&group_id, kind) {

@@ -76,7 +76,8 @@ async fn answer(
     heartbeat.client_id = ctx.client_id.clone().unwrap_or_default();
     heartbeat.client_host = format!("/{}", ctx.connection.peer.ip());
     let member_id = heartbeat.member_id.to_string();
-    let (coordinator, rights) = (&ctx.services.coordinator, || authorize::visible_topics(ctx));
+    let coordinator = &ctx.services.coordinator;
+    let rights = || authorize::visible_topics(ctx);
     let answered = async {
         mirror_gate::heartbeat(ctx, group, &heartbeat).await?;
         coordinator

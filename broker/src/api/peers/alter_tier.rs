@@ -13,7 +13,8 @@ pub(in crate::api) async fn handle(
 ) -> AlterTierResponse {
     let metadata = &ctx.services.metadata;
     let altered = if request.mirror_changes.is_empty() {
-        let (told_ms, received) = (request.time_ms, Instant::now());
+        let told_ms = request.time_ms;
+        let received = Instant::now();
         let altered = metadata.alter_tier(request).await;
         altered.map(|response| {
             let (time_ms, is_time_guessed) = ctx.services.tier.answer_time(told_ms, received);

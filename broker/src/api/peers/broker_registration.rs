@@ -65,7 +65,8 @@ pub(in crate::api) async fn handle(
         if refusal.code != ErrorCode::NotController
             && let Some(left_out) = ctx.services.refused_peers.permit()
         {
-            let (peer, reason) = (&ctx.connection.peer, &refusal.message);
+            let peer = &ctx.connection.peer;
+            let reason = &refusal.message;
             tracing::warn!(broker = %id, %peer, "refused to register a broker: {reason}{left_out}");
         }
         return BrokerRegistrationResponse {
@@ -86,13 +87,12 @@ async fn of_controller(
     cluster_id: &str,
     controller: ControllerRecord,
 ) -> BrokerRegistrationResponse {
-    let (metadata, mut response) = (
-        &ctx.services.metadata,
-        BrokerRegistrationResponse::default(),
-    );
+    let metadata = &ctx.services.metadata;
+    let mut response = BrokerRegistrationResponse::default();
     if let Err(error) = metadata.register_controller(cluster_id, controller).await {
         let refusal = error_code::of_change(&error);
-        (response.error_code, response.error_message) = (refusal.code, refusal.message);
+        response.error_code = refusal.code;
+        response.error_message = refusal.message;
     }
     response
 }

@@ -16,8 +16,10 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     hello: PeerHelloRequest,
 ) -> PeerHelloResponse {
-    let (me, peer) = (&ctx.services.identity, PeerIdentity::of(&hello));
-    let (mut connection_id, mut is_working) = (-1, false);
+    let me = &ctx.services.identity;
+    let peer = PeerIdentity::of(&hello);
+    let mut connection_id = -1;
+    let mut is_working = false;
     let error_code = if !authorize::may_be_broker(ctx) {
         // The authorizer has already logged the denial.
         ErrorCode::ClusterAuthorizationFailed

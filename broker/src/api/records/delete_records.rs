@@ -88,7 +88,8 @@ async fn delete(
     mut deletions: Vec<Deletion>,
     deadline: Instant,
 ) -> Vec<Result<i64, ErrorCode>> {
-    let (replicas, tier) = (Arc::clone(&ctx.services.replicas), &ctx.services.tier);
+    let replicas = Arc::clone(&ctx.services.replicas);
+    let tier = &ctx.services.tier;
     let all = deletions.clone();
     let raised = timeout_at(
         deadline.max(Instant::now() + COMMIT_TIME_MIN),

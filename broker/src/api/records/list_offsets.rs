@@ -191,7 +191,8 @@ async fn answer(
 impl Lookup {
     /// Blocks.
     fn find_local(&mut self) {
-        let (partition, view) = (&self.partition, self.partition.view());
+        let partition = &self.partition;
+        let view = self.partition.view();
         let history = partition.pointer().and_then(|it| it.history());
         let report = |error| {
             tracing::error!(

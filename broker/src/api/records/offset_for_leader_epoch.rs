@@ -57,7 +57,8 @@ fn epoch_end(
     ) {
         return Err(code);
     }
-    let (epoch, view) = (LeaderEpoch::from_wire(asked.leader_epoch), partition.view());
+    let epoch = LeaderEpoch::from_wire(asked.leader_epoch);
+    let view = partition.view();
     let end = partition.state(|state| {
         let end = epoch.and_then(|epoch| state.end_of_epoch(epoch, view));
         let offset = end.map_or(i64::MAX, |end| end.end_offset);

@@ -216,7 +216,8 @@ fn enqueue_all(
     acks: Result<RequiredAcks, ErrorCode>,
     admissions: &Admissions,
 ) -> Vec<StartedTopic> {
-    let (topics, mut drains) = (request.topic_data.into_iter(), Drains::default());
+    let topics = request.topic_data.into_iter();
+    let mut drains = Drains::default();
     topics
         .map(|topic| StartedTopic::start(ctx, topic, acks, admissions, &mut drains))
         .collect()
@@ -268,7 +269,8 @@ impl StartedTopic {
             topic_id,
             partition_data,
         } = topic;
-        let (replicas, gaps) = (&ctx.services.replicas, &ctx.connection.sequence_gaps);
+        let replicas = &ctx.services.replicas;
+        let gaps = &ctx.connection.sequence_gaps;
         let partitions =
             partition_data
                 .into_iter()

@@ -21,7 +21,8 @@ pub(super) fn note_request(ctx: &RequestContext, request: &ProduceRequest) {
     else {
         return;
     };
-    let (relay, now) = (&ctx.services.relay, Instant::now());
+    let relay = &ctx.services.relay;
+    let now = Instant::now();
     let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
     let mut batches = partitions.filter_map(|it| it.records.as_ref());
     let bytes = batches.clone().map(Bytes::len).sum();

@@ -15,7 +15,10 @@ use crate::replica::test_support::{copy_as_committed, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_another_replica() {
-    let (in_value, magic, base_offset, leader_epoch) = (65, 16, 7, 13);
+    let in_value = 65;
+    let magic = 16;
+    let base_offset = 7;
+    let leader_epoch = 13;
     for byte in [in_value, magic, base_offset, leader_epoch] {
         check_repair_of_byte(byte, 0xff).await;
     }
@@ -192,7 +195,8 @@ async fn the_only_replica_in_sync_restores_a_changed_offset_or_epoch() {
 async fn a_follower_in_sync_keeps_committed_records_that_its_leader_disputes() {
     let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
     cluster.create("t", &[1, 2], &[]).await;
-    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let leader = cluster.replica(1, "t");
+    let follower = cluster.replica(2, "t");
     produce_soon(&leader, "a").await;
     cluster.elect("t", 1);
     until(|| leader.leader_epoch().0 == 1 && follower.leader_epoch().0 == 1).await;
@@ -250,7 +254,8 @@ async fn a_follower_that_has_lost_its_log_does_not_join_with_its_old_fetch() {
 async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
     let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
     cluster.create("t", &[1, 2], &[]).await;
-    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let leader = cluster.replica(1, "t");
+    let follower = cluster.replica(2, "t");
     produce_soon(&leader, "a").await;
     let before = cluster.partition("t").partition_epoch;
     follower.update(|it| it.doubt_from(0, follower.view()));

@@ -47,7 +47,8 @@ async fn an_emptied_follower_copies_what_an_unclean_leader_wrote_below_its_log_s
     cluster
         .create("t", &[1, 2], &[("min.insync.replicas", "1")])
         .await;
-    let (old, new) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let old = cluster.replica(1, "t");
+    let new = cluster.replica(2, "t");
     cluster.network.isolate(2, true);
     for value in ["a", "b", "c"] {
         produce_soon(&old, value).await;

@@ -68,7 +68,8 @@ async fn enter(
         );
     }
     cluster.change_with("t", records, |it| {
-        (it.leader, it.leader_epoch) = (leader, leader_epoch);
+        it.leader = leader;
+        it.leader_epoch = leader_epoch;
     });
     until(|| replica.serves(Purpose::Replication) == Ok(LeaderEpoch(leader_epoch))).await;
     replica
@@ -128,7 +129,8 @@ async fn write(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn followers_copy_a_start_inside_a_batch_and_huge_and_final_gaps() {
     let (cluster, leader) = start().await;
-    let (first, far) = (1 << 40, (1 << 40) + (5 << 30));
+    let first = 1 << 40;
+    let far = (1 << 40) + (5 << 30);
     let batches = vec![batch(first..first + 3, 4), batch(far..far + 1, 6)];
     assert_eq!(copy(&leader, first + 1, batches).unwrap(), far + 1);
     let at = leader.mirror_position().unwrap();

@@ -253,7 +253,8 @@ async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
 async fn a_deposed_leader_drops_exactly_what_was_not_committed() {
     let cluster = Cluster::start("").await;
     cluster.create("t", &ALL, &[]).await;
-    let (old, new) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let old = cluster.replica(1, "t");
+    let new = cluster.replica(2, "t");
     for value in ["a", "b", "c"] {
         produce_soon(&old, value).await;
     }
@@ -280,7 +281,8 @@ async fn a_deposed_leader_drops_exactly_what_was_not_committed() {
 async fn a_follower_learns_the_high_watermark_after_a_truncation_without_a_new_record() {
     let cluster = Cluster::start("").await;
     cluster.create("t", &ALL, &[]).await;
-    let (old, new) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let old = cluster.replica(1, "t");
+    let new = cluster.replica(2, "t");
     cluster.network.isolate(3, true);
     enqueue(&old, records(&["a"])).await.unwrap().unwrap();
     until(|| new.view().log_end_offset() == 1).await;
@@ -303,7 +305,8 @@ async fn a_follower_that_starts_empty_catches_up_under_load() {
     let cluster = Cluster::start(config).await;
     cluster.create("t", &[1, 2], &[]).await;
     cluster.create("u", &ALL, &[]).await;
-    let (leader, other) = (cluster.replica(1, "t"), cluster.replica(1, "u"));
+    let leader = cluster.replica(1, "t");
+    let other = cluster.replica(1, "u");
     let value = "x".repeat(1000);
     for _ in 0..500 {
         enqueue(&leader, records(&[&value])).await.unwrap().unwrap();
@@ -324,7 +327,8 @@ async fn a_replica_that_is_behind_knows_its_lag_and_has_a_connection_of_its_own(
     let cluster = Cluster::start("replica.fetch.max.bytes=2000").await;
     cluster.create("t", &[1, 2], &[]).await;
     cluster.create("u", &ALL, &[]).await;
-    let (leader, other) = (cluster.replica(1, "t"), cluster.replica(1, "u"));
+    let leader = cluster.replica(1, "t");
+    let other = cluster.replica(1, "u");
     for _ in 0..10 {
         produce_soon(&leader, &"x".repeat(1000)).await;
     }

@@ -93,14 +93,16 @@ async fn serve(
     }
     check(&request, &asked).map_err(ShareError::Malformed)?;
     let session = session(ctx, &caller.member, &request, &asked)?;
-    let (wanted, is_renewal) = (wanted(ctx, &request, deadline), request.is_renew_ack);
+    let wanted = wanted(ctx, &request, deadline);
+    let is_renewal = request.is_renew_ack;
     // Free the request now: it may be large, and the wait may be long.
     drop(request);
     let acknowledged = caller.acknowledge(&session, asked, is_renewal).await;
     let Some(wanted) = wanted else {
         return Ok(respond(ctx, &caller, acknowledged, Results::new()));
     };
-    let (services, may_read) = (&ctx.services, |id| caller.rights.check(id));
+    let services = &ctx.services;
+    let may_read = |id| caller.rights.check(id);
     let fetched = services.queues.fetch(&session, wanted, may_read).await;
     count_distance(ctx, &fetched);
     let (response, slices) = respond(ctx, &caller, acknowledged, fetched);
@@ -151,7 +153,8 @@ fn session(
     request: &ShareFetchRequest,
     asked: &Acknowledgements,
 ) -> Result<Arc<Session>, ShareError> {
-    let (sessions, connection) = (&ctx.services.queues.sessions, &ctx.connection);
+    let sessions = &ctx.services.queues.sessions;
+    let connection = &ctx.connection;
     let owner = connection
         .share_sessions
         .get_or_init(|| sessions.owner(connection.id));
@@ -203,7 +206,8 @@ fn respond(
     for id in fetched.keys() {
         acknowledged.entry(*id).or_insert(Ok(()));
     }
-    let (mut hints, mut all_slices) = (LeaderHints::new(ctx), Vec::new());
+    let mut hints = LeaderHints::new(ctx);
+    let mut all_slices = Vec::new();
     let topics = by_topic(acknowledged, |id, acknowledged| {
         let fetched = fetched.remove(&id).transpose();
         let (error_code, error_message) = describe(fetched.as_ref().err().copied());

@@ -78,7 +78,8 @@ async fn describe_topics(
     group: &str,
     asked: Option<Vec<AskedTopic>>,
 ) -> Result<Vec<DescribedTopic>, GroupError> {
-    let (offsets, image) = (ctx.services.share_offsets(), ctx.services.metadata.image());
+    let offsets = ctx.services.share_offsets();
+    let image = ctx.services.metadata.image();
     let mut listed = offsets.partitions(group)?;
     let asked: Vec<_> = match asked {
         Some(topics) => topics
@@ -135,7 +136,8 @@ pub(in crate::api) async fn alter(
     request: AlterShareGroupOffsetsRequest,
 ) -> AlterShareGroupOffsetsResponse {
     let image = ctx.services.metadata.image();
-    let (mut offsets, mut negative) = (BTreeMap::new(), Partitions::new());
+    let mut offsets = BTreeMap::new();
+    let mut negative = Partitions::new();
     for asked in &request.topics {
         let Some(topic) = image.topic(&asked.topic_name) else {
             continue;
@@ -215,7 +217,8 @@ async fn delete_topics(
     if names.is_empty() {
         return Ok(Vec::new());
     }
-    let (offsets, image) = (ctx.services.share_offsets(), ctx.services.metadata.image());
+    let offsets = ctx.services.share_offsets();
+    let image = ctx.services.metadata.image();
     let ids: BTreeSet<_> = names.iter().map(|name| id_of(&image, name)).collect();
     let mut doomed = offsets.partitions(group)?;
     doomed.retain(|(id, _)| ids.contains(id));

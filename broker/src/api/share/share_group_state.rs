@@ -19,7 +19,8 @@ pub(in crate::api) async fn handle<R: StateRequest>(
     mut request: R,
 ) -> R::Response {
     let (group, asked) = request.take();
-    let (group, states) = (Arc::<str>::from(group), &ctx.services.share_states);
+    let group = Arc::<str>::from(group);
+    let states = &ctx.services.share_states;
     let outcomes = stream::iter(asked).map(|(id, asked)| {
         let key = Key {
             group: Arc::clone(&group),

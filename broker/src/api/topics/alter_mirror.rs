@@ -102,7 +102,8 @@ fn change(
     request: &MirrorChange,
     now_ms: i64,
 ) -> Result<(Change, &'static str), Refusal> {
-    let (mirror, cluster_id) = (request.name.clone(), request.cluster_id.clone());
+    let mirror = request.name.clone();
+    let cluster_id = request.cluster_id.clone();
     let ids = || topic_ids(image, &request.topics);
     Ok(match request.action {
         action::CREATE => {

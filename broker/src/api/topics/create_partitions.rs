@@ -34,7 +34,8 @@ pub(in crate::api) async fn handle(
         .collect();
     let topics = request.topics.into_iter().map(growth).collect();
     let timeout = create_topics::wait(request.timeout_ms);
-    let (metadata, validate_only) = (&ctx.services.metadata, request.validate_only);
+    let metadata = &ctx.services.metadata;
+    let validate_only = request.validate_only;
     let excess = Excess::RefuseFrom(QUOTA_ERROR_FROM).unless(validate_only);
     let grow = |topics| metadata.create_partitions(topics, validate_only, timeout);
     let outcomes = match throttle::mutate(ctx, excess, topics, grow).await {

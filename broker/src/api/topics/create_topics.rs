@@ -44,7 +44,8 @@ pub(in crate::api) async fn handle(
     if let Some(restore) = request.restore.take() {
         return Ok(restore_topic::handle(ctx, restore, &request).await);
     }
-    let (services, config) = (&ctx.services, &ctx.services.config);
+    let services = &ctx.services;
+    let config = &ctx.services.config;
     let settings = TopicSettings {
         validate_only: request.validate_only,
         ..settings(config)

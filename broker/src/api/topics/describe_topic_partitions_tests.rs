@@ -110,7 +110,8 @@ fn at(topic: &str, partition: i32) -> (String, i32) {
 #[test]
 fn pages_follow_each_other_without_gap_or_overlap() {
     for limit in [-1, 0, 1, 2, 3, 4, 5, 6, i32::MAX] {
-        let (mut found, mut cursor) = (Vec::new(), None::<(String, i32)>);
+        let mut found = Vec::new();
+        let mut cursor = None::<(String, i32)>;
         loop {
             let from = cursor
                 .as_ref()
@@ -196,7 +197,8 @@ fn a_partition_whose_log_is_offline_has_no_leader() {
         .iter()
         .map(|p| (p.error_code, p.leader_id, p.offline_replicas.len()))
         .collect();
-    let (ok, failed) = (ErrorCode::None, ErrorCode::LeaderNotAvailable);
+    let ok = ErrorCode::None;
+    let failed = ErrorCode::LeaderNotAvailable;
     assert_eq!(seen, [(ok, 1, 0), (failed, -1, 1), (ok, 1, 0)]);
     assert_eq!(
         (partitions[1].leader_epoch, &*partitions[1].isr_nodes),

@@ -46,7 +46,8 @@ mod tests {
     /// Returns the length of the wait in milliseconds, if the election ends at `elected_ms` and
     /// another request arrives at `blocking_ms`.
     async fn waited(elected_ms: u64, blocking_ms: u64) -> u128 {
-        let (lost_at, is_blocking) = (Instant::now(), AtomicBool::new(false));
+        let lost_at = Instant::now();
+        let is_blocking = AtomicBool::new(false);
         let request = async {
             sleep(Duration::from_millis(blocking_ms)).await;
             is_blocking.store(true, Ordering::Relaxed);

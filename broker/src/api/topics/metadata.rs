@@ -138,7 +138,8 @@ fn wanted(request: &MetadataRequest, version: i16) -> Wanted {
     if version < TOPIC_IDS_VERSION && topics.iter().any(by_id) {
         return Wanted::Malformed(topics.clone());
     }
-    let (mut names, mut ids) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut ids = BTreeSet::new();
     for topic in topics {
         match &topic.name {
             _ if !topic.topic_id.is_nil() => {

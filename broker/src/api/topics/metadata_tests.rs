@@ -46,7 +46,8 @@ fn image() -> MetadataImage {
             .unwrap();
         for partition in 0..3 {
             let leader = partition + 1;
-            let (replicas, isr) = (vec![leader, 1], vec![leader]);
+            let replicas = vec![leader, 1];
+            let isr = vec![leader];
             let record = PartitionRecord {
                 topic_id,
                 partition,
@@ -107,7 +108,8 @@ fn an_empty_list_means_all_in_version_0_and_none_after() {
 
 #[test]
 fn topics_are_named_once_and_in_order() {
-    let (nil, asked) = (Uuid::nil(), [Some("b"), Some("a"), Some("b")]);
+    let nil = Uuid::nil();
+    let asked = [Some("b"), Some("a"), Some("b")];
     let asked: Vec<_> = asked
         .into_iter()
         .map(|name| (name, nil))
@@ -179,7 +181,8 @@ fn a_leader_that_cannot_be_reached_is_an_error_of_its_partition() {
             .map(|partition| partition.error_code)
             .collect::<Vec<_>>()
     };
-    let (none, unavailable) = (ErrorCode::None, ErrorCode::LeaderNotAvailable);
+    let none = ErrorCode::None;
+    let unavailable = ErrorCode::LeaderNotAvailable;
     assert_eq!(
         codes("PUBLIC", 6),
         [none, ErrorCode::ListenerNotFound, unavailable]
@@ -217,7 +220,8 @@ fn a_partition_whose_log_is_offline_here_has_no_leader() {
 #[test]
 fn what_is_not_there_says_why() {
     let image = image();
-    let (ids, none) = (BTreeSet::from([A, Uuid::from_u128(9)]), ErrorCode::None);
+    let ids = BTreeSet::from([A, Uuid::from_u128(9)]);
+    let none = ErrorCode::None;
     let refused = BTreeMap::from([("c.d".to_owned(), ErrorCode::InvalidReplicationFactor)]);
     let topics = view(&image, "PUBLIC", 12).topics(names(&["b", "c", "c d", "c.d"]), ids, &refused);
     let found: Vec<_> = topics

@@ -33,7 +33,8 @@ pub(super) async fn handle(
 }
 
 async fn start(ctx: &RequestContext, request: NewRestore) -> Result<BackupAnswer, Refusal> {
-    let (metadata, name) = (&ctx.services.metadata, request.name.clone());
+    let metadata = &ctx.services.metadata;
+    let name = request.name.clone();
     if !topic_restore::check(&metadata.image(), &request)? {
         let until = request.configs.iter().find(|it| it.name == UNTIL);
         let invalid = |_| {

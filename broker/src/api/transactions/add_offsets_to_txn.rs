@@ -42,7 +42,8 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> ErrorCod
         id: request.producer_id,
         epoch: request.producer_epoch,
     };
-    let (id, version) = (&request.transactional_id, TransactionVersion::Older);
+    let id = &request.transactional_id;
+    let version = TransactionVersion::Older;
     let added = services
         .transactions
         .add_partitions(id, producer, &[partition], version)

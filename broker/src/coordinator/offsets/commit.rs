@@ -174,7 +174,8 @@ impl Coordinator {
         for position in &pending {
             offsets.begin_commit(&position.topic, position.partition);
         }
-        let (ended, metadata) = (Arc::clone(shard), self.metadata.clone());
+        let ended = Arc::clone(shard);
+        let metadata = self.metadata.clone();
         shard.log().append_then(records, move |appended| {
             end(&ended, &metadata, &group, pending, appended.is_ok());
         })
@@ -236,7 +237,8 @@ fn stage(
     records: Vec<StateRecord>,
     transaction: InTransaction,
 ) -> Appending {
-    let (producer, count) = (transaction.producer_id, pending.len());
+    let producer = transaction.producer_id;
+    let count = pending.len();
     let offsets = &mut state.get_or_create(&group, shard.now()).offsets;
     for Pending {
         topic,

@@ -82,7 +82,8 @@ impl Coordinator {
             if state.of_kind(group, Kind::Share).is_ok() && !source.is_empty() {
                 return Err(GroupError::OtherKind(Kind::Share.name()));
             }
-            let (image, none) = (self.metadata.image(), GroupOffsets::default());
+            let image = self.metadata.image();
+            let none = GroupOffsets::default();
             let ours = state.groups.get(group).map_or(&none, |it| &it.offsets);
             let mut merge = merge(&image, ours, source, self.clock.now_ms());
             let is_unused = state
@@ -123,23 +124,29 @@ impl Coordinator {
         source: &[SourceOffset],
         news: &BTreeSet<Uuid>,
     ) -> Result<Late, GroupError> {
-        let (shard, mut late, mut appends) = (self.shard_of(group)?, Late::default(), Vec::new());
+        let shard = self.shard_of(group)?;
+        let mut late = Late::default();
+        let mut appends = Vec::new();
         {
-            let (mut state, none) = (shard.active()?, GroupOffsets::default());
+            let mut state = shard.active()?;
+            let none = GroupOffsets::default();
             if state.groups.contains_key(group) && state.of_kind(group, Kind::Share).is_ok() {
                 return Ok(late);
             }
-            let (entry, image) = (state.groups.get(group), self.metadata.image());
+            let entry = state.groups.get(group);
+            let image = self.metadata.image();
             let ours = entry.map_or(&none, |it| &it.offsets);
             let has_members = entry.is_some_and(|it| !it.group.is_empty());
             late.own_topics = own_topics(ours);
             let mut raised = Vec::new();
             for it in source {
-                let (id, partition) = (it.topic.id, it.partition);
+                let id = it.topic.id;
+                let partition = it.partition;
                 let Some(promoted) = image.mirrors.promoted(id, partition) else {
                     continue;
                 };
-                let (topic, offset) = (Arc::clone(&it.topic.name), promoted.end.min(it.offset));
+                let topic = Arc::clone(&it.topic.name);
+                let offset = promoted.end.min(it.offset);
                 let has_started = late.own_topics.contains(&id);
                 let is_wanted = match ours.get(&topic, partition).filter(|it| it.topic_id == id) {
                     Some(ours) if has_members || ours.origin != Origin::Copied => {
@@ -289,7 +296,8 @@ fn merge(
         .iter()
         .filter(|it| image.mirrors.state(it.topic.id).is_mirrored())
     {
-        let (topic, partition) = (Arc::clone(&it.topic.name), it.partition);
+        let topic = Arc::clone(&it.topic.name);
+        let partition = it.partition;
         let committed = copy_of(it, now_ms);
         let is_equal = |present: &CommittedOffset| {
             committed

@@ -179,7 +179,8 @@ pub(super) fn append(
     if tombstones.is_empty() {
         return None;
     }
-    let (forgetting, group) = (Arc::clone(shard), group.to_owned());
+    let forgetting = Arc::clone(shard);
+    let group = group.to_owned();
     Some(shard.log().append_then(tombstones, move |appended| {
         if appended.is_ok()
             && let Some(entry) = forgetting.state().groups.get_mut(&*group)

@@ -44,7 +44,8 @@ impl Lowered {
         {
             Some((value, limit)) => {
                 self.0.insert(key, (value.offset, limit));
-                (value.offset, value.leader_epoch) = (limit, None);
+                value.offset = limit;
+                value.leader_epoch = None;
             }
             None => drop(self.0.remove(&key)),
         }
@@ -61,7 +62,8 @@ impl Lowered {
             tracing::warn!("restore: {note}");
             note
         });
-        let (notes, metadata) = (notes.collect::<Vec<_>>(), metadata.clone());
+        let notes = notes.collect::<Vec<_>>();
+        let metadata = metadata.clone();
         if !notes.is_empty() {
             tokio::spawn(async move {
                 for _ in 0..REPORT_ATTEMPTS {

@@ -20,7 +20,8 @@ fn offset(offsets: &GroupOffsets) -> Option<i64> {
 }
 
 fn staged(producers: &[(i64, i64)]) -> (GroupOffsets, Arc<str>) {
-    let (mut offsets, topic) = (GroupOffsets::default(), Arc::from("t"));
+    let mut offsets = GroupOffsets::default();
+    let topic = Arc::from("t");
     for (producer, offset) in producers {
         offsets.stage(*producer, &topic, 0, at(*offset));
         offsets.staged_in_log(*producer, 1);

@@ -81,7 +81,8 @@ impl Shard {
         kind: Kind,
         event: impl FnOnce(&mut Context<'_>) -> T,
     ) -> (T, Effects) {
-        let (config, image) = (&self.shared.config, self.metadata().image());
+        let config = &self.shared.config;
+        let image = self.metadata().image();
         let GroupConfig {
             consumer, share, ..
         } = GroupConfig::of(config, &image, id);
@@ -169,7 +170,8 @@ impl Shard {
         let Some(write) = group.begin_write() else {
             return;
         };
-        let (shard, id) = (Arc::clone(self), Arc::clone(group.id()));
+        let shard = Arc::clone(self);
+        let id = Arc::clone(group.id());
         let tombstone = write.replaces_classic.then(|| group_record(&id, None));
         let records = tombstone
             .into_iter()
@@ -263,7 +265,8 @@ impl Shard {
         let records = encode(group, &tombstones)
             .chain(more.into_iter().map(Ok))
             .collect();
-        let (shard, id) = (Arc::clone(self), Arc::clone(group.id()));
+        let shard = Arc::clone(self);
+        let id = Arc::clone(group.id());
         Ok(self.log.append_encoded_then(records, move |appended| {
             let mut state = shard.state();
             let is_stored = appended.as_ref().map_err(|it| not_stored(&id, it)).is_ok();

@@ -28,14 +28,16 @@ pub(crate) struct ShareLags {
 impl ShareStates {
     /// The lag of the share partitions that this broker coordinates.
     pub(crate) fn lags(&self) -> ShareLags {
-        let (image, mut lags) = (self.metadata.image(), ShareLags::default());
+        let image = self.metadata.image();
+        let mut lags = ShareLags::default();
         for shard in self.shards.all() {
             let Ok(content) = shard.active() else {
                 lags.omitted += 1;
                 continue;
             };
             for (key, stored) in &content.states {
-                let (start, partition) = (stored.progress.start_offset(), key.id.partition);
+                let start = stored.progress.start_offset();
+                let partition = key.id.partition;
                 let Some(topic) = image.topic_by_id(key.id.topic_id).filter(|_| 0 <= start) else {
                     continue;
                 };

@@ -100,14 +100,16 @@ impl ShareStates {
 
     /// Keeps one shard for each partition that this broker leads.
     async fn follow_metadata(&self) {
-        let (config, mut images) = (&self.config.share_groups, self.metadata.watch());
+        let config = &self.config.share_groups;
+        let mut images = self.metadata.watch();
         let topic = StateTopic {
             name: SHARE_STATE_TOPIC,
             compression: config.compression,
             append_timeout: config.write_timeout,
         };
         let new_shard = |index, epoch| {
-            let (replicas, clock) = (Arc::clone(&self.replicas), self.replicas.clock().clone());
+            let replicas = Arc::clone(&self.replicas);
+            let clock = self.replicas.clock().clone();
             let log = StateLog::new(replicas, clock, topic, index, epoch);
             ShareShard::new(index, log, self.metadata.clone())
         };
@@ -153,7 +155,8 @@ impl ShareStates {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
         if operation != Operation::Summarize {
-            let (config, now_ms) = (&self.config.share_groups, self.replicas.clock().now_ms());
+            let config = &self.config.share_groups;
+            let now_ms = self.replicas.clock().now_ms();
             let changing = shard.change(key, |known| {
                 stored::decide(known, operation, asked, config.updates_per_snapshot, now_ms)
             });

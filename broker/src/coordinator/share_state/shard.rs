@@ -197,7 +197,8 @@ impl Replay for Loading {
             });
             match read {
                 Some((key, change, offset)) => {
-                    let (content, id) = (&mut *self.shard.content.lock(), key.id);
+                    let content = &mut *self.shard.content.lock();
+                    let id = key.id;
                     content.apply(key.clone(), &change, offset);
                     // A restore may have brought back less of the partition than of this state.
                     let limit = own.and_then(|own| {

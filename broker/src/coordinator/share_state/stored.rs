@@ -235,13 +235,11 @@ impl Change {
             (UPDATE, Some(value)) => Self::Update(ShareUpdate::decode(value).ok()?),
             _ => return None,
         };
-        let (group, id) = (
-            group_id.into(),
-            SharePartitionId {
-                topic_id,
-                partition,
-            },
-        );
+        let group = group_id.into();
+        let id = SharePartitionId {
+            topic_id,
+            partition,
+        };
         Some((Key { group, id }, change))
     }
 }

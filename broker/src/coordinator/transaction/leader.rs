@@ -159,7 +159,8 @@ impl MarkerWriter {
         at: &TopicPartition,
         end: &EndOfTransaction,
     ) -> Result<EndOfTransaction, PartitionError> {
-        let (image, mut end) = (self.metadata.image(), end.clone());
+        let image = self.metadata.image();
+        let mut end = end.clone();
         let known = image
             .topic(&at.topic)
             .and_then(|it| it.partition(at.partition));

@@ -120,8 +120,10 @@ impl Executor for Markers {
     }
 
     fn take_over(self: Arc<Self>, shard: &Arc<TransactionShard>, id: &Arc<str>) {
-        let (shard, id) = (Arc::clone(shard), Arc::clone(id));
-        let (counted, metadata) = (self.unmarked.token(), self.metadata.clone());
+        let shard = Arc::clone(shard);
+        let id = Arc::clone(id);
+        let counted = self.unmarked.token();
+        let metadata = self.metadata.clone();
         self.tasks.spawn(async move {
             let _counted = counted;
             let storing = async {
@@ -150,7 +152,8 @@ impl Markers {
             && CONFIRMATIONS <= image.metadata_version();
         let listed = transaction.partitions.iter().filter(|_| needs_partitions);
         let folders = listed.filter_map(|it| {
-            let (topic, partition) = (image.topic(&it.topic)?, it.partition);
+            let topic = image.topic(&it.topic)?;
+            let partition = it.partition;
             topic.partition(partition).map(|_| Folder {
                 topic_id: topic.id,
                 partition,
@@ -320,7 +323,8 @@ impl Decided {
                 // `InvalidState`: an earlier attempt has succeeded after all.
                 Ok(()) | Err(TransactionError::Refused(Refusal::InvalidState)) => return,
                 Err(error) => {
-                    let (id, error) = (&*self.id, ErrorChain(&error));
+                    let id = &*self.id;
+                    let error = ErrorChain(&error);
                     tracing::debug!(transactional_id = id, %error, "cannot complete yet");
                 }
             }

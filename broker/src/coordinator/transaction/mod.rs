@@ -169,8 +169,10 @@ impl Transactions {
         let new = self
             .shards
             .follow(image, self.config.node_id, |index, epoch| {
-                let (clock, executor) = (self.clock.clone(), Arc::clone(&self.markers));
-                let (log, images) = (self.state_log(index, epoch), self.metadata.watch());
+                let clock = self.clock.clone();
+                let executor = Arc::clone(&self.markers);
+                let log = self.state_log(index, epoch);
+                let images = self.metadata.watch();
                 TransactionShard::new(index, log, clock, images, executor)
             });
         if !new.is_empty() {
@@ -186,7 +188,8 @@ impl Transactions {
             compression: Compression::None,
             append_timeout: APPEND_TIME_MAX,
         };
-        let (replicas, clock) = (Arc::clone(&self.replicas), self.clock.clone());
+        let replicas = Arc::clone(&self.replicas);
+        let clock = self.clock.clone();
         StateLog::new(replicas, clock, topic, partition, epoch)
     }
 

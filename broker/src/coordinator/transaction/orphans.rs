@@ -70,7 +70,8 @@ fn has_lost_end(topic: &TopicImage) -> bool {
 impl Transactions {
     /// Looks for orphans after each change of a partition that a loss may concern.
     pub(super) async fn end_orphans(&self) {
-        let (mut images, mut known) = (self.metadata.watch(), Arc::<MetadataImage>::default());
+        let mut images = self.metadata.watch();
+        let mut known = Arc::<MetadataImage>::default();
         loop {
             let image = Arc::clone(&images.borrow_and_update());
             let is_everywhere = image
@@ -161,7 +162,8 @@ impl Transactions {
 
     /// `None` if the broker stops, or the partition is deleted.
     async fn position_of(&self, suspect: &Suspect) -> Option<Position> {
-        let (partition, producer) = (Arc::clone(&suspect.partition), suspect.producer);
+        let partition = Arc::clone(&suspect.partition);
+        let producer = suspect.producer;
         let image = self.metadata.image();
         let topic = image.topic_by_id(partition.identity().topic_id)?;
         let losses = topic.partition(partition.index())?.losses.clone();
@@ -171,7 +173,9 @@ impl Transactions {
 
     /// The open transactions that a loss may concern, and whether all partitions were ready.
     fn suspects(&self) -> (Vec<Suspect>, bool) {
-        let (image, mut suspects, mut are_ready) = (self.metadata.image(), Vec::new(), true);
+        let image = self.metadata.image();
+        let mut suspects = Vec::new();
+        let mut are_ready = true;
         let is_everywhere = image
             .topic(TRANSACTIONS_TOPIC)
             .is_some_and(|it| has_lost_end(it));
@@ -201,7 +205,8 @@ impl Transactions {
                         .markers
                         .writer
                         .doubtful(&partition, producer.producer_id);
-                    let (partition, is_doubtful) = (Arc::clone(&partition), doubtful.is_some());
+                    let partition = Arc::clone(&partition);
+                    let is_doubtful = doubtful.is_some();
                     suspects.extend((is_doubtful || is_everywhere).then_some(Suspect {
                         key: OpenTransaction::of(&partition, &producer),
                         partition,

@@ -26,7 +26,8 @@ pub(super) fn of(partition: &Partition, producer: &ProducerSummary, losses: &[Lo
 }
 
 fn find(partition: &Partition, producer: &ProducerSummary, losses: &[Loss]) -> Option<Position> {
-    let (view, start) = (partition.view(), producer.transaction_start?);
+    let view = partition.view();
+    let start = producer.transaction_start?;
     // An earlier loss may have taken whole transactions, with their markers.
     let has_loss_since = |offset: i64| {
         let mut ends = losses.iter().filter(|it| it.reuses_offsets());
@@ -56,7 +57,8 @@ fn find(partition: &Partition, producer: &ProducerSummary, losses: &[Loss]) -> O
 
 /// The last marker of a producer among `offsets`. `None` also if the search is given up.
 fn last_marker(view: &LogView, producer_id: i64, offsets: Range<i64>) -> Option<RecordBatch> {
-    let (mut end, mut step) = (offsets.end, FIRST_STEP);
+    let mut end = offsets.end;
+    let mut step = FIRST_STEP;
     let mut bytes_left = READ_BYTES_MAX;
     while offsets.start < end {
         let start = offsets.start.max(end - step);

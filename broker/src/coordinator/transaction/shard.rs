@@ -415,7 +415,8 @@ impl TransactionShard {
             return;
         }
         state.phase = Phase::Active;
-        let (now_ms, monotonic_ms) = (self.clock.now_for_expiry(), self.clock.monotonic_ms());
+        let now_ms = self.clock.now_for_expiry();
+        let monotonic_ms = self.clock.monotonic_ms();
         for (id, entry) in &mut state.ids {
             if let Some(transaction) = &mut entry.transaction {
                 // Only the wall clock knows the age. If it is in doubt, or behind the clock of the

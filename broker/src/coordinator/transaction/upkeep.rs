@@ -30,7 +30,8 @@ impl Transactions {
                     // The transaction has ended, or has another coordinator now. If the write
                     // failed, the next check retries it.
                     Err(error) => {
-                        let (transactional_id, error) = (&*id, ErrorChain(&error));
+                        let transactional_id = &*id;
+                        let error = ErrorChain(&error);
                         tracing::debug!(transactional_id, %error, "did not abort a transaction");
                     }
                 }

@@ -55,7 +55,9 @@ impl Disks {
     /// access to the brokers' listener, and must still remove brokers.
     pub(super) async fn survey(&mut self, image: &MetadataImage) -> Option<Arc<Survey>> {
         if !removal::has_moves_to_begin(image) {
-            (self.last, self.surveyed_at, self.fruitless) = (Arc::default(), None, 0);
+            self.last = Arc::default();
+            self.surveyed_at = None;
+            self.fruitless = 0;
         } else if self.surveyed_at.is_none_or(|at| AGE_MAX <= at.elapsed()) {
             self.last = Arc::new(self.ask_all(image).await);
             self.surveyed_at = Some(Instant::now());

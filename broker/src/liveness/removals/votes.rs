@@ -188,7 +188,8 @@ mod tests {
 
     #[test]
     fn a_new_controller_waits_some_seconds_for_the_answer_of_an_observer() {
-        let (mut members, image) = (members(3, 4), image(4, &[]));
+        let mut members = members(3, 4);
+        let image = image(4, &[]);
         members[3].last_contact = None;
         let after = |time| successor(&members, &image, time);
         assert_eq!(after(Duration::ZERO), Successor::Awaited);

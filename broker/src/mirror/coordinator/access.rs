@@ -45,7 +45,9 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
         return findings;
     }
     findings.problems.extend(expired.err());
-    let (source, mut acls, mut quotas) = (ctx.source(&stored), None, None);
+    let source = ctx.source(&stored);
+    let mut acls = None;
+    let mut quotas = None;
     if stored.mirror.settings.copies_acls {
         match all_acls(&source, &stored).await {
             Ok(None) => findings
@@ -79,7 +81,9 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
         if merged.records.is_empty() {
             break;
         }
-        let (mirror, acls, quotas) = (ctx.name.clone(), acls.clone(), quotas.clone());
+        let mirror = ctx.name.clone();
+        let acls = acls.clone();
+        let quotas = quotas.clone();
         if let Err(problem) = ctx
             .commit(Change::CopyAccess {
                 mirror,
@@ -106,20 +110,23 @@ async fn expire_tombstones(ctx: &Context, stored: &Stored) -> Result<(), MirrorP
     if !tombstones::exist(&ctx.parts.metadata.image(), &ctx.name) {
         return Ok(());
     }
-    let (source, ours) = (ctx.source(stored), &stored.mirror.settings);
+    let source = ctx.source(stored);
+    let ours = &stored.mirror.settings;
     let mut theirs = mirrors_of(&source.any().await?)
         .await?
         .unwrap_or_default()
         .mirrors;
     theirs.retain(|it| stored.image.cluster_id.as_deref() == Some(&it.source_cluster_id));
-    let (mut acls, mut quotas) = (None, None);
+    let mut acls = None;
+    let mut quotas = None;
     if ours.copies_acls && theirs.iter().any(|it| it.spec.acls) {
         acls = all_acls(&source, stored).await?;
     }
     if ours.copies_quotas && theirs.iter().any(|it| it.spec.quotas) {
         quotas = Some(all_quotas(&source).await?.unwrap_or_default());
     }
-    let (mirror, now_ms) = (ctx.name.clone(), ctx.parts.clock.now_ms());
+    let mirror = ctx.name.clone();
+    let now_ms = ctx.parts.clock.now_ms();
     let image = ctx.parts.metadata.image();
     if !tombstones::expire(&image, &mirror, acls.as_deref(), quotas.as_deref(), now_ms).is_empty() {
         ctx.commit(Change::ExpireTombstones {
@@ -161,7 +168,8 @@ fn report(merged: &Merged, findings: &mut Findings) {
 fn frozen(image: &MetadataImage, stored: &Stored) -> Option<String> {
     let mut topics = stored.topics();
     topics.retain(|it| it.is_copy() && has_acl(image, &fence(it.name())));
-    let (count, first) = (topics.len(), topics.first()?.name());
+    let count = topics.len();
+    let first = topics.first()?.name();
     Some(format!(
         "an ACL here denies all writes to {count} copied topic(s), such as {first}"
     ))
@@ -200,10 +208,8 @@ pub(super) async fn with_new_topics(
         return Ok(None);
     }
     expire_tombstones(ctx, stored).await?;
-    let (mirror, acls) = (
-        ctx.name.clone(),
-        all_acls(&ctx.source(stored), stored).await?,
-    );
+    let mirror = ctx.name.clone();
+    let acls = all_acls(&ctx.source(stored), stored).await?;
     Ok(Some(Change::CopyAccess {
         mirror,
         acls,

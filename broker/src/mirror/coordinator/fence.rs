@@ -66,7 +66,8 @@ pub(super) async fn ensure(
     sealed: &mut Sealed,
 ) -> Result<(), MirrorProblem> {
     let origins: Result<Vec<_>, _> = topics.iter().map(|it| seen.origin(*it)).collect();
-    let (origins, stored) = (origins?, &seen.stored);
+    let origins = origins?;
+    let stored = &seen.stored;
     let observed = Sealed::at(origins.iter().copied());
     if observed == *sealed {
         return Ok(());
@@ -102,9 +103,8 @@ async fn ensure_acls(
     topics: &[Topic<'_>],
     leaders: &BTreeSet<i32>,
 ) -> Result<bool, MirrorProblem> {
-    let (source, impossible) = (ctx.source(stored), |why| {
-        problem("FenceImpossible", format!("{why}; {WITHOUT_FENCE}"))
-    });
+    let source = ctx.source(stored);
+    let impossible = |why| problem("FenceImpossible", format!("{why}; {WITHOUT_FENCE}"));
     let is_missing = !unfenced(connection, topics).await?.is_empty();
     for &id in leaders {
         let leader = source.broker(id).await?;

@@ -28,7 +28,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Runs the promotions of this kind.
 pub(super) async fn run(ctx: &Context, job: Job) {
     let is_forced = job == Job::ForcedPromotions;
-    let (mut images, mut busy_since) = (ctx.parts.metadata.watch(), Instant::now());
+    let mut images = ctx.parts.metadata.watch();
+    let mut busy_since = Instant::now();
     let mut evidence = BTreeMap::<Uuid, Evidence>::new();
     while let Some(stored) = ctx.next_round().await {
         let mut findings = Findings::default();
@@ -71,7 +72,8 @@ fn running<'a>(ctx: &'a Context, stored: &'a Stored, is_forced: bool) -> Vec<Run
             && topic.record.state == TopicState::Draining
             && topic.record.is_forced() == is_forced
         {
-            let (id, mode) = (promotion.id, promotion.mode);
+            let id = promotion.id;
+            let mode = promotion.mode;
             let new = || Running {
                 ctx,
                 stored,
@@ -201,7 +203,8 @@ impl Running<'_> {
     }
 
     async fn promote(&self, topics: Vec<PromotedTopic>) -> Result<(), MirrorProblem> {
-        let (promotion_id, now_ms) = (self.id, self.ctx.parts.clock.now_ms());
+        let promotion_id = self.id;
+        let now_ms = self.ctx.parts.clock.now_ms();
         self.ctx
             .commit(Change::Promote {
                 promotion_id,
@@ -210,7 +213,8 @@ impl Running<'_> {
             })
             .await?;
         for topic in &self.topics {
-            let (mirror, topic) = (&self.ctx.name, topic.name());
+            let mirror = &self.ctx.name;
+            let topic = topic.name();
             tracing::info!(mirror, topic, mode = ?self.mode, "topic promoted");
         }
         Ok(())

@@ -53,7 +53,8 @@ impl Coordinators {
 
     /// Follows the metadata until `stop`.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let (mut images, tasks) = (self.parts.metadata.watch(), TaskTracker::new());
+        let mut images = self.parts.metadata.watch();
+        let tasks = TaskTracker::new();
         loop {
             self.follow(&tasks);
             if !matches!(
@@ -82,7 +83,8 @@ impl Coordinators {
         let mut asked = Vec::new();
         for mirror in image.mirrors.iter() {
             if query.name.as_ref().is_none_or(|name| *name == mirror.name) {
-                let (image, mirror) = (Arc::clone(&image), Arc::clone(mirror));
+                let image = Arc::clone(&image);
+                let mirror = Arc::clone(mirror);
                 asked.push(self.status(Stored { image, mirror }, query.metadata_only));
             }
         }
@@ -149,7 +151,8 @@ impl Coordinators {
     }
 
     fn follow(&self, tasks: &TaskTracker) {
-        let (image, mut running) = (self.parts.metadata.image(), self.running.lock());
+        let image = self.parts.metadata.image();
+        let mut running = self.running.lock();
         let is_mine = |name: &str| coordinator_of(&image, name) == Some(self.peers.me);
         running.retain(|name, _| is_mine(name));
         for mirror in image.mirrors.iter().filter(|it| is_mine(&it.name)) {
@@ -160,7 +163,8 @@ impl Coordinators {
                     peers: Arc::clone(&self.peers),
                     memory: Mutex::default(),
                 });
-                let (stop, work) = (CancellationToken::new(), coordinate(Arc::clone(&ctx)));
+                let stop = CancellationToken::new();
+                let work = coordinate(Arc::clone(&ctx));
                 tasks.spawn(stop.clone().run_until_cancelled_owned(work));
                 (ctx, stop.drop_guard())
             });

@@ -71,7 +71,8 @@ pub(super) async fn follow_groups(ctx: &Context) {
 
 /// Waits for `time`, or until the mirror has other settings or other topics.
 pub(super) async fn pause(ctx: &Context, stored: &Stored, time: Duration) {
-    let (mut images, copies) = (ctx.parts.metadata.watch(), stored.copies());
+    let mut images = ctx.parts.metadata.watch();
+    let copies = stored.copies();
     let changed = async {
         let changed = images.wait_for(|image| {
             let now = Stored::find(Arc::clone(image), &ctx.name);
@@ -154,7 +155,8 @@ pub(super) async fn topics(
     stored: &Stored,
     found: &SourceTopics,
 ) -> Result<Findings, MirrorProblem> {
-    let (mut round, mut followed) = (Round::default(), Vec::new());
+    let mut round = Round::default();
+    let mut followed = Vec::new();
     if let Some(change) = shared_access(stored, found) {
         ctx.commit(change).await?;
     }
@@ -163,7 +165,8 @@ pub(super) async fn topics(
             Fate::Follow if stored.topic(name).is_some_and(|it| !it.is_from(source)) => {}
             Fate::Create | Fate::Follow => followed.push(name.clone()),
             Fate::Reverse(topic_id) => {
-                let (mirror, source_topic_id) = (ctx.name.clone(), source.id);
+                let mirror = ctx.name.clone();
+                let source_topic_id = source.id;
                 round.push(
                     name,
                     Change::Reverse {
@@ -254,11 +257,10 @@ impl Round {
         source: &SourceTopic,
         described: &DescribeConfigsResult,
     ) {
-        let (name, config) = (
-            &described.resource_name,
-            ctx.parts.replicas.live_config().now(),
-        );
-        let (local, none) = (stored.image.configs.of_topic(name), ConfigMap::new());
+        let name = &described.resource_name;
+        let config = ctx.parts.replicas.live_config().now();
+        let local = stored.image.configs.of_topic(name);
+        let none = ConfigMap::new();
         let here = if stored.topic(name).is_some() {
             &local
         } else {
@@ -333,7 +335,8 @@ impl Round {
         self.findings
             .notes
             .extend(self.unsupported.iter().filter_map(|(config, topics)| {
-            let (count, first) = (topics.len(), topics.first()?);
+            let count = topics.len();
+            let first = topics.first()?;
             Some(format!(
                 "Odradek does not support {config:.200}, so it is not copied for {count} topic(s), \
                  such as {first}"

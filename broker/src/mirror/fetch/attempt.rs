@@ -119,7 +119,8 @@ impl Attempt {
             Verdict::Append { records, has_gaps } => (records, has_gaps),
             Verdict::Ask(question) => return Ok(Step::Ask(question)),
         };
-        let (position, offset) = (&self.position, self.asked.offset);
+        let position = &self.position;
+        let offset = self.asked.offset;
         let (start, end) = (data.log_start_offset, data.high_watermark);
         if !position.is_blank && position.end < start {
             return Ok(Step::Ask(Question::Range));
@@ -166,8 +167,9 @@ impl Attempt {
     }
 
     fn try_write(&self, context: &Context, write: Write) -> Result<(), Setback> {
-        let (partition, at, (topic_id, index)) =
-            (&self.copy.partition, self.position, self.copy.key);
+        let partition = &self.copy.partition;
+        let at = self.position;
+        let (topic_id, index) = self.copy.key;
         let image = context.local.metadata.image();
         if !image.mirrors.is_fetching(topic_id, index) {
             return Ok(());
@@ -227,7 +229,8 @@ impl Attempt {
     }
 
     fn gaps(&self, context: &Context) -> Gaps {
-        let (image, (topic_id, index)) = (context.local.metadata.image(), self.copy.key);
+        let image = context.local.metadata.image();
+        let (topic_id, index) = self.copy.key;
         let stored = || match image.mirrors.partition(topic_id, index) {
             Some(record) if record.caught_up_ms != 0 => {
                 let now_ms = context.local.replicas.clock().now_for_expiry()?;

@@ -97,7 +97,8 @@ impl Fetcher<'_> {
 
     /// The partitions that can be fetched now, and the time until there may be more.
     fn attempts(&self, now: Instant) -> (Vec<Attempt>, Duration) {
-        let (mut attempts, mut wait) = (Vec::new(), WAIT_MAX);
+        let mut attempts = Vec::new();
+        let mut wait = WAIT_MAX;
         for copy in self.context.copies.read().values() {
             let leader = *copy.leader.lock();
             if let Some((_, epoch)) = leader.filter(|(broker, _)| *broker == self.broker) {
@@ -158,7 +159,8 @@ impl Fetcher<'_> {
         let bytes = results.iter().map(|(_, data)| data.records.len()).sum();
         self.context.throttle.lock().spend(bytes, asked_at);
         self.window.adapt(bytes, asked_at.elapsed());
-        let (mut writes, is_full) = (Vec::new(), max_bytes as usize / 2 < bytes);
+        let mut writes = Vec::new();
+        let is_full = max_bytes as usize / 2 < bytes;
         let mut doubtful = Vec::new();
         for (place, data) in results {
             let attempt = &attempts[place];
@@ -224,7 +226,8 @@ impl Fetcher<'_> {
             .map_err(Problem::of_source)?;
         let context = &**self.context;
         let each = writes.into_iter().map(|(attempt, write)| async move {
-            let (name, epoch) = (&attempt.copy.name, attempt.asked.source_epoch);
+            let name = &attempt.copy.name;
+            let epoch = attempt.asked.source_epoch;
             let reader = Reader {
                 context,
                 connection,
@@ -259,7 +262,8 @@ impl Fetcher<'_> {
     }
 
     async fn write(&self, mut writes: Vec<(Attempt, Write)>) -> Result<(), Problem> {
-        let (size, mut jobs) = (writes.len().div_ceil(DISK_JOBS_MAX), Vec::new());
+        let size = writes.len().div_ceil(DISK_JOBS_MAX);
+        let mut jobs = Vec::new();
         while !writes.is_empty() {
             let part = writes.split_off(writes.len().saturating_sub(size));
             let context = Arc::clone(self.context);

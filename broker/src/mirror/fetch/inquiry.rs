@@ -84,7 +84,9 @@ impl Inquiry {
 
     async fn ask(&self, context: &Arc<Context>, reader: &Reader<'_>) -> Result<(), Setback> {
         let Attempt { copy, asked, .. } = &self.attempt;
-        let (connection, name, epoch) = (reader.connection, reader.name, reader.epoch);
+        let connection = reader.connection;
+        let name = reader.name;
+        let epoch = reader.epoch;
         match self.question {
             Question::Range => {
                 let start = reader.offset(EARLIEST_TIMESTAMP).await?;
@@ -139,8 +141,10 @@ impl Inquiry {
     /// records between, as Kafka Streams does in repartition topics as soon as it has read them.
     /// Returns their offsets.
     fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, Failure> {
-        let (copy, at) = (&self.attempt.copy, self.attempt.position);
-        let (image, config) = (context.local.metadata.image(), copy.partition.config());
+        let copy = &self.attempt.copy;
+        let at = self.attempt.position;
+        let image = context.local.metadata.image();
+        let config = copy.partition.config();
         let has_retention = config.retention_ms.is_some() || config.retention_bytes.is_some();
         let end = match empty_at(&image, copy.key) {
             // It begins in the very segments that retention deletes next.
@@ -157,10 +161,8 @@ impl Inquiry {
     }
 
     async fn follow_deletion(&self, context: &Context, log_start: i64) -> Result<(), Setback> {
-        let (partition, at) = (
-            Arc::clone(&self.attempt.copy.partition),
-            self.attempt.position,
-        );
+        let partition = Arc::clone(&self.attempt.copy.partition);
+        let at = self.attempt.position;
         // A cut must not be cancelled.
         let replicas = Arc::clone(&context.local.replicas);
         let cut =
@@ -199,11 +201,9 @@ impl Inquiry {
         Leaders::ask(reader.connection, &[reader.name])
             .await?
             .of(reader.name)?;
-        let (attempt, shared, epoch) = (
-            self.attempt.clone(),
-            Arc::clone(context),
-            LeaderEpoch(epoch),
-        );
+        let attempt = self.attempt.clone();
+        let shared = Arc::clone(context);
+        let epoch = LeaderEpoch(epoch);
         let write = move || attempt.write(&shared, Write::Bridge { end, epoch });
         let written = context.local.disk.run(write).await;
         written.map_err(|lost| Problem::Local(lost.to_string()).into())
@@ -224,7 +224,8 @@ async fn batch_at(reader: &Reader<'_>, offset: i64) -> Result<Option<BatchHeader
 
 /// Settles the inquiries for `broker`, until the queue is closed.
 pub(super) async fn run(context: &Arc<Context>, broker: i32, mut queue: mpsc::Receiver<Inquiry>) {
-    let (mut inquiries, mut open) = (Vec::new(), None);
+    let mut inquiries = Vec::new();
+    let mut open = None;
     loop {
         match timeout(
             IDLE_TIME_MAX,

@@ -92,7 +92,8 @@ impl Fetchers {
 
     /// Copies until `stop`. The responses take their memory from `budget`.
     pub(crate) async fn run(self: Arc<Self>, budget: Arc<ResponseBudget>, stop: CancellationToken) {
-        let (mut acted, mut tasks) = (self.local.metadata.acted().watch(), JoinSet::new());
+        let mut acted = self.local.metadata.acted().watch();
+        let mut tasks = JoinSet::new();
         loop {
             let has_mirrors = self.follow(&budget, &mut tasks);
             tokio::select! {
@@ -148,7 +149,8 @@ impl Fetchers {
 
     /// The partitions that this broker copies for `mirror`, and their number on all brokers.
     fn copies(&self, image: &MetadataImage, mirror: &str) -> (Vec<PartitionCopy>, usize) {
-        let (mut copies, mut all) = (Vec::new(), 0);
+        let mut copies = Vec::new();
+        let mut all = 0;
         for record in image.mirrors.topics_of(mirror) {
             let Some(topic) = image.topic_by_id(record.topic_id) else {
                 continue;
@@ -161,7 +163,8 @@ impl Fetchers {
                 if placed.leader == Some(self.local.config.node_id)
                     && let Ok(partition) = self.local.replicas.replica_by_id(topic.id, index)
                 {
-                    let (topic_id, topic) = (record.source_topic_id, Arc::clone(&topic.name));
+                    let topic_id = record.source_topic_id;
+                    let topic = Arc::clone(&topic.name);
                     copies.push(PartitionCopy::new(
                         SourcePartition {
                             topic_id,

@@ -31,7 +31,8 @@ pub(super) async fn compare(
     reader: &Reader<'_>,
     offset: i64,
 ) -> Result<Comparison, Problem> {
-    let (partition, end) = (Arc::clone(&attempt.copy.partition), attempt.position.end);
+    let partition = Arc::clone(&attempt.copy.partition);
+    let end = attempt.position.end;
     let read = move || BatchHeader::parse(&read_chunk(&partition, offset, end).ok()?.records).ok();
     let Ok(Some(ours)) = reader.context.local.disk.run(read).await else {
         return Ok(Comparison::Unknown);

@@ -40,13 +40,16 @@ pub(super) async fn run(context: &Context) {
 
 /// Returns whether the controller has all news.
 async fn report(context: &Context) -> bool {
-    let (metadata, mut changes, mut failed) = (&context.local.metadata, Vec::new(), Vec::new());
+    let metadata = &context.local.metadata;
+    let mut changes = Vec::new();
+    let mut failed = Vec::new();
     let image = metadata.image();
     for copy in context.copies() {
         let Some(position) = copy.partition.mirror_position() else {
             continue;
         };
-        let ((topic_id, partition), leader_epoch) = (copy.key, position.epoch.0);
+        let (topic_id, partition) = copy.key;
+        let leader_epoch = position.epoch.0;
         let (failure, source_epoch) = {
             let state = copy.state.lock();
             (state.failure.clone(), state.source_epoch)
@@ -94,7 +97,9 @@ fn progress(
     copy: &PartitionCopy,
     at: MirrorPosition,
 ) -> Vec<Change> {
-    let ((topic_id, partition), leader_epoch, mut changes) = (copy.key, at.epoch.0, Vec::new());
+    let (topic_id, partition) = copy.key;
+    let leader_epoch = at.epoch.0;
+    let mut changes = Vec::new();
     if copy.partition.config().cleanup_compact
         && let Some(time_ms) = time_to_note(context, image, copy)
     {
@@ -161,7 +166,8 @@ fn divergence(
 
 /// Notes the offsets that the copy has skipped, for the status.
 fn skip(image: &MetadataImage, copy: &PartitionCopy, leader_epoch: i32) -> Option<Change> {
-    let ((topic_id, partition), skipped) = (copy.key, copy.state.lock().skipped.clone()?);
+    let (topic_id, partition) = copy.key;
+    let skipped = copy.state.lock().skipped.clone()?;
     let record = image.mirrors.partition(topic_id, partition);
     let noted_end = record.and_then(|it| Some(it.skipped.as_ref()?.end));
     (noted_end < Some(skipped.end)).then_some(Change::Skip {

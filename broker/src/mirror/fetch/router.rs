@@ -23,7 +23,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Runs until it is dropped.
 pub(super) async fn run(context: &Arc<Context>) {
-    let (mut tasks, mut fetchers) = (JoinSet::new(), BTreeMap::<i32, AbortHandle>::new());
+    let mut tasks = JoinSet::new();
+    let mut fetchers = BTreeMap::<i32, AbortHandle>::new();
     let mut pause = PAUSE_MIN;
     loop {
         let copies = context.copies();
@@ -45,7 +46,8 @@ pub(super) async fn run(context: &Arc<Context>) {
         }
         drop(copies);
         sleep(pause).await;
-        let (interval, began) = (context.local.config.mirror.sync_interval, Instant::now());
+        let interval = context.local.config.mirror.sync_interval;
+        let began = Instant::now();
         let is_calm = timeout(interval, context.reroute.notified()).await.is_err()
             || PAUSE_MAX < began.elapsed();
         pause = if is_calm {

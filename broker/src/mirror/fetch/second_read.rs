@@ -82,7 +82,8 @@ fn is_due(context: &Context, copy: &PartitionCopy) -> bool {
 
 async fn verify(reader: &Reader<'_>, copy: &PartitionCopy) -> Result<(), Problem> {
     // A new seed rules out a collision of hashes, but its passes may find another offset first.
-    let (mut last, gaps) = (None, copy.state.lock().gaps());
+    let mut last = None;
+    let gaps = copy.state.lock().gaps();
     for seed in [0, 1, 1] {
         let Some(offset) = difference(reader, &copy.partition, seed).await? else {
             let mut state = copy.state.lock();
@@ -161,15 +162,18 @@ async fn read_source(
         if next == offset || data.last_stable_offset <= next {
             return Ok((read, next.max(data.last_stable_offset)));
         }
-        (values, offset) = (read, next);
+        values = read;
+        offset = next;
     }
 }
 
 async fn catch_up(partition: &Partition, end: i64) -> Result<(), Problem> {
-    let (mut reached, mut since) = (partition.high_watermark(), Instant::now());
+    let mut reached = partition.high_watermark();
+    let mut since = Instant::now();
     while reached < end {
         if reached < partition.high_watermark() {
-            (reached, since) = (partition.high_watermark(), Instant::now());
+            reached = partition.high_watermark();
+            since = Instant::now();
         } else if CATCH_UP_TIME_MAX < since.elapsed() {
             return Err(local("the copy is too far behind"));
         }
@@ -186,7 +190,8 @@ async fn read_copy(
     let mut offset = partition.log_start();
     loop {
         offset = offset.max(partition.log_start());
-        let (partition, end) = (Arc::clone(partition), partition.last_stable());
+        let partition = Arc::clone(partition);
+        let end = partition.last_stable();
         let job = move || {
             let next = values.read(Side::Copy, offset, read_chunk(&partition, offset, end)?);
             next.map(|next| (values, next))
@@ -196,7 +201,8 @@ async fn read_copy(
         if next == offset || end <= next {
             return Ok(read);
         }
-        (values, offset) = (read, next);
+        values = read;
+        offset = next;
     }
 }
 

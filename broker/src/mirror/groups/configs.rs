@@ -41,7 +41,8 @@ impl Groups {
     /// Returns a sentence for each config that is not copied.
     pub(super) async fn copy_configs(&self, mirror: &Mirror, groups: &[&Listed]) -> Vec<String> {
         let failed = |error: String| format!("the configs of groups are not copied: {error}");
-        let (mut notes, mut changes) = (Vec::new(), Vec::new());
+        let mut notes = Vec::new();
+        let mut changes = Vec::new();
         match self.describe_configs(mirror, groups).await {
             // Some managed services have no configs of groups.
             Ok(results)
@@ -160,7 +161,8 @@ impl Groups {
             kind: ResourceKind::Group,
             name: group.as_str().into(),
         };
-        let (ours, mut configs) = (self.metadata.image().configs.of(&resource), Vec::new());
+        let ours = self.metadata.image().configs.of(&resource);
+        let mut configs = Vec::new();
         let mut set_owner = |value: Option<String>| {
             if ours.get(OWNER_KEY).map(|it| &**it) != value.as_deref() {
                 let key = OWNER_KEY.to_owned();

@@ -156,10 +156,8 @@ impl Groups {
         group: &str,
         topics: &Topics,
     ) -> Option<watch::Receiver<Outcome>> {
-        let (mut checks, ids) = (
-            mirror.checks.lock(),
-            topics.values().map(|it| it.id).collect(),
-        );
+        let mut checks = mirror.checks.lock();
+        let ids = topics.values().map(|it| it.id).collect();
         checks.retain(|_, it| it.is_usable());
         match checks.get(group) {
             Some(check) if check.topics.is_superset(&ids) => return Some(check.outcome.clone()),
@@ -167,7 +165,8 @@ impl Groups {
             _ if HELD_GROUPS_MAX <= checks.len() => return None,
             _ => {}
         }
-        let ((tracker, stop), (sender, outcome)) = (self.tasks.get()?, watch::channel(None));
+        let (tracker, stop) = self.tasks.get()?;
+        let (sender, outcome) = watch::channel(None);
         checks.insert(
             group.to_owned(),
             Check {
@@ -176,12 +175,10 @@ impl Groups {
                 outcome: outcome.clone(),
             },
         );
-        let (groups, mirror, group, topics) = (
-            Arc::clone(self),
-            mirror.clone(),
-            group.to_owned(),
-            topics.clone(),
-        );
+        let groups = Arc::clone(self);
+        let mirror = mirror.clone();
+        let group = group.to_owned();
+        let topics = topics.clone();
         let work = async move {
             let why = groups.why_to_wait(&mirror, &group, &topics).await;
             sender.send_replace(Some((Instant::now(), why)));
@@ -191,10 +188,8 @@ impl Groups {
     }
 
     async fn why_to_wait(&self, mirror: &Mirror, group: &str, topics: &Topics) -> Option<String> {
-        let (image, mut check) = (
-            self.metadata.image(),
-            Box::pin(self.check(mirror, group, topics)),
-        );
+        let image = self.metadata.image();
+        let mut check = Box::pin(self.check(mirror, group, topics));
         let has_copies = |image: &MetadataImage| {
             topics
                 .values()

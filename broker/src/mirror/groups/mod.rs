@@ -96,7 +96,8 @@ impl Groups {
         share_states: &Arc<ShareStates>,
         sources: &Arc<Sources>,
     ) -> Arc<Self> {
-        let (listener, images) = (config.listeners.inter_broker.clone(), metadata.watch());
+        let listener = config.listeners.inter_broker.clone();
+        let images = metadata.watch();
         let purpose = peer_hello::MIRRORS;
         let peers =
             BrokerConnections::new(dialler.clone(), listener, images, purpose, ROUND_TIME_MAX);
@@ -144,10 +145,8 @@ impl Groups {
     }
 
     fn source(&self, Mirror { record, .. }: &Mirror) -> Arc<Source> {
-        let (address, cluster_id) = (
-            &record.settings.bootstrap_servers,
-            &record.source_cluster_id,
-        );
+        let address = &record.settings.bootstrap_servers;
+        let cluster_id = &record.source_cluster_id;
         self.sources.get(&record.name, address, Some(cluster_id))
     }
 }

@@ -91,7 +91,8 @@ pub(super) async fn list(
     is_wanted: &(impl Fn(&str) -> bool + Sync),
 ) -> Result<(Vec<Listed>, Vec<ReadError>), ReadError> {
     let metadata = source.metadata(Some(&[OFFSETS_TOPIC.to_owned()])).await?;
-    let (mut groups, mut errors) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut errors = Vec::new();
     // No broker lists the groups of a partition without a leader.
     if metadata
         .topics
@@ -102,7 +103,8 @@ pub(super) async fn list(
         errors.push(ReadError::Refused(ErrorCode::CoordinatorNotAvailable));
     }
     // Any group in two lists may show that one broker has answered in place of another.
-    let (seen, repeats) = (Mutex::new(BTreeSet::new()), AtomicBool::new(false));
+    let seen = Mutex::new(BTreeSet::new());
+    let repeats = AtomicBool::new(false);
     let is_wanted = &|group: &str| {
         repeats.fetch_or(!seen.lock().insert(group.to_owned()), Ordering::Relaxed);
         is_wanted(group)

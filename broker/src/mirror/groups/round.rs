@@ -154,7 +154,8 @@ impl Groups {
         if image.applied_index < index {
             return Err("its metadata is behind".to_owned());
         }
-        let (mirror, topics) = (self.mirror(&request.name)?, followed(&image, &request.name));
+        let mirror = self.mirror(&request.name)?;
+        let topics = followed(&image, &request.name);
         let ids = topics.values().map(|it| it.id).collect();
         let own = self.coordinator.own_offsets(&ids).into_iter();
         let mut own: Own = own
@@ -191,7 +192,8 @@ impl Groups {
         mirror: &Mirror,
         report: &mut GroupsReport,
     ) -> Result<Vec<Listed>, ReadError> {
-        let (source, image) = (self.source(mirror), self.metadata.image());
+        let source = self.source(mirror);
+        let image = self.metadata.image();
         let ids = copies(&image, &mirror.record.name)
             .values()
             .map(|it| it.id)
@@ -239,7 +241,8 @@ impl Groups {
         own: &mut Own,
         report: &mut GroupsReport,
     ) -> Result<(), ReadError> {
-        let (lock, source) = (mirror.lock.lock().await, self.source(mirror));
+        let lock = mirror.lock.lock().await;
+        let source = self.source(mirror);
         let mut found: Vec<(&Listed, Offsets)> = Vec::new();
         for (group, answer) in groups.iter().zip(read::offsets_of(groups, topics).await) {
             let answer = answer.inspect_err(|it| it.note_at(&source));

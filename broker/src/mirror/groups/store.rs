@@ -95,7 +95,8 @@ impl Groups {
         offsets: &mut Offsets,
         unchanged: &BTreeSet<Uuid>,
     ) -> Option<String> {
-        let (image, name) = (self.metadata.image(), group.name());
+        let image = self.metadata.image();
+        let name = group.name();
         let now: Vec<_> = offsets
             .stable
             .iter()
@@ -147,7 +148,8 @@ impl Groups {
         let ends = self.ends(source).await;
         let is_behind = is_any_ahead(cluster, source, &ends).await.unwrap_or(true);
         let present = shares.read(group, &partitions).await;
-        let (image, mut raised) = (self.metadata.image(), Vec::new());
+        let image = self.metadata.image();
+        let mut raised = Vec::new();
         for ((it, end), present) in source.iter().zip(ends).zip(present) {
             let present = present.map_err(|_| GroupError::Busy)?.0.start_offset;
             let wanted = end

@@ -163,7 +163,8 @@ mod tests {
     #[test]
     fn a_file_from_windows_gives_a_login_and_a_missing_file_none() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, servers) = (dir.path().join("move.properties"), servers("kafka:9092"));
+        let path = dir.path().join("move.properties");
+        let servers = servers("kafka:9092");
         assert_eq!(read(&path, &servers).unwrap(), None);
         std::fs::write(&path, format!("\u{feff}{}", FILE.replace('\n', "\r\n"))).unwrap();
         assert!(read(&path, &servers).unwrap().unwrap().login.is_some());

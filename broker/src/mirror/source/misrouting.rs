@@ -38,7 +38,8 @@ mod tests {
 
     #[test]
     fn only_a_lasting_suspicion_replaces_the_connections() {
-        let (mut misrouting, start) = (Misrouting::default(), Instant::now());
+        let mut misrouting = Misrouting::default();
+        let start = Instant::now();
         let mut seconds = vec![0, 1, 100, 104, 105, 106, 110, 111];
         seconds.retain(|it| misrouting.suspect(start + Duration::from_secs(*it)));
         assert_eq!((seconds, misrouting.generation), (vec![105, 111], 2));

@@ -215,7 +215,8 @@ impl Source {
         if let Some(second) = second
             && coordinator_at(&second, group).await? != address
         {
-            let (group, code) = (group.to_owned(), ErrorCode::CoordinatorNotAvailable);
+            let group = group.to_owned();
+            let code = ErrorCode::CoordinatorNotAvailable;
             return Err(SourceError::NoCoordinator { group, code });
         }
         self.shared(&address).await
@@ -238,7 +239,8 @@ impl Source {
         time: Duration,
         request: impl Future<Output = T>,
     ) -> Option<T> {
-        let (mut request, mut since) = (pin!(request), Instant::now());
+        let mut request = pin!(request);
+        let mut since = Instant::now();
         loop {
             if let Ok(answer) = timeout_at(since + self.patience(time), &mut request).await {
                 return Some(answer);
@@ -323,7 +325,8 @@ impl Source {
         candidates: Vec<Address>,
     ) -> Result<(Connection, MetadataResponse), SourceError> {
         let mut candidates = candidates.into_iter();
-        let (mut attempts, mut failure) = (FuturesUnordered::new(), None::<SourceError>);
+        let mut attempts = FuturesUnordered::new();
+        let mut failure = None::<SourceError>;
         loop {
             if let Some(address) = candidates.next() {
                 attempts.push(self.ask_for_brokers(address));
@@ -432,7 +435,8 @@ impl Source {
         let Some(dir) = &self.config_dir else {
             return Ok(None);
         };
-        let (path, servers) = (dir.join(&self.file_name), self.servers()?);
+        let path = dir.join(&self.file_name);
+        let servers = self.servers()?;
         let iam = Arc::clone(&self.iam);
         let read = self
             .disk
@@ -473,7 +477,8 @@ impl Routes {
     /// All addresses, the most promising one first.
     fn candidates(&self, servers: &[Address]) -> Vec<Address> {
         let all = self.preferred.iter().chain(servers);
-        let (all, mut seen) = (all.chain(self.brokers.values()), BTreeSet::new());
+        let all = all.chain(self.brokers.values());
+        let mut seen = BTreeSet::new();
         all.filter(|it| seen.insert(*it)).cloned().collect()
     }
 
@@ -500,7 +505,8 @@ async fn coordinator_at(connection: &Connection, group: &str) -> Result<Address,
         ..FindCoordinatorRequest::default()
     };
     let found = connection.call_up_to(SINGLE_KEY_VERSION, &request).await?;
-    let (group, code) = (request.key, found.error_code);
+    let group = request.key;
+    let code = found.error_code;
     let address = address(&found.host, found.port).filter(|_| !code.is_error());
     address.ok_or(SourceError::NoCoordinator { group, code })
 }

@@ -113,7 +113,8 @@ async fn recover_on(
     config: &Config,
     timing: Timing,
 ) -> Result<String, RecoveryError> {
-    let (disk, folder) = (&machine.disk, &config.storage.directory);
+    let disk = &machine.disk;
+    let folder = &config.storage.directory;
     let shown = || folder.display().to_string();
     let me = identity(machine, config, folder)?;
     let lock = (timing == Timing::Now).then(|| disk.lock(&folder.join(LOCK_FILE)));

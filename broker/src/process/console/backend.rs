@@ -89,7 +89,8 @@ impl Broker for Backend {
     ) -> bool {
         let services = self.documents.services();
         services.authorizer.as_ref().is_none_or(|authorizer| {
-            let (image, asker) = (services.metadata.image(), asker(principal, groups));
+            let image = services.metadata.image();
+            let asker = asker(principal, groups);
             authorizer
                 .decide(&image, asker, operation, kind, name)
                 .is_ok()

@@ -143,7 +143,8 @@ impl Documents {
     }
 
     async fn answer(&self, request: BrokerDocumentRequest) -> BrokerDocumentResponse {
-        let (services, runtime) = (Arc::clone(self.services()), self.runtime.clone());
+        let services = Arc::clone(self.services());
+        let runtime = self.runtime.clone();
         let found = match request.kind {
             STATUS => Ok(json!(self.observed.status_with_names(runtime).await)),
             SAMPLES => Ok(json!(self.samples.all())),

@@ -55,7 +55,8 @@ impl ConsoleService {
                 supervisor.run().await;
             }
         };
-        let (stop, runtime) = (CancellationToken::new(), runtime.clone());
+        let stop = CancellationToken::new();
+        let runtime = runtime.clone();
         let work = stop.clone().run_until_cancelled_owned(async move {
             let sampling = documents
                 .samples

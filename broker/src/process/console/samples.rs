@@ -93,7 +93,8 @@ fn next_ms(now_ms: i64) -> i64 {
 
 /// The lag of the groups that this broker coordinates.
 async fn total_lag(services: &Arc<Services>, runtime: &Handle) -> Figure {
-    let (mut groups, mut queues) = (services.coordinator.lags(), services.share_states.lags());
+    let mut groups = services.coordinator.lags();
+    let mut queues = services.share_states.lags();
     let all = groups.partitions_mut().chain(queues.partitions_mut());
     remote_ends::add(all.collect(), services, runtime).await;
     let image = services.metadata.image();

@@ -100,7 +100,8 @@ impl Supervisor {
 /// The open listener that its own configuration chooses for the console.
 fn choose(entrances: &[Entrance]) -> Option<Entrance> {
     let is_chosen = |entrance: &&Entrance| {
-        let (config, console) = (&entrance.config, entrance.config.console.as_ref());
+        let config = &entrance.config;
+        let console = entrance.config.console.as_ref();
         let name = console.and_then(|it| it.choose(&config.listeners, &config.security));
         name == Some(entrance.address.name.as_str())
     };

@@ -63,10 +63,8 @@ pub(in crate::replica) fn restore_topic_ids(
         let is_alone = topic
             .partition(partition.partition)
             .is_some_and(|it| it.replicas.len() == 1);
-        let (right, path) = (
-            PartitionMetadata { topic_id: topic.id },
-            log_dir.partition_path(&partition),
-        );
+        let right = PartitionMetadata { topic_id: topic.id };
+        let path = log_dir.partition_path(&partition);
         // Opening the log reports an error.
         if right
             .restore(&**log_dir.disk(), &path, is_alone)
@@ -88,7 +86,8 @@ pub(in crate::replica) fn take_inventory(
     let Some(registered) = registered.filter(|broker| broker.incarnation_id == me.id) else {
         return Err(InventoryError::OldMetadata);
     };
-    let (mut known, mut unwanted) = (BTreeSet::new(), Vec::new());
+    let mut known = BTreeSet::new();
+    let mut unwanted = Vec::new();
     for found in log_dir.partitions()? {
         let PartitionDir::Live(partition) = &found else {
             unwanted.push(found);
@@ -176,7 +175,8 @@ pub(super) fn is_spare(
     image: &MetadataImage,
     me: BrokerId,
 ) -> bool {
-    let (disk, path) = (&**log_dir.disk(), log_dir.path().join(name));
+    let disk = &**log_dir.disk();
+    let path = log_dir.path().join(name);
     let stored = PartitionMetadata::read(disk, &path);
     let topic = stored
         .ok()

@@ -137,7 +137,8 @@ pub(super) fn open(
     now_ms: i64,
 ) -> Result<(Log, Recovery), OpenLogError> {
     let partition = TopicPartition::new(&*log.identity.topic, log.identity.index);
-    let (disk, path) = (logs.dir.disk(), logs.dir.partition_path(&partition));
+    let disk = logs.dir.disk();
+    let path = logs.dir.partition_path(&partition);
     if logs.dir.health().offline().is_some() {
         return Err(OpenLogError::DirectoryFailed);
     }
@@ -248,7 +249,8 @@ fn reopen(
                 folder,
                 "the log is corrupt: it is kept, and downloaded again"
             );
-            let (path, topic_id) = (options.dir.clone(), log.identity.topic_id);
+            let path = options.dir.clone();
+            let topic_id = log.identity.topic_id;
             let opened = Log::open(&logs.context, options)?;
             PartitionMetadata { topic_id }.write(&**logs.dir.disk(), &path)?;
             Ok(opened)

@@ -202,7 +202,8 @@ impl Applier {
             Slot::Online(it) => Some((Arc::clone(it), it.leads_in()?)),
             Slot::Offline(_) | Slot::NotHere => None,
         });
-        let (led, config): (Vec<_>, _) = (led.collect(), &self.replicas.config.tier);
+        let led: Vec<_> = led.collect();
+        let config = &self.replicas.config.tier;
         let is_backed_up = config.store.is_some() && config.is_backup_enabled;
         if is_backed_up && before.tier.phase() == Some(Phase::Owner) && !led.is_empty() {
             self.replicas.deletions.finish_backup(before, topic, led);
@@ -257,7 +258,8 @@ impl Applier {
     /// copied again. Another replica must lead. No committed record is lost: this replica is
     /// neither in sync nor eligible, and the leader has seen no fetch from the damaged log.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
-        let (topic, index) = (&place.topic, place.index);
+        let topic = &place.topic;
+        let index = place.index;
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
         let Some(Slot::Offline(offline)) = slot else {
             return;
@@ -379,7 +381,8 @@ impl Applier {
         ended.sort_by_key(|(_, slot)| !is_open(slot));
         let mut seen = BTreeSet::new();
         ended.retain(|(partition, slot)| seen.insert(partition.clone()) || is_open(slot));
-        let (turns, mut deleting) = (self.turns(), Vec::new());
+        let turns = self.turns();
+        let mut deleting = Vec::new();
         for (partition, slot) in ended {
             let replicas = Arc::clone(&self.replicas);
             let delete = move || {
@@ -407,10 +410,12 @@ impl Applier {
         mut places: Vec<Place>,
         stored: &StoredByPartition,
     ) -> Recovery {
-        let (creations, recoveries) = (self.turns(), self.recovery_turns());
+        let creations = self.turns();
+        let recoveries = self.recovery_turns();
         // A partition is in the list twice if it was assigned to this broker, moved away, and was
         // assigned again.
-        let (mut seen, mut opening) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut opening = Vec::new();
         places.retain(|place| seen.insert((place.topic.id, place.index)));
         for place in places {
             // The partition was deleted or moved away meanwhile. Its files are deleted next.
@@ -448,7 +453,8 @@ impl Applier {
     /// broker has no replica any more.
     fn log_to_open(&self, place: &Place, stored: &StoredByPartition) -> Option<LogToOpen> {
         let image = Arc::clone(&self.state.lock().image);
-        let (topic, index) = (image.topic_by_id(place.topic.id)?, place.index);
+        let topic = image.topic_by_id(place.topic.id)?;
+        let index = place.index;
         let me = self.replicas.config.node_id;
         if !topic.partition(index)?.replicas.contains(&me) {
             return None;
@@ -509,7 +515,8 @@ impl Applier {
 
     /// Gives open logs the configuration of their topics.
     async fn configure(&self, image: &MetadataImage, topics: &[Arc<TopicImage>]) {
-        let (turns, mut updating) = (self.turns(), Vec::new());
+        let turns = self.turns();
+        let mut updating = Vec::new();
         for topic in topics {
             let config = self.log_config(image, topic);
             for index in 0..topic.partitions.len() as i32 {

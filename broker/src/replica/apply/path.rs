@@ -17,7 +17,8 @@ fn if_relayed(image: &MetadataImage, place: &Place, config: &Config) -> Option<P
     if !config.topic_defaults.is_relayed(&overrides) || is_internal(&topic.name) {
         return None;
     }
-    let (partition, me) = (topic.partition(place.index)?, config.node_id);
+    let partition = topic.partition(place.index)?;
+    let me = config.node_id;
     let is_far = |broker| {
         let rack = image.brokers.get(broker).and_then(|it| it.rack.as_deref());
         *broker != me && (rack.is_none() || rack != config.rack.as_deref())

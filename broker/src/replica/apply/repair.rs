@@ -137,10 +137,8 @@ impl Applier {
                 topic,
                 index: partition.partition,
             };
-            let (me, known) = (
-                self.replicas.config.node_id,
-                place.topic.partition(place.index),
-            );
+            let me = self.replicas.config.node_id;
+            let known = place.topic.partition(place.index);
             if is_due(
                 &offline,
                 known.is_some_and(|it| is_irreplaceable(&state.image, it, me)),
@@ -178,7 +176,8 @@ impl Applier {
 
     fn take_offline(&self, partition: &Arc<Partition>) {
         let state = &mut *self.state.lock();
-        let (name, index) = (partition.topic(), partition.index());
+        let name = partition.topic();
+        let index = partition.index();
         // A partition that has ended (deleted or moved away) is skipped. Its folder may be missing
         // only because the broker has renamed the folder.
         let topic = state.image.topic(name).filter(|_| !partition.is_deleted());

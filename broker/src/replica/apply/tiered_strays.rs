@@ -53,7 +53,8 @@ pub(crate) async fn tiered_strays(
 impl TieredStray {
     /// Blocks.
     fn of(replicas: &Replicas, image: &MetadataImage, name: String) -> Option<Self> {
-        let (dir, partition) = (&replicas.logs.dir, PartitionDir::partition_of_stray(&name)?);
+        let dir = &replicas.logs.dir;
+        let partition = PartitionDir::partition_of_stray(&name)?;
         let path = dir.path().join(&name);
         let topic_id = PartitionMetadata::read(&**dir.disk(), &path)
             .ok()??

@@ -56,7 +56,8 @@ pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &Cancell
 async fn keep_cleaning(replicas: Arc<Replicas>, shutdown: CancellationToken) {
     while !shutdown.is_cancelled() {
         let turn = {
-            let (replicas, shutdown) = (Arc::clone(&replicas), shutdown.clone());
+            let replicas = Arc::clone(&replicas);
+            let shutdown = shutdown.clone();
             let pool = Arc::clone(&replicas.services.pool);
             pool.clean(move || take_turn(&replicas, &shutdown))
         };
@@ -80,7 +81,8 @@ fn take_turn(replicas: &Arc<Replicas>, shutdown: &CancellationToken) -> bool {
     let Some(task) = choose(replicas) else {
         return false;
     };
-    let (partition, planned) = (Arc::clone(&task.partition), task.planned);
+    let partition = Arc::clone(&task.partition);
+    let planned = task.planned;
     let began = Instant::now();
     let expiry_ms = replicas.clock().now_for_expiry();
     let mut throttle = Throttle {
@@ -128,7 +130,8 @@ impl Drop for Task {
 fn choose(replicas: &Arc<Replicas>) -> Option<Task> {
     let now_ms = replicas.clock().monotonic_ms();
     let mut chosen: Option<Task> = None;
-    let (mut dirty_bytes, mut ratio_max) = (0, 0.0_f64);
+    let mut dirty_bytes = 0;
+    let mut ratio_max = 0.0_f64;
     for partition in replicas.online() {
         let Some(task) = look(replicas, partition, now_ms) else {
             continue;
@@ -228,7 +231,8 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     if partition.is_deleted() {
         return;
     }
-    let (backoff, now_ms) = (config(replicas).backoff, replicas.clock().monotonic_ms());
+    let backoff = config(replicas).backoff;
+    let now_ms = replicas.clock().monotonic_ms();
     let reason = ErrorChain(error).to_string();
     // Count first, so that the counter includes every attempt that the admin port shows.
     metrics(replicas).cleaner_failures.inc();

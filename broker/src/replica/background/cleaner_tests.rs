@@ -43,10 +43,8 @@ async fn a_log_is_compacted_up_to_its_active_segment_and_a_restart_knows() {
     let mut broker = broker().await;
     broker.create("compacted", 1, &COMPACTED).await;
     broker.create("deleted", 1, &[("segment.ms", "1")]).await;
-    let (compacted, deleted) = (
-        broker.partition("compacted", 0),
-        broker.partition("deleted", 0),
-    );
+    let compacted = broker.partition("compacted", 0);
+    let deleted = broker.partition("deleted", 0);
     fill(&compacted).await;
     fill(&deleted).await;
     let before = compacted.view().size_bytes();

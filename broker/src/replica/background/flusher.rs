@@ -52,7 +52,8 @@ async fn run_rounds(replicas: &Replicas, shutdown: &CancellationToken) {
     let flow = &replicas.services.flow;
     let wakeups = &replicas.services.wakeups;
     let config = &replicas.config.storage;
-    let (files, journal) = (&replicas.logs.context.files, &replicas.logs.context.journal);
+    let files = &replicas.logs.context.files;
+    let journal = &replicas.logs.context.journal;
     let mut deadline = None;
     loop {
         let mut is_due = false;

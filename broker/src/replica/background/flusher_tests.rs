@@ -88,7 +88,8 @@ async fn the_recovery_point_reaches_the_end_although_a_batch_came_just_as_a_sync
     // the segment's sync. So all bytes get synced, but the flush has not counted that batch.
     broker.disk.hold_directories(true);
     let flushing = tokio::spawn({
-        let (replicas, partition) = (Arc::clone(broker.replicas()), Arc::clone(&partition));
+        let replicas = Arc::clone(broker.replicas());
+        let partition = Arc::clone(&partition);
         async move { flush(&replicas, partition).await }
     });
     until(|| broker.disk.waiting_syncs() == 1).await;

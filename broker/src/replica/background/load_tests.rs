@@ -175,7 +175,8 @@ async fn only_idle_producers_of_large_states_are_evicted() {
 #[tokio::test]
 async fn appends_reach_the_disk_without_a_sync_and_a_failure_there_is_not_forgotten() {
     let broker = started("", 1).await;
-    let (value, health) = ("x".repeat(1_000_000), broker.replicas().log_dir().health());
+    let value = "x".repeat(1_000_000);
+    let health = broker.replicas().log_dir().health();
     for _ in 0..20 {
         append(&broker, 0, &value).await;
     }

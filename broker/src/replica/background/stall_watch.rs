@@ -26,15 +26,19 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
 
 async fn watch(replicas: &Arc<Replicas>) {
     let lag_max = replicas.config.replication.lag_time_max;
-    let (mut stalls, mut flushed, mut flushed_at) = (0, 0, Instant::now());
+    let mut stalls = 0;
+    let mut flushed = 0;
+    let mut flushed_at = Instant::now();
     loop {
         sleep(lag_max / LOOKS).await;
-        let (partitions, now) = (replicas.online(), Instant::now());
+        let partitions = replicas.online();
+        let now = Instant::now();
         // Waiting appends do not prove that the disk hangs: the disk may only be slow. A slow disk
         // still makes progress.
         let flushed_now = replicas.services.flow.progress();
         if flushed < flushed_now {
-            (flushed, flushed_at) = (flushed_now, now);
+            flushed = flushed_now;
+            flushed_at = now;
         }
         let is_late = |since: Instant| lag_max < now.duration_since(since.max(flushed_at));
         let mut since = partitions.iter().filter_map(|it| it.stuck_since());

@@ -35,7 +35,8 @@ mod tests {
 
     #[test]
     fn the_list_is_bounded_and_has_no_idle_partition() {
-        let (busy, topic) = (BusyPartitions::default(), Uuid::from_u128(1));
+        let busy = BusyPartitions::default();
+        let topic = Uuid::from_u128(1);
         for index in 0..4 {
             busy.note((topic, index), index.into());
         }

@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn the_wait_matches_the_rate() {
-        let (limit, start) = (CopyLimit::new(100), Instant::now());
+        let limit = CopyLimit::new(100);
+        let start = Instant::now();
         assert_eq!(limit.pause(start), Duration::ZERO);
         limit.spend(300, start);
         assert_eq!(limit.pause(start), seconds(3));
@@ -150,7 +151,8 @@ mod tests {
 
     #[test]
     fn a_changed_rate_applies_at_once() {
-        let (limit, start) = (CopyLimit::new(100), Instant::now());
+        let limit = CopyLimit::new(100);
+        let start = Instant::now();
         limit.spend(800, start);
         limit.set(400);
         assert_eq!(limit.pause(start), seconds(2));
@@ -161,7 +163,8 @@ mod tests {
     #[test]
     fn a_rate_of_zero_still_allows_occasional_fetches() {
         for rate in [0, 1] {
-            let (limit, start) = (CopyLimit::new(rate), Instant::now());
+            let limit = CopyLimit::new(rate);
+            let start = Instant::now();
             limit.spend(1_000_000, start);
             assert_eq!(limit.pause(start), PAUSE_MAX);
             assert_eq!(limit.pause(start + PAUSE_MAX), Duration::ZERO);

@@ -22,7 +22,8 @@ impl Partition {
     }
 
     fn carry_out(self: &Arc<Self>, effect: Effect) {
-        let (partition, services) = (&self.identity, &self.services);
+        let partition = &self.identity;
+        let services = &self.services;
         match effect {
             Effect::BeginEpoch(epoch) => {
                 self.queue.refuse_before(epoch);
@@ -63,7 +64,8 @@ impl Partition {
     }
 
     fn dispute(&self, offset: i64) {
-        let (partition, high_watermark) = (&self.identity, self.high_watermark());
+        let partition = &self.identity;
+        let high_watermark = self.high_watermark();
         let log_end = self.view.log_end_offset();
         if offset < high_watermark {
             tracing::warn!(
@@ -83,7 +85,8 @@ impl Partition {
                  and elects again"
             );
         }
-        let (topic_id, index) = (partition.topic_id, partition.index);
+        let topic_id = partition.topic_id;
+        let index = partition.index;
         let disputes = &self.services.disputes;
         disputes.add(topic_id, index, &partition.clone().into());
     }

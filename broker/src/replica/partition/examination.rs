@@ -123,7 +123,8 @@ impl Partition {
         if !self.rereads.lock().note(offset, Instant::now()) {
             return;
         }
-        let (partition, offsets) = (Arc::clone(self), offset..offset + 1);
+        let partition = Arc::clone(self);
+        let offsets = offset..offset + 1;
         self.services.pool.spawn(move || {
             if partition.view.verify(&offsets).is_err() {
                 partition.look_for_damage(&offsets);
@@ -238,7 +239,8 @@ impl Partition {
     }
 
     fn find_damage(&self, offsets: &Range<i64>) -> Option<i64> {
-        let (partition, offset) = (&self.identity, offsets.start);
+        let partition = &self.identity;
+        let offset = offsets.start;
         self.view.find_damage(offsets).unwrap_or_else(|error| {
             // Other errors, such as too many open files, say nothing about the records.
             let is_damage = Errno::from_io_error(&error.source) == Some(Errno::IO);
@@ -275,7 +277,8 @@ impl Partition {
             return 0;
         };
         change(&mut log).unwrap_or_else(|error| {
-            let (partition, error) = (&self.identity, ErrorChain(&error));
+            let partition = &self.identity;
+            let error = ErrorChain(&error);
             tracing::warn!(%partition, %error, "cannot repair the log");
             0
         })

@@ -87,7 +87,8 @@ impl Partition {
 
     /// Adds this partition to a list of work, unless it is deleted.
     pub(crate) fn add_to(self: &Arc<Self>, list: &Worklist<Self>) {
-        let (topic_id, index) = (self.identity.topic_id, self.identity.index);
+        let topic_id = self.identity.topic_id;
+        let index = self.identity.index;
         list.add_if(topic_id, index, self, || !self.is_deleted());
     }
 
@@ -219,7 +220,8 @@ impl Partition {
             self.update(|it| it.cancel_truncation(&permit));
             return Err(FollowError::Closed);
         };
-        let (high_watermark, loses_nothing) = (self.high_watermark(), history.is_some());
+        let high_watermark = self.high_watermark();
+        let loses_nothing = history.is_some();
         let truncation = self.update(|it| it.begin_truncation(permit, &self.view));
         let truncation = truncation.ok_or(FollowError::EpochOver)?;
         if !self.state(ReplicaState::is_electable) {

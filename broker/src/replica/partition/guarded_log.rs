@@ -71,7 +71,8 @@ impl GuardedLog {
         clock: &Clock,
     ) -> Result<Option<ExpiredSegments>, LogError> {
         self.advance_log_start(permit.log_start())?;
-        let ((limits, below), now_ms) = (permit.expired(), clock.now_ms());
+        let (limits, below) = permit.expired();
+        let now_ms = clock.now_ms();
         self.0
             .expire(limits, Offset(below), clock.now_for_expiry(), now_ms)
     }

@@ -185,7 +185,8 @@ impl PartitionServices {
         let syncs = &self.journal;
         syncs.release(false);
         syncs.gather();
-        let (has_work, began) = (syncs.journal.has_work(), Instant::now());
+        let has_work = syncs.journal.has_work();
+        let began = Instant::now();
         let synced = syncs.journal.sync();
         let lacks_space =
             synced.as_ref().is_err_and(LogError::is_no_space) && syncs.journal.has_work();

@@ -44,9 +44,11 @@ async fn a_request_for_many_partitions_costs_few_syncs_and_survives_a_power_loss
     let before = broker.disk.syncs();
     // A slow machine splits the request into several jobs.
     broker.disk.hold_journal(true);
-    let (mut drains, mut replies) = (Drains::default(), Vec::new());
+    let mut drains = Drains::default();
+    let mut replies = Vec::new();
     for index in 0..40 {
-        let (partition, request) = (broker.partition("t", index), records(&["second"]));
+        let partition = broker.partition("t", index);
+        let request = records(&["second"]);
         let request = AppendRequest::new(request);
         replies.push(partition.enqueue_append_with(request, RequiredAcks::All, &mut drains));
     }
@@ -195,11 +197,10 @@ async fn a_sync_waits_briefly_for_the_fetchers_that_the_last_one_has_released() 
     broker.disk.hold_journal(false);
     reply.await.unwrap().unwrap();
 
-    let (journal, now) = (
-        &broker.replicas().logs.context.journal,
-        super::Instant::now(),
-    );
-    let (mut fetchers, took) = (super::Fetchers::default(), super::GATHER_MAX);
+    let journal = &broker.replicas().logs.context.journal;
+    let now = super::Instant::now();
+    let mut fetchers = super::Fetchers::default();
+    let took = super::GATHER_MAX;
     fetchers.release(journal, took, now);
     assert_eq!(
         fetchers.time_left(now),

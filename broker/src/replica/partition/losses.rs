@@ -57,7 +57,8 @@ impl Partition {
 
     /// Sends the report of [`loss_of`](Self::loss_of) soon.
     pub(crate) fn has_lost(&self, cause: Cause, offsets: Range<i64>) {
-        let (change, found) = (self.loss_of(cause, offsets), &self.services.found_losses);
+        let change = self.loss_of(cause, offsets);
+        let found = &self.services.found_losses;
         let mut changes = found.changes.lock();
         if changes.len() < FOUND_MAX {
             changes.push(change);

@@ -83,7 +83,8 @@ impl Meter {
     pub(crate) fn rates(&self, is_leader: bool, now: Instant) -> Rates {
         self.note_role(is_leader, now);
         let first = self.windows.lock().starts[0];
-        let (last, measured_for) = (self.sample(now), now.duration_since(first.at));
+        let last = self.sample(now);
+        let measured_for = now.duration_since(first.at);
         let rate = |bytes: u64| (u128::from(bytes) * 1000 / measured_for.as_millis().max(1)) as u64;
         Rates {
             measured_for,

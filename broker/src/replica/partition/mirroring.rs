@@ -77,7 +77,8 @@ impl Partition {
         at: MirrorPosition,
         response: &Mirrored,
     ) -> Result<i64, MirrorError> {
-        let (source_start, purge_point) = (response.log_start, response.purge_point);
+        let source_start = response.log_start;
+        let purge_point = response.purge_point;
         let plan = response.plan::<FollowError>(at)?;
         if at.end < plan.from {
             let permit = self.state(|it| it.permit_first_offset(at.epoch, plan.from));
@@ -160,7 +161,8 @@ impl Partition {
         mirrored_end: i64,
     ) -> Result<(), LogError> {
         self.view.set_mirrored_end(mirrored_end);
-        let (partition, mut open) = (&self.identity, self.view.open_transactions());
+        let partition = &self.identity;
+        let mut open = self.view.open_transactions();
         open.retain(|it| it.transaction_start < Some(mirrored_end));
         if open.is_empty() {
             return Ok(());
@@ -175,7 +177,8 @@ impl Partition {
                 "aborting a transaction that was open at the promotion"
             );
         }
-        let (end, now_ms) = (self.view.log_end_offset(), self.services.clock.now_ms());
+        let end = self.view.log_end_offset();
+        let now_ms = self.services.clock.now_ms();
         let appended =
             self.append_unchanged(epoch, log, aborts(&open, end, epoch.0, now_ms).freeze());
         let end = self.view.log_end_offset();

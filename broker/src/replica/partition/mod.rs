@@ -187,7 +187,8 @@ pub(crate) struct PartitionServices {
 impl PartitionServices {
     /// Asks to take this broker's replica out of the in-sync set, because it cannot take records.
     pub(crate) fn resign(&self, partition: &PartitionIdentity) {
-        let (topic_id, index) = (partition.topic_id, partition.index);
+        let topic_id = partition.topic_id;
+        let index = partition.index;
         self.resigning
             .add(topic_id, index, &Arc::new(partition.clone()));
     }
@@ -249,7 +250,8 @@ impl Partition {
         stored: &StoredOffsets,
     ) -> Result<Arc<Self>, LogError> {
         let view = log.view().clone();
-        let (end, now) = (view.log_end_offset(), Instant::now());
+        let end = view.log_end_offset();
+        let now = Instant::now();
         let state = ReplicaState::new(services.me, assignment, &view, stored.high_watermark, now);
         let append_for = if is_internal(&identity.topic) {
             AppendFor::TheBroker

@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn a_burst_starts_the_relay_at_once_and_a_trickle_ends_it() {
-        let (interval, now) = (Duration::from_millis(250), Instant::now());
+        let interval = Duration::from_millis(250);
+        let now = Instant::now();
         let outbox = Outbox::new(&RelayConfig {
             store: None,
             interval,

@@ -356,10 +356,8 @@ async fn the_flush_of_one_partition_holds_up_no_other_partition_of_its_request()
     broker.disk.hold_syncs(true);
     let mut drains = Drains::default();
     let [mut flushed, plain @ ..] = [("flushed", 0), ("t", 0), ("t", 1)].map(|(topic, index)| {
-        let (partition, request) = (
-            broker.partition(topic, index),
-            AppendRequest::new(records(&["a"])),
-        );
+        let partition = broker.partition(topic, index);
+        let request = AppendRequest::new(records(&["a"]));
         partition.enqueue_append_with(request, RequiredAcks::Leader, &mut drains)
     });
     drop(drains);

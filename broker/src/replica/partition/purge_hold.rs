@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn purges_wait_for_the_slowest_mirror_while_it_reads() {
-        let (mut hold, now) = (PurgeHold::default(), Instant::now());
+        let mut hold = PurgeHold::default();
+        let now = Instant::now();
         hold.note(40, Duration::MAX, now);
         hold.note(90, Duration::MAX, now);
         assert_eq!(hold.purgeable_below(50, now), 0);

@@ -34,7 +34,8 @@ impl Default for Recent {
 impl Recent {
     /// Call this with the log locked.
     pub(super) fn appended(&self, offset: i64, now_ms: i64) {
-        let (window, [this, before]) = (now_ms.div_euclid(WINDOW_MS), &self.starts);
+        let window = now_ms.div_euclid(WINDOW_MS);
+        let [this, before] = &self.starts;
         let last = self.window.load(Relaxed);
         if last != window {
             let last_start = this.swap(offset, Relaxed);
@@ -70,10 +71,8 @@ impl Recent {
 impl Partition {
     /// Whether a consumer may get `slice` only after [`LogSlice::verified`].
     pub(crate) fn must_verify(&self, slice: &LogSlice) -> bool {
-        let (log_end, now_ms) = (
-            self.view.log_end_offset(),
-            self.services.clock.monotonic_ms(),
-        );
+        let log_end = self.view.log_end_offset();
+        let now_ms = self.services.clock.monotonic_ms();
         let is_recent = self.recent.read(slice.first_offset, log_end, now_ms) && slice.hot;
         !is_recent && self.services.config.now().storage.verifies_reads
     }

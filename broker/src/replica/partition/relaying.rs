@@ -55,7 +55,8 @@ impl Partition {
             self.update(|it| it.takes_records(follower));
             return Offer::Direct(Bypass::CatchingUp);
         }
-        let (outbox, now) = (&self.services.outbox, Instant::now());
+        let outbox = &self.services.outbox;
+        let now = Instant::now();
         let pause = outbox.bypass(now);
         self.update(|it| it.offer((follower, epoch, offset), pause, outbox.deadlines, now))
     }

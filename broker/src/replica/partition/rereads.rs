@@ -37,7 +37,8 @@ mod tests {
 
     #[test]
     fn only_a_consumer_that_stays_at_one_offset_causes_work() {
-        let (mut rereads, start) = (Rereads::default(), Instant::now());
+        let mut rereads = Rereads::default();
+        let start = Instant::now();
         let at = |step: i64| start + Duration::from_millis(100) * step as u32;
         // Two groups read each offset.
         assert!((0..100).all(|step| !rereads.note(step / 2, at(step))));

@@ -114,7 +114,8 @@ pub(crate) struct SpaceReport {
 impl DiskSpace {
     /// The free space for `dir`. `reserve_bytes` is `storage.min.free.bytes`, if configured.
     pub(crate) fn new(dir: &LogDir, reserve_bytes: Option<u64>) -> Self {
-        let (disk, directory) = (Arc::clone(dir.disk()), dir.path().to_owned());
+        let disk = Arc::clone(dir.disk());
+        let directory = dir.path().to_owned();
         let reserve_bytes = reserve_bytes.unwrap_or_else(|| match disk.space(&directory) {
             Ok(space) => RESERVE_DEFAULT.min(space.total_bytes / RESERVE_DEFAULT_PART),
             // If the size is unknown, the disk is assumed to be large.

@@ -79,7 +79,8 @@ impl Partition {
         if !outcome.dirty.is_empty() && !outcome.flush_required {
             self.services.writeback.add(mem::take(&mut outcome.dirty));
         }
-        let (results, mut bytes) = (&outcome.results, 0);
+        let results = &outcome.results;
+        let mut bytes = 0;
         for (request, result) in requests.iter().zip(results) {
             match result {
                 Ok(appended) if !appended.duplicate => bytes += request.records.len() as u64,
@@ -90,7 +91,8 @@ impl Partition {
                 Err(LogAppendError::Offline) => self.update(ReplicaState::cannot_append),
                 Err(LogAppendError::Io(error)) => {
                     if let Some(left_out) = self.services.file_errors.permit() {
-                        let (partition, error) = (&self.identity, ErrorChain(&**error));
+                        let partition = &self.identity;
+                        let error = ErrorChain(&**error);
                         tracing::warn!(%partition, %error, "cannot append records{left_out}");
                     }
                 }
@@ -195,7 +197,8 @@ impl Partition {
             && let Err(error) = log.mark_synced(self.services.clock.now_ms())
             && let Some(left_out) = self.services.file_errors.permit()
         {
-            let (partition, error) = (&self.identity, ErrorChain(&error));
+            let partition = &self.identity;
+            let error = ErrorChain(&error);
             tracing::warn!(%partition, %error, "cannot note that each append is synced{left_out}");
         }
     }

@@ -49,7 +49,8 @@ async fn a_follower_deletes_exactly_the_segments_below_the_log_start_of_its_lead
     let (_broker, partition) = follower().await;
     let segment_bytes = partition.view().size_bytes() / 3;
     for log_start in 0..=3 {
-        let (epoch, told) = (partition.leader_epoch(), starting_at(log_start));
+        let epoch = partition.leader_epoch();
+        let told = starting_at(log_start);
         partition.append_fetched(epoch, Bytes::new(), told).unwrap();
         partition.clean_up(0, i64::MAX).unwrap();
         assert_eq!(partition.log_start(), log_start);
@@ -86,7 +87,8 @@ async fn appends_go_on_while_retention_waits_for_the_disk() {
     broker.elect("t", 0, 1, &[1]);
     until(|| partition.serves(Purpose::Replication).is_ok()).await;
     broker.disk.hold_syncs(true);
-    let (replicas, cleaned) = (Arc::clone(broker.replicas()), Arc::clone(&partition));
+    let replicas = Arc::clone(broker.replicas());
+    let cleaned = Arc::clone(&partition);
     let retention = tokio::spawn(async move { replicas.clean_up(cleaned).await });
     let old_bytes = partition.view().size_bytes();
     until(|| partition.log_start() == 3 && 0 < broker.disk.waiting_syncs()).await;

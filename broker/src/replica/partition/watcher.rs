@@ -106,7 +106,8 @@ mod tests {
 
     #[test]
     fn uncommitted_records_wake_no_consumer() {
-        let (watchers, calls) = (Watchers::default(), Arc::new(Calls::default()));
+        let watchers = Watchers::default();
+        let calls = Arc::new(Calls::default());
         watchers.register(Arc::clone(&calls) as Arc<dyn Watcher>, 1);
         watchers.register(Arc::new(Consumer(Arc::clone(&calls))), 2);
         watchers.notify_of_uncommitted();

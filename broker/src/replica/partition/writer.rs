@@ -274,7 +274,8 @@ impl Partition {
         let Err(error) = self.enter_epoch(log) else {
             return true;
         };
-        let (partition, error) = (&self.identity, ErrorChain(&error));
+        let partition = &self.identity;
+        let error = ErrorChain(&error);
         tracing::error!(%partition, %error, "cannot write the start of a leader epoch");
         self.update(ReplicaState::cannot_append);
         false
@@ -328,7 +329,8 @@ impl Partition {
         let Err(error) = self.services.flow.sync(bytes, flush) else {
             return true;
         };
-        let (partition, error) = (&self.identity, ErrorChain(&error));
+        let partition = &self.identity;
+        let error = ErrorChain(&error);
         tracing::error!(%partition, %error, "cannot flush before an acknowledgement");
         self.update(|it| it.failed(Failure::Write));
         false

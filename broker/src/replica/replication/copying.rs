@@ -77,10 +77,14 @@ pub(super) async fn take_over(
     response: FetchResponse,
     thread: Option<&FetcherThread>,
 ) -> Vec<(Key, Copied)> {
-    let (mut short, mut long, mut cuts) = (Vec::new(), Vec::new(), Vec::new());
+    let mut short = Vec::new();
+    let mut long = Vec::new();
+    let mut cuts = Vec::new();
     let count = response.responses.iter().map(|it| it.partitions.len());
     let mut copied = Vec::with_capacity(count.sum());
-    let (began, mut is_late, mut in_time) = (Instant::now(), false, 0);
+    let began = Instant::now();
+    let mut is_late = false;
+    let mut in_time = 0;
     for topic in response.responses {
         for data in topic.partitions {
             let key = (topic.topic_id, data.partition_index);
@@ -158,7 +162,8 @@ fn submit_in_parts<L>(
     jobs: Vec<(L, impl FnOnce() -> LogEnd + Send + 'static)>,
     size: usize,
 ) -> Vec<(Vec<L>, DoingPart)> {
-    let (mut jobs, mut parts) = (jobs.into_iter(), Vec::new());
+    let mut jobs = jobs.into_iter();
+    let mut parts = Vec::new();
     while 0 < jobs.len() {
         let (labels, part): (Vec<_>, Vec<_>) = jobs.by_ref().take(size).unzip();
         let run = move || part.into_iter().map(catch_panic).collect();
@@ -169,7 +174,8 @@ fn submit_in_parts<L>(
 
 /// Asks the replica's state what one partition of a response means.
 fn job(followed: &Followed, data: &PartitionData) -> Result<Job, Unusable> {
-    let (partition, view) = (&followed.partition, followed.partition.view());
+    let partition = &followed.partition;
+    let view = followed.partition.view();
     let demand = partition.update(|it| it.leader_answered(followed.following.epoch, data, view))?;
     let (permit, history, then) = match demand {
         Demand::Append(fetched) => return Ok(Job::Append(fetched)),
@@ -220,7 +226,8 @@ fn append_job(
     fetched: Fetched,
 ) -> impl FnOnce() -> Result<i64, FollowError> + use<> {
     let records = &fetched.records;
-    let (partition, epoch) = (Arc::clone(&followed.partition), followed.following.epoch);
+    let partition = Arc::clone(&followed.partition);
+    let epoch = followed.following.epoch;
     replicas
         .services
         .metrics
@@ -250,7 +257,8 @@ async fn cut_all<'a>(
         return Vec::new();
     }
     let begin = |(key, followed, cut): (Key, &'a Followed, Truncating)| {
-        let (partition, epoch) = (Arc::clone(&followed.partition), followed.following.epoch);
+        let partition = Arc::clone(&followed.partition);
+        let epoch = followed.following.epoch;
         let doing = replicas.services.pool.upkeep(move || {
             let log_end = partition.truncate(cut.permit, cut.history)?;
             cut.then

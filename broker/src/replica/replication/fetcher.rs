@@ -223,7 +223,8 @@ impl ReplicaFetcher<'_> {
             .find(self.route.leader, Instant::now());
         if response.error_code != ErrorCode::None {
             // The leader was restarted, or has lost the session for another reason.
-            let (leader, error) = (self.route.leader, response.error_code);
+            let leader = self.route.leader;
+            let error = response.error_code;
             tracing::debug!(%leader, %error, "fetch session ended");
             self.session.restart();
             return;
@@ -295,7 +296,8 @@ impl ReplicaFetcher<'_> {
         let Some(followed) = self.session.get(key) else {
             return false;
         };
-        let (partition, (_, asked_from)) = (&followed.partition, followed.told);
+        let partition = &followed.partition;
+        let (_, asked_from) = followed.told;
         let offset = partition.view().log_end_offset();
         if asked_from <= offset {
             return false;

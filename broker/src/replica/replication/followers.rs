@@ -78,7 +78,8 @@ pub(super) async fn run(
                 let runtime = thread
                     .as_ref()
                     .map_or_else(Handle::current, |it| it.runtime().clone());
-                let (replicas, leaders) = (Arc::clone(replicas), Arc::clone(leaders));
+                let replicas = Arc::clone(replicas);
+                let leaders = Arc::clone(leaders);
                 let its = Arc::clone(&inbox);
                 let task = async move {
                     fetcher::run(&replicas, &*leaders, route, &its, thread.as_ref()).await;

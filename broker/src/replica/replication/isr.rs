@@ -118,7 +118,8 @@ async fn send(replicas: &Replicas, controller: &dyn ControllerEndpoint, proposed
 }
 
 fn request(replicas: &Replicas, proposed: &[Proposed]) -> AlterPartitionRequest {
-    let (me, my_epoch) = (replicas.config.node_id, replicas.broker_epoch());
+    let me = replicas.config.node_id;
+    let my_epoch = replicas.broker_epoch();
     let mut topics = BTreeMap::<Uuid, Vec<PartitionRequest>>::new();
     for (proposal, partition) in proposed {
         let members = proposal.in_sync.iter().map(|member| BrokerState {

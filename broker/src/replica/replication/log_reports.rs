@@ -40,8 +40,10 @@ pub(super) async fn run(
     shutdown: &CancellationToken,
 ) {
     let report = async {
-        let (mut images, mut known) = (images.clone(), Arc::<MetadataImage>::default());
-        let (mut waiting, mut looks) = (BTreeSet::<Key>::new(), 0);
+        let mut images = images.clone();
+        let mut known = Arc::<MetadataImage>::default();
+        let mut waiting = BTreeSet::<Key>::new();
+        let mut looks = 0;
         let disputes = &replicas.services.disputes;
         loop {
             let image = Arc::clone(&images.borrow_and_update());
@@ -107,7 +109,8 @@ async fn send(
     if waiting.is_empty() {
         return;
     }
-    let (image, waiting) = (Arc::clone(image), waiting.clone());
+    let image = Arc::clone(image);
+    let waiting = waiting.clone();
     let reports = replicas.blocking(move |replicas| {
         let reports = waiting.into_iter();
         let reports = reports.filter_map(|key| Some((key.0, report(replicas, &image, key)?)));
@@ -136,9 +139,11 @@ async fn send(
 
 /// The report for one partition, if the controller needs one that it does not have. Blocks.
 fn report(replicas: &Replicas, image: &MetadataImage, key: Key) -> Option<PartitionRequest> {
-    let (me, broker_epoch) = (replicas.config.node_id, replicas.broker_epoch());
+    let me = replicas.config.node_id;
+    let broker_epoch = replicas.broker_epoch();
     let (partition, slot) = find(replicas, image, key)?;
-    let (epoch, is_asked) = (partition.leader_epoch, asks_for_log(image, partition, me));
+    let epoch = partition.leader_epoch;
+    let is_asked = asks_for_log(image, partition, me);
     let (log, is_synced) = match slot? {
         Slot::Online(open) if is_asked || open.state(ReplicaState::disputes) == Some(epoch) => (
             open.log_summary(epoch)?,

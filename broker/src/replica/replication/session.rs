@@ -348,7 +348,8 @@ fn keys_of(followed: &BTreeMap<Key, Followed>, topic_id: Uuid) -> impl Iterator<
 
 fn ask(followed: &Followed, partition_bytes_max: i32) -> FetchPartition {
     let partition = &followed.partition;
-    let (view, end) = (partition.view(), partition.sound_end());
+    let view = partition.view();
+    let end = partition.sound_end();
     FetchPartition {
         partition: partition.index(),
         current_leader_epoch: followed.following.epoch.0,

@@ -75,8 +75,10 @@ impl Letters {
     /// Returns a batch with the first of the due letters, and the number of copies that it should
     /// have but lacks. Blocks.
     pub(super) fn build(&self) -> Result<(RecordBatch, u64), LetterError> {
-        let (mut missing, remark) = (0, if self.has_copies { GONE } else { "" });
-        let (mut batch, mut due) = (BatchBuilder::new(), self.due.iter().copied().peekable());
+        let mut missing = 0;
+        let remark = if self.has_copies { GONE } else { "" };
+        let mut batch = BatchBuilder::new();
+        let mut due = self.due.iter().copied().peekable();
         // Leaves room for a codec of the topic that makes the batch larger.
         let bytes_max = (self.format.bytes_max - self.format.bytes_max / 128) as usize;
         while let Some(&(first, _)) = due.peek() {
@@ -172,8 +174,10 @@ impl Letters {
         } else {
             "The record reached the delivery count limit."
         };
-        let (remark, copy) = (copy.err().unwrap_or_default(), copy.ok());
-        let (topic, index) = (self.source.topic(), self.source.index());
+        let remark = copy.err().unwrap_or_default();
+        let copy = copy.ok();
+        let topic = self.source.topic();
+        let index = self.source.index();
         let is_compacted = self.format.is_compacted;
         let is_kept = |field: Option<&[u8]>| field.is_some() || !is_compacted;
         let copied = match copy.map(|it| (is_kept(it.key), is_kept(it.value))) {

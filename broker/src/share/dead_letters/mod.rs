@@ -57,7 +57,8 @@ enum LetterError {
 
 /// Runs until the queue ends.
 pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
-    let (parts, group) = (&queue.parts, &*queue.key.group);
+    let parts = &queue.parts;
+    let group = &*queue.key.group;
     loop {
         queue.has_dead_letters.notified().await;
         let (mut due, number) = {

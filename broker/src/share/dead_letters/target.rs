@@ -50,7 +50,8 @@ impl Target {
         name: &str,
         has_copies: bool,
     ) -> Result<Self, LetterError> {
-        let (parts, config) = (&queue.parts, queue.parts.config());
+        let parts = &queue.parts;
+        let config = queue.parts.config();
         let source: &str = queue.partition.topic();
         let is_missing = target(&config.share_groups, image, name)?.is_none();
         if let Some(acls) = &config.authorization

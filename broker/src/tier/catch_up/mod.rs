@@ -50,7 +50,8 @@ pub(super) async fn run(tier: &Tier) {
 
 impl Stages {
     async fn read_objects(&self, tier: &Tier) {
-        let (mut waiting, mut running) = (VecDeque::<Led>::new(), FuturesUnordered::new());
+        let mut waiting = VecDeque::<Led>::new();
+        let mut running = FuturesUnordered::new();
         let mut ticks = interval(tier.tick());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -89,7 +90,8 @@ impl Stages {
         if tier.metadata.image().tier.phase() == Some(Phase::Restoring) {
             return VecDeque::new();
         }
-        let (led, active) = (tier.all_led().into_iter(), self.active.lock());
+        let led = tier.all_led().into_iter();
+        let active = self.active.lock();
         led.filter(|it| it.is_held && !it.pointer.is_copying() && !active.contains(&it.folder()))
             .collect()
     }

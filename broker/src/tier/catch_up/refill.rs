@@ -46,8 +46,10 @@ pub(super) struct Refill {
 impl Refill {
     /// Empties or shortens the log, if it cannot be continued.
     pub(super) async fn begin(tier: &Tier, led: Led) -> Result<Self, TierError> {
-        let (partition, pointer) = (Arc::clone(&led.partition), Arc::clone(&led.pointer));
-        let (view, purge_point) = (partition.view(), PurgePoint::default());
+        let partition = Arc::clone(&led.partition);
+        let pointer = Arc::clone(&led.pointer);
+        let view = partition.view();
+        let purge_point = PurgePoint::default();
         let mut refill = Self {
             led,
             purge_point,
@@ -126,7 +128,9 @@ impl Refill {
     }
 
     async fn history_state(&self, tier: &Tier) -> Result<Option<HistoryState>, TierError> {
-        let (bucket, pointer, floor) = (tier.bucket()?, &self.led.pointer, self.floor());
+        let bucket = tier.bucket()?;
+        let pointer = &self.led.pointer;
+        let floor = self.floor();
         if pointer.history().is_none() {
             return Ok(None);
         }
@@ -135,7 +139,8 @@ impl Refill {
             return Ok(None);
         };
         let read = tier.unless_lost(|| bucket.state(self.led.folder(), &last));
-        let (read, limits) = (read.await?, self.led.partition.view().producer_limits());
+        let read = read.await?;
+        let limits = self.led.partition.view().producer_limits();
         Ok(read.and_then(|it| HistoryState::decode(&it.history_state, limits)))
     }
 
@@ -154,7 +159,8 @@ impl Refill {
 
     /// Drops records that contradict the bucket. The next attempt compares the rest.
     async fn retreat(&mut self, tier: &Tier) -> TierError {
-        let (partition, end) = (Arc::clone(&self.led.partition), self.log_end());
+        let partition = Arc::clone(&self.led.partition);
+        let end = self.log_end();
         let committed = partition.high_watermark();
         tracing::warn!(
             partition = %partition.identity(),
@@ -176,7 +182,8 @@ impl Refill {
         cut: Cut,
         history: Option<HistoryState>,
     ) -> Result<(), TierError> {
-        let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        let partition = Arc::clone(&self.led.partition);
+        let epoch = self.led.epoch;
         let permit = partition.state(|it| it.permit_restore(epoch, cut, partition.view()));
         let permit = permit.ok_or(TierError::Outdated)?;
         let end = match cut {
@@ -208,7 +215,8 @@ impl Refill {
         let Some((first, _)) = batches_from(&block, self.position()) else {
             return Ok(());
         };
-        let (view, end) = (self.led.partition.view(), self.log_end());
+        let view = self.led.partition.view();
+        let end = self.log_end();
         if self.position() < start {
             self.fill(tier, start, first.partition_leader_epoch).await?;
         } else if self.needs_proof {
@@ -227,11 +235,13 @@ impl Refill {
 
     /// Appends the batches that the log lacks.
     async fn append(&self, tier: &Tier, batches: Bytes) -> Result<(), TierError> {
-        let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        let partition = Arc::clone(&self.led.partition);
+        let epoch = self.led.epoch;
         partition
             .until_turn(WriterKind::Restore, batches.len())
             .await;
-        let (purge_point, pointer) = (self.purge_point, &self.led.pointer);
+        let purge_point = self.purge_point;
+        let pointer = &self.led.pointer;
         let told = LeaderOffsets {
             high_watermark: pointer.backup_end(),
             log_start: pointer.start,
@@ -264,8 +274,10 @@ impl Refill {
 
     /// The end of the records that may stay, although the bucket cannot confirm the last one.
     fn trusted_end(&self, tier: &Tier) -> i64 {
-        let (partition, image) = (&self.led.partition, tier.metadata.image());
-        let (view, end) = (partition.view(), self.log_end());
+        let partition = &self.led.partition;
+        let image = tier.metadata.image();
+        let view = partition.view();
+        let end = self.log_end();
         let topic = image.topic_by_id(partition.identity().topic_id);
         let state = topic.and_then(|it| it.partition(partition.index()));
         let last_epoch = LeaderEpoch::to_wire(view.epoch_of_last_record());
@@ -279,11 +291,13 @@ impl Refill {
     /// Fills the offsets up to `end`, whose records are lost. The markers of open transactions may
     /// be among them, so these transactions are aborted.
     async fn fill(&self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
-        let (from, view) = (self.trusted_end(tier), self.led.partition.view());
+        let from = self.trusted_end(tier);
+        let view = self.led.partition.view();
         if end <= from {
             return Ok(());
         }
-        let (replica, is_copy) = (&self.led.partition, self.led.pointer.is_copying());
+        let replica = &self.led.partition;
+        let is_copy = self.led.pointer.is_copying();
         if !is_copy && !replica.update(|it| it.may_give_up(self.led.epoch, from)) {
             return Err(TierError::Outdated);
         }
@@ -301,7 +315,8 @@ impl Refill {
         for start in (from + open.len() as i64..end).step_by(1 << 30) {
             batches.extend(empty_batch(start, end.min(start + (1 << 30)), epoch));
         }
-        let (partition, last) = (self.led.partition.identity(), end - 1);
+        let partition = self.led.partition.identity();
+        let last = end - 1;
         let note = format!(
             "The offsets {from} to {last} of {partition} are lost: their object is missing or \
              damaged."
@@ -323,11 +338,10 @@ impl Refill {
 
     /// Ends the transactions that no coordinator knows, and lets the replica lead.
     pub(super) async fn finish(&self, tier: &Tier) -> Result<(), TierError> {
-        let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
-        let (end, last_epoch) = (
-            self.led.pointer.backup_end(),
-            self.led.pointer.backup_epoch(),
-        );
+        let partition = Arc::clone(&self.led.partition);
+        let epoch = self.led.epoch;
+        let end = self.led.pointer.backup_end();
+        let last_epoch = self.led.pointer.backup_epoch();
         self.fill(tier, end, last_epoch).await?;
         let open = partition
             .in_bucket()
@@ -339,7 +353,8 @@ impl Refill {
             ..
         } in &open
         {
-            let (partition, first) = (partition.identity(), transaction_start.unwrap_or_default());
+            let partition = partition.identity();
+            let first = transaction_start.unwrap_or_default();
             let tiered_end = self.led.pointer.tiered_end;
             // An object of the history knows the real outcome of each of its records.
             let is_cut = apply::ranges(&self.led.pointer)

@@ -23,7 +23,8 @@ const SKIPPED_BYTES_MAX: u64 = 1 << 20;
 
 /// Prepares the log of `led`, and appends the records of its segment objects.
 pub(super) async fn read_objects(tier: &Tier, led: Led) -> Result<Refill, TierError> {
-    let (pointer, folder) = (std::sync::Arc::clone(&led.pointer), led.folder());
+    let pointer = std::sync::Arc::clone(&led.pointer);
+    let folder = led.folder();
     let mut refill = Refill::begin(tier, led).await?;
     if pointer.end <= refill.position() {
         return Ok(refill);
@@ -50,10 +51,8 @@ pub(super) async fn read_objects(tier: &Tier, led: Led) -> Result<Refill, TierEr
         let Some(index) = tier.unless_lost(|| bucket.index(folder, object)).await? else {
             continue;
         };
-        let (key, blocks) = (
-            &folder.key(&object.id, Kind::Segment),
-            index.blocks_from(refill.position()),
-        );
+        let key = &folder.key(&object.id, Kind::Segment);
+        let blocks = index.blocks_from(refill.position());
         let before = index.blocks.iter().rev().nth(blocks.len());
         let mut start = before.map_or(object.start, |it| it.end);
         let reads: Vec<_> = blocks
@@ -105,7 +104,8 @@ impl TailPass {
         let Some(first) = self.refills.values().filter_map(Refill::first_tail).min() else {
             return Ok(());
         };
-        let (bucket, image) = (tier.bucket()?, tier.metadata.image());
+        let bucket = tier.bucket()?;
+        let image = tier.metadata.image();
         let tails: Vec<_> = image.tier.tails_from(first).collect();
         let indexes: Vec<_> = tails
             .iter()
@@ -146,7 +146,8 @@ impl TailPass {
         tail: &TailObject,
         run: &[&Chunk],
     ) -> Result<(), TierError> {
-        let (key, start) = (names::tail(&tail.id), run[0].block.range().start);
+        let key = names::tail(&tail.id);
+        let start = run[0].block.range().start;
         let range = start..run[run.len() - 1].block.range().end;
         let bucket = tier.bucket()?;
         let read = || bucket.store().read(&key, Some(range.clone()));
@@ -154,7 +155,8 @@ impl TailPass {
             return Ok(());
         };
         for chunk in run {
-            let (folder, block) = (folder_of(chunk), &chunk.block);
+            let folder = folder_of(chunk);
+            let block = &chunk.block;
             let Range { start: from, end } = block.range();
             let part = match bytes.get((from - start) as usize..(end - start) as usize) {
                 Some(part) if block.matches(part) => Some(bytes.slice_ref(part)),

@@ -55,7 +55,8 @@ impl Checkpoints {
         image: &MetadataImage,
         claim: &BucketRecord,
     ) -> Result<(), TierError> {
-        let (config, now) = (&tier.config.tier, Instant::now());
+        let config = &tier.config.tier;
+        let now = Instant::now();
         let has_changed = claim.checkpoint_revision != image.tier.revision();
         let idle_max = tier
             .config
@@ -135,7 +136,8 @@ async fn renew_owner(
 }
 
 async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Result<(), TierError> {
-    let (bucket, generation) = (tier.bucket()?, claim.generation);
+    let bucket = tier.bucket()?;
+    let generation = claim.generation;
     let name = CheckpointName {
         generation,
         sequence: claim.checkpoint + 1,
@@ -203,7 +205,9 @@ fn topic_defaults(tier: &Tier, image: &MetadataImage) -> Vec<TopicDefault> {
 /// Commits that the next checkpoint is ours. A twin that is far ahead has swept this name free, but
 /// it sweeps in order, so then the checkpoint before it is gone too.
 async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Result<(), TierError> {
-    let (bucket, generation, sequence) = (tier.bucket()?, claim.generation, claim.checkpoint);
+    let bucket = tier.bucket()?;
+    let generation = claim.generation;
+    let sequence = claim.checkpoint;
     match bucket
         .store()
         .read(
@@ -224,7 +228,8 @@ async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Res
         }
         Err(error) => return Err(error.into()),
     }
-    let (revision, created_ms) = (written.revision, written.created_ms);
+    let revision = written.revision;
+    let created_ms = written.created_ms;
     commit(
         tier,
         claim,

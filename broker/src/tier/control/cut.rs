@@ -88,7 +88,8 @@ async fn scan_objects(
     window: &Window<'_>,
     folder: Folder,
 ) -> Result<(Folder, Scan), TierError> {
-    let (bucket, mut scan) = (tier.bucket()?, Scan::new(window, folder));
+    let bucket = tier.bucket()?;
+    let mut scan = Scan::new(window, folder);
     let named = tier.unless_lost(|| bucket.named(scan.pointer())).await?;
     let objects = named.unwrap_or_default().objects;
     let first = objects
@@ -100,7 +101,8 @@ async fn scan_objects(
         let Some(index) = tier.unless_lost(|| bucket.index(folder, object)).await? else {
             continue;
         };
-        let (key, mut start) = (folder.key(&object.id, Kind::Segment), object.start);
+        let key = folder.key(&object.id, Kind::Segment);
+        let mut start = object.start;
         for block in &index.blocks {
             if let Some(bytes) = tier.unless_lost(|| bucket.block(&key, block)).await? {
                 tier.counters.downloaded_bytes.inc_by(bytes.len() as u64);
@@ -157,7 +159,8 @@ async fn read_tail(
     (number, tail): (i64, &TailObject),
     needed: &BTreeSet<Folder>,
 ) -> Result<(i64, Vec<(Chunk, Option<Bytes>)>), TierError> {
-    let (bucket, key) = (tier.bucket()?, names::tail(&tail.id));
+    let bucket = tier.bucket()?;
+    let key = names::tail(&tail.id);
     let index = tier
         .unless_lost(|| bucket.tail_index(tail))
         .await?

@@ -48,7 +48,8 @@ pub(super) async fn run(tier: &Tier) {
         return holds::run(tier).await;
     }
     let stepping = async {
-        let (mut checkpoints, mut silence) = (Checkpoints::default(), Silence::default());
+        let mut checkpoints = Checkpoints::default();
+        let mut silence = Silence::default();
         let began = Instant::now();
         loop {
             let stepped = if tier.metadata.is_active_controller() {
@@ -149,7 +150,8 @@ async fn commit(
     claim: &BucketRecord,
     step: Step,
 ) -> Result<Arc<MetadataImage>, TierError> {
-    let (claim, checkpoint) = (claim.claim, claim.checkpoint);
+    let checkpoint = claim.checkpoint;
+    let claim = claim.claim;
     Ok(tier
         .metadata
         .change_claim(ClaimChange {

@@ -110,7 +110,8 @@ pub(super) async fn begin(
         };
         report = choose(tier, wanted).await?;
     }
-    let (cluster_id, checkpoint) = (&wanted.cluster_id, report.checkpoint);
+    let cluster_id = &wanted.cluster_id;
+    let checkpoint = report.checkpoint;
     commit(tier, claim, Step::Restore(generation, report)).await?;
     tracing::info!(
         cluster_id,
@@ -123,7 +124,8 @@ pub(super) async fn begin(
 
 /// The beginning of the report for the newest wanted checkpoint that can be read.
 async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierError> {
-    let (bucket, mut notes) = (tier.bucket()?, Vec::new());
+    let bucket = tier.bucket()?;
+    let mut notes = Vec::new();
     let mut names = bucket.checkpoints().await?;
     let newest_checkpoint = names.iter().map(|it| it.0.sequence).max().unwrap_or(0);
     if let Some(time_ms) = wanted.time_ms {
@@ -149,7 +151,8 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
         if checkpoint.cluster_id != wanted.cluster_id
             && !newest_point(tier).await?.is_some_and(is_wanted)
         {
-            let (found, asked) = (&checkpoint.cluster_id, &wanted.cluster_id);
+            let found = &checkpoint.cluster_id;
+            let asked = &wanted.cluster_id;
             let message = format!(
                 "the backup in tier.url is from the cluster {found}, but tier.restore.cluster.id \
                  is {asked}. Correct one of them"
@@ -201,7 +204,8 @@ async fn point_at(tier: &Tier, time_ms: i64) -> Result<CheckpointName, TierError
 /// Commits the remaining entries of the restore.
 pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), TierError> {
     let report = claim.restore.as_ref().ok_or(TierError::Outdated)?;
-    let (generation, sequence) = (report.generation, report.checkpoint);
+    let generation = report.generation;
+    let sequence = report.checkpoint;
     let (checkpoint, mut image) = tier
         .bucket()?
         .checkpoint(CheckpointName {

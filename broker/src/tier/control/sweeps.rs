@@ -27,8 +27,10 @@ const INTERVAL_MAX: Duration = Duration::from_hours(1);
 const BACKUP_INTERVALS_MAX: u32 = 360;
 
 pub(super) async fn run(tier: &Tier) {
-    let (mut sweeper, mut thinner) = (Sweeper::default(), Thinner::default());
-    let (mut images, mut last) = (tier.metadata.watch(), Instant::now());
+    let mut sweeper = Sweeper::default();
+    let mut thinner = Thinner::default();
+    let mut images = tier.metadata.watch();
+    let mut last = Instant::now();
     let longest = INTERVAL_MAX.min(BACKUP_INTERVALS_MAX * tier.config.tier.interval);
     let rules_of = |it: &MetadataImage| (tier.config.deletion(it), holds::of(it).to_vec());
     loop {

@@ -47,8 +47,10 @@ struct Ended {
 
 impl Ended {
     fn of(topic_id: Uuid, endings: &[Ending]) -> Option<Self> {
-        let (last, (offsets, is_complete)) = (ending::topic_of(endings)?, ending::offsets(endings));
-        let (name, partitions) = (last.name.clone(), last.partitions);
+        let last = ending::topic_of(endings)?;
+        let (offsets, is_complete) = ending::offsets(endings);
+        let name = last.name.clone();
+        let partitions = last.partitions;
         Some(Self {
             newest: CheckpointName {
                 generation: last.generation,
@@ -197,7 +199,8 @@ impl Catalog {
         }
         found.sort_by_key(|it| it.0);
         let each = found.iter().map(|(_, it)| {
-            let (id, time) = (uuid_text::encode(it.topic_id), format_time(it.time_ms));
+            let id = uuid_text::encode(it.topic_id);
+            let time = format_time(it.time_ms);
             format!("{id} ({} offsets at {time})", it.offsets)
         });
         let each = each.collect::<Vec<_>>().join(", ");

@@ -30,7 +30,8 @@ pub(super) async fn page(
     source: &Source,
     cursor: i32,
 ) -> Result<BackupAnswer, TierError> {
-    let (image, topic) = (&source.image, &source.topic);
+    let image = &source.image;
+    let topic = &source.topic;
     let log_id = image.topic(OFFSETS_TOPIC).map(|it| it.id);
     let log = image.tier.pointers().find(|it| {
         Some(it.topic_id) == log_id && cursor <= it.partition && it.start < it.backup_end()
@@ -41,7 +42,8 @@ pub(super) async fn page(
     let committed = replay(tier, source, log).await?.into_iter();
     let offsets = committed.filter_map(|((group_id, partition), (position, value))| {
         let value = value.filter(|it| it.topic_id.is_nil() || it.topic_id == topic.id)?;
-        let (log, target) = ((log.topic_id, log.partition), (topic.id, partition));
+        let log = (log.topic_id, log.partition);
+        let target = (topic.id, partition);
         let limit = image.tier.restored_limit(log, position, target);
         let end = image.tier.pointer_or_new(topic.id, partition).backup_end();
         Some(GroupOffset {
@@ -60,7 +62,9 @@ pub(super) async fn page(
 
 /// Fails if a record is lost, because the offsets would then be from another time.
 async fn replay(tier: &Tier, source: &Source, log: &Pointer) -> Result<Commits, TierError> {
-    let (bucket, folder, mut blocks) = (tier.bucket()?, folder_of(log), Vec::new());
+    let bucket = tier.bucket()?;
+    let folder = folder_of(log);
+    let mut blocks = Vec::new();
     for object in bucket.named(log).await?.objects {
         let index = bucket.index(folder, &object).await?;
         let key = folder.key(&object.id, Kind::Segment);
@@ -77,7 +81,8 @@ async fn replay(tier: &Tier, source: &Source, log: &Pointer) -> Result<Commits, 
             .into_iter()
             .map(|(key, it)| (key, it.start, it.block)),
     );
-    let (mut replay, mut end) = (Replay::default(), log.start);
+    let mut replay = Replay::default();
+    let mut end = log.start;
     for (key, start, block) in blocks {
         if (start..block.end).contains(&end) {
             let bytes = cut::apply::batches(log, bucket.block(&key, &block).await?);

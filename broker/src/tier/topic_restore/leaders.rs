@@ -36,13 +36,15 @@ pub(super) async fn run(tier: &Tier) {
 
 /// Takes one step for each partition. Returns whether a copy has advanced.
 async fn round(tier: &Tier) -> bool {
-    let (mut copying, mut changes) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let mut copying = BTreeMap::<_, Vec<_>>::new();
+    let mut changes = Vec::new();
     let all_led = tier.all_led();
     for led in &all_led {
         match led.pointer.origin.as_ref().filter(|it| !it.is_done) {
             Some(origin) if origin.is_copied => changes.extend(after_copy(tier, led, origin)),
             Some(origin) => {
-                let (generation, sequence) = (origin.generation, origin.checkpoint);
+                let generation = origin.generation;
+                let sequence = origin.checkpoint;
                 let point = CheckpointName {
                     generation,
                     sequence,
@@ -125,7 +127,9 @@ async fn copy(
             .tier
             .pointer_or_new(origin.topic_id, led.pointer.partition)
     };
-    let (mut from, mut last, mut earlier) = (led.pointer.backup_end(), last.clone(), Vec::new());
+    let mut from = led.pointer.backup_end();
+    let mut last = last.clone();
+    let mut earlier = Vec::new();
     if source_in(&last).backup_end() < origin.end || !ending::can_continue(&last, origin.topic_id) {
         last = ending::continued(
             &last,

@@ -33,10 +33,8 @@ pub(super) async fn refresh(
     let bucket = tier.bucket().map_err(refusal)?;
     // A share that is not mounted would look like a backup without topics.
     tier.check_place().await.map_err(refusal)?;
-    let (last, until) = (
-        image.topics.deleted().next_back(),
-        Instant::now() + ENDING_WAIT,
-    );
+    let last = image.topics.deleted().next_back();
+    let until = Instant::now() + ENDING_WAIT;
     loop {
         catalog.refresh(bucket, image).await.map_err(refusal)?;
         if last == catalog.awaited
@@ -109,7 +107,8 @@ pub(super) async fn point_named(
 }
 
 pub(super) fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Refusal> {
-    let (image, time_ms) = (point.image.clone(), point.checkpoint.created_ms);
+    let image = point.image.clone();
+    let time_ms = point.checkpoint.created_ms;
     let topic = image.topic(&wanted.name);
     let topic =
         topic.filter(|it| describe(&image, it, time_ms).is_some_and(|it| selects(wanted, &it)));

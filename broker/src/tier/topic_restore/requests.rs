@@ -182,7 +182,8 @@ async fn offsets(
     let point = match (query.topic.time_ms, origin) {
         (time_ms @ 0.., _) => point_at(tier, time_ms).await?,
         (_, Some(origin)) => {
-            let (generation, sequence) = (origin.generation, origin.checkpoint);
+            let generation = origin.generation;
+            let sequence = origin.checkpoint;
             point_named(
                 tier,
                 CheckpointName {

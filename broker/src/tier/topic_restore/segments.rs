@@ -37,7 +37,8 @@ pub(super) async fn copy_next(tier: &Tier, led: &Led, source: &Pointer) -> Resul
     if source.end <= led.pointer.end {
         return Ok(false);
     }
-    let (bucket, mut copies) = (tier.bucket()?, Vec::<Entry>::new());
+    let bucket = tier.bucket()?;
+    let mut copies = Vec::<Entry>::new();
     let named = tier.unless_lost(|| bucket.named(source)).await?;
     let mut objects = named.unwrap_or_default().objects;
     objects.retain(|it| led.pointer.end < it.end);
@@ -57,10 +58,8 @@ pub(super) async fn copy_next(tier: &Tier, led: &Led, source: &Pointer) -> Resul
         end = copy.end;
     }
     let previous = Arc::unwrap_or_clone(bucket.manifest(&led.pointer).await?);
-    let (mut draft, original) = (
-        Draft::extending(previous, &led.pointer),
-        bucket.manifest(source).await?,
-    );
+    let mut draft = Draft::extending(previous, &led.pointer);
+    let original = bucket.manifest(source).await?;
     draft.set_purge_point(PurgePoint {
         offset: original.purge_offset,
         id: original.purge_id,
@@ -78,24 +77,23 @@ async fn copy_object(
     source: &Pointer,
     object: &Entry,
 ) -> Result<Vec<Entry>, TierError> {
-    let (bucket, from) = (tier.bucket()?, folder_of(source));
-    let (key, manifest) = (
-        from.key(&object.id, Kind::Segment),
-        bucket.manifest(source).await?,
-    );
+    let bucket = tier.bucket()?;
+    let from = folder_of(source);
+    let key = from.key(&object.id, Kind::Segment);
+    let manifest = bucket.manifest(source).await?;
     let Some(index) = tier.unless_lost(|| bucket.index(from, object)).await? else {
         return Ok(Vec::new());
     };
     let mut rest = index.blocks_from(led.pointer.end.max(object.start)).iter();
     let before = index.blocks.iter().rev().nth(rest.len());
-    let (mut next, mut copies) = (
-        before.map_or(object.start, |it| it.end.max(object.start)),
-        Vec::new(),
-    );
+    let mut next = before.map_or(object.start, |it| it.end.max(object.start));
+    let mut copies = Vec::new();
     while next < object.end && 0 < rest.len() {
-        let (id, start) = (new_id(tier, led)?, next);
+        let id = new_id(tier, led)?;
+        let start = next;
         let mut upload = bucket.store().upload(led.folder().key(&id, Kind::Segment));
-        let (mut blocks, mut position) = (Vec::new(), 0);
+        let mut blocks = Vec::new();
+        let mut position = 0;
         while next < object.end
             && let Some(block) = rest.next()
         {
@@ -148,7 +146,8 @@ async fn finish(
     mut copy: Entry,
     [index, state]: [Bytes; 2],
 ) -> Result<Entry, TierError> {
-    (copy.index_len, copy.state_len) = (index.len() as i32, state.len() as i32);
+    copy.index_len = index.len() as i32;
+    copy.state_len = state.len() as i32;
     upload.write(index).await?;
     upload.write(state).await?;
     upload.finish().await?;

@@ -50,7 +50,8 @@ pub(super) async fn of(
 ) -> Result<Source, Refusal> {
     let mut point = find(tier, catalog, image, &wanted.topic).await?;
     let first = source_in(&point, &wanted.topic)?;
-    let (topic_id, name) = (first.topic.id, wanted.topic.name.clone());
+    let topic_id = first.topic.id;
+    let name = wanted.topic.name.clone();
     let newest = TopicSelector {
         name,
         topic_id,
@@ -163,10 +164,8 @@ async fn walk_range(
 
 fn was_compacted(point: &RestorePoint, topic: &str) -> bool {
     const POLICY: &str = "cleanup.policy";
-    let (own, defaults) = (
-        point.image.configs.of_topic(topic),
-        &point.checkpoint.defaults,
-    );
+    let own = point.image.configs.of_topic(topic);
+    let defaults = &point.checkpoint.defaults;
     let default = defaults
         .iter()
         .find(|it| it.key == POLICY)

@@ -21,12 +21,15 @@ pub(super) async fn copy(
     mut end: i64,
 ) -> Result<(), TierError> {
     let mut blocks = Blocks::new(tier, image, source, end);
-    let (mut start, mut batches, mut bytes) = (end, Vec::new(), 0);
+    let mut start = end;
+    let mut batches = Vec::new();
+    let mut bytes = 0;
     while let Some(block) = blocks.next().await? {
         if end < block.offsets.start || BLOCK_BYTES <= bytes {
             write(tier, led, start, &std::mem::take(&mut batches)).await?;
             report_loss(tier, led, end..block.offsets.start).await?;
-            (start, bytes) = (end.max(block.offsets.start), 0);
+            start = end.max(block.offsets.start);
+            bytes = 0;
         }
         bytes += block.bytes.len();
         let read = Batches::new(block.bytes).map_while(Result::ok);

@@ -15,7 +15,8 @@ const AUDITS_MAX: usize = 2;
 
 /// Returns `enable`, or the change that drops a copy that is unfit. It is then uploaded again.
 pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Change, TierError> {
-    let (pointer, partition) = (&*led.pointer, &led.partition);
+    let pointer = &*led.pointer;
+    let partition = &led.partition;
     if pointer.manifest.is_none() || pointer.end <= pointer.tiered_end {
         return Ok(enable);
     }
@@ -39,6 +40,7 @@ pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Chan
 
 /// A damaged log waits for its repair, which may need the copy.
 fn drop_copy(led: &Led) -> Result<Change, TierError> {
-    let (log, sound_end) = (snapshot::log(&led.partition), led.partition.sound_end());
+    let log = snapshot::log(&led.partition);
+    let sound_end = led.partition.sound_end();
     upload::drop_unfit_copy(led, &log, sound_end).ok_or(TierError::Outdated)
 }

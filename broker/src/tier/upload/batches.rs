@@ -17,8 +17,11 @@ pub(super) fn read(
     bytes_max: usize,
     copied_from: Option<PurgePoint>,
 ) -> Result<Vec<RecordBatch>, TierError> {
-    let (view, end) = (partition.view(), offsets.end.min(partition.sound_end()));
-    let (mut batches, mut bytes, mut next) = (Vec::new(), 0, offsets.start);
+    let view = partition.view();
+    let end = offsets.end.min(partition.sound_end());
+    let mut batches = Vec::new();
+    let mut bytes = 0;
+    let mut next = offsets.start;
     while next < end && bytes < bytes_max {
         let chunk = view.read_verified(&(next..end), bytes_max - bytes);
         let mut chunk = chunk.inspect_err(|_| partition.examine(next))?;

@@ -61,24 +61,22 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     let Some(claim) = topic.image.tier.bucket().filter(|_| !is_disabled) else {
         return Ok(());
     };
-    let (generation, sequence) = (claim.generation, claim.checkpoint);
-    let (bucket, newest) = (
-        tier.bucket()?,
-        CheckpointName {
-            generation,
-            sequence,
-        },
-    );
+    let generation = claim.generation;
+    let sequence = claim.checkpoint;
+    let bucket = tier.bucket()?;
+    let newest = CheckpointName {
+        generation,
+        sequence,
+    };
     let saved = restore_points::read(bucket, newest).await?;
     let saved = saved.as_ref().map_or(&*topic.image, |it| &it.image);
-    let (mut ending, mut waiting) = (Ending::default(), VecDeque::new());
+    let mut ending = Ending::default();
+    let mut waiting = VecDeque::new();
     ending.topic = describe(topic, newest);
     for (partition, epoch) in topic.led.iter().cloned() {
         // A new leader's high watermark can be below records that the old one has acknowledged.
-        let (index, end) = (
-            partition.index(),
-            partition.high_watermark().max(partition.sound_end()),
-        );
+        let index = partition.index();
+        let end = partition.high_watermark().max(partition.sound_end());
         let saved_end = saved.tier.pointer_or_new(topic.id, index).backup_end();
         let is_purged = saved_end < partition.view().purge_point().offset;
         let is_whole = is_purged || !ending::can_continue(saved, topic.id);
@@ -109,10 +107,8 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     }
     while !waiting.is_empty() {
         let (id, tail);
-        (id, (tail, waiting)) = (
-            tier.new_id(0, 0)?,
-            tier.disk.run(move || collect(waiting)).await?,
-        );
+        id = tier.new_id(0, 0)?;
+        (tail, waiting) = tier.disk.run(move || collect(waiting)).await?;
         if !tail.blocks.is_empty() {
             ending.tails.push(tails::put(tier, id, tail).await?);
         } else if !waiting.is_empty() {
@@ -152,10 +148,8 @@ async fn copy_evicted(
     epoch: LeaderEpoch,
     mut offsets: Range<i64>,
 ) -> Result<Vec<LastTail>, TierError> {
-    let (pointer, mut copies) = (
-        topic.image.tier.pointer_or_new(topic.id, partition),
-        Vec::new(),
-    );
+    let pointer = topic.image.tier.pointer_or_new(topic.id, partition);
+    let mut copies = Vec::new();
     offsets.start = offsets.start.max(pointer.start);
     let mut blocks = Blocks::new(tier, &topic.image, &pointer, offsets.start);
     while !offsets.is_empty()
@@ -183,7 +177,8 @@ async fn copy_evicted(
 
 /// Reads one chunk of each partition, until the tail is full. Returns what is left. Blocks.
 fn collect(mut waiting: VecDeque<Rest>) -> (TailBuilder, VecDeque<Rest>) {
-    let (mut tail, mut unfinished) = (TailBuilder::default(), Vec::new());
+    let mut tail = TailBuilder::default();
+    let mut unfinished = Vec::new();
     while tail.bytes() < tails::TAIL_BYTES_MAX
         && let Some(mut rest) = waiting.pop_front()
     {

@@ -56,10 +56,8 @@ pub(in crate::tier) struct Freshness {
 impl Freshness {
     /// `ends` has the led partitions with their leader epochs, and their high watermarks.
     pub(super) fn begin_round(&mut self, began: Instant, ends: Vec<((Folder, i32), i64)>) {
-        let (mut known, before) = (
-            std::mem::take(&mut self.partitions),
-            self.round.replace(began),
-        );
+        let mut known = std::mem::take(&mut self.partitions);
+        let before = self.round.replace(began);
         for (key, end) in ends {
             let mut entry = known
                 .remove(&key)
@@ -102,7 +100,8 @@ mod tests {
                 0,
             )
         };
-        let (start, mut freshness) = (Instant::now(), Freshness::default());
+        let start = Instant::now();
+        let mut freshness = Freshness::default();
         let at = |round: i64| start + Duration::from_secs(round as u64);
         for round in 0..20 {
             freshness.begin_round(at(round), vec![(key(0), round), (key(1), round)]);

@@ -63,7 +63,8 @@ pub(super) async fn append(
     previous: Option<Arc<Manifest>>,
     due_end: i64,
 ) -> Result<(), TierError> {
-    let (pointer, view) = (&*led.pointer, led.partition.view());
+    let pointer = &*led.pointer;
+    let view = led.partition.view();
     let is_new = previous.is_none();
     if is_new && pointer.rules_log_start() {
         // The topic was tiered meanwhile, so its objects may have the only copy.
@@ -85,7 +86,9 @@ pub(super) async fn append(
         purge_point: draft.purge_point(),
         copied_from,
     };
-    let (mut next, mut bytes, mut last) = (from.max(view.local_start().0), 0, None);
+    let mut next = from.max(view.local_start().0);
+    let mut bytes = 0;
+    let mut last = None;
     if from < next && is_new {
         // The higher start is committed first, if retention has moved it.
         return Err(TierError::Outdated);
@@ -105,11 +108,9 @@ pub(super) async fn append(
         else {
             break;
         };
-        (next, bytes, last) = (
-            entry.end,
-            bytes + entry.bytes as u64,
-            Some(entry.last_epoch),
-        );
+        next = entry.end;
+        bytes = bytes + entry.bytes as u64;
+        last = Some(entry.last_epoch);
         draft.add([entry]);
     }
     check_source()?;
@@ -148,7 +149,8 @@ pub(in crate::tier) async fn commit(
 /// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key
 /// whose newest value comes later. The old copy has a value for that key.
 fn check_sound(led: &Led, end: i64) -> Result<(), TierError> {
-    let (partition, offset) = (led.partition.identity(), led.partition.sound_end());
+    let partition = led.partition.identity();
+    let offset = led.partition.sound_end();
     if offset < end {
         return Err(TierError::Damaged(partition.to_string(), offset));
     }
@@ -169,20 +171,21 @@ pub(super) async fn write_object(
     id: ObjectId,
     offsets: Range<i64>,
 ) -> Result<Option<Entry>, TierError> {
-    let (store, key) = (
-        tier.bucket()?.store(),
-        source.folder.key(&id, Kind::Segment),
-    );
+    let store = tier.bucket()?.store();
+    let key = source.folder.key(&id, Kind::Segment);
     let bytes_max = OBJECT_BYTES_MAX.min(source.partition.config().segment_bytes.into());
-    let (mut object, mut blocks) = (store.upload(key.clone()), Vec::<Block>::new());
-    let (mut end, mut bytes) = (offsets.start, 0);
+    let mut object = store.upload(key.clone());
+    let mut blocks = Vec::<Block>::new();
+    let mut end = offsets.start;
+    let mut bytes = 0;
     while end < offsets.end && bytes < bytes_max {
         let room = bytes..bytes_max.min(bytes + BLOCK_BYTES as u64);
         let read = read_block(tier, source, end..offsets.end, room);
         let Some((block, content)) = read.await? else {
             break;
         };
-        (end, bytes) = (block.end, block.range().end);
+        end = block.end;
+        bytes = block.range().end;
         blocks.push(block);
         object.write(content).await?;
     }
@@ -198,7 +201,8 @@ pub(super) async fn write_object(
         purge_offset: source.purge_point.offset,
         purge_id: source.purge_point.id,
     };
-    let (index, state) = (seal(&index), seal(&state));
+    let index = seal(&index);
+    let state = seal(&state);
     let entry = Entry {
         id,
         start: offsets.start,
@@ -230,11 +234,13 @@ async fn read_block(
     mut offsets: Range<i64>,
     room: Range<u64>,
 ) -> Result<Option<(Block, Bytes)>, TierError> {
-    let (wanted, copied_from) = ((room.end - room.start) as usize, source.copied_from);
+    let wanted = (room.end - room.start) as usize;
+    let copied_from = source.copied_from;
     // The last batch may end beyond the room.
     let mut block = BlockBuilder::new(room.start as i64, wanted + wanted / 4);
     while !offsets.is_empty() && block.bytes() < wanted {
-        let (partition, rest) = (Arc::clone(source.partition), offsets.clone());
+        let partition = Arc::clone(source.partition);
+        let rest = offsets.clone();
         let bytes_max = READ_BYTES.min(wanted - block.bytes());
         let read = move || batches::read(&partition, rest, bytes_max, copied_from);
         let batches = tier.disk.run(read).await??;
@@ -253,7 +259,8 @@ async fn state_of(
     source: &Source<'_>,
     offsets: Range<i64>,
 ) -> Result<(Vec<Aborted>, SegmentState), TierError> {
-    let (view, copied_from) = (source.partition.view().clone(), source.copied_from);
+    let view = source.partition.view().clone();
+    let copied_from = source.copied_from;
     let read = move || {
         let aborted = view
             .aborted_transactions(&offsets)
@@ -278,7 +285,8 @@ async fn write_manifest(
     manifest: &mut Manifest,
 ) -> Result<ObjectId, TierError> {
     let write = async |id: &ObjectId, content: &Manifest| {
-        let (bucket, key) = (tier.bucket()?, led.folder().key(id, Kind::Manifest));
+        let bucket = tier.bucket()?;
+        let key = led.folder().key(id, Kind::Manifest);
         bucket.write(key, vec![seal(content)]).await?;
         tier.check_place().await?;
         // This read checks the object, and puts it into the cache for the next upload.

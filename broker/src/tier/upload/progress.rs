@@ -94,7 +94,9 @@ pub(super) async fn report(tier: &Tier, last: &mut Reported) -> Result<(), TierE
         return Ok(());
     }
     let clock = tier.ask_time().await?;
-    let (before, wall_ms, after) = (Instant::now(), tier.clock.now_ms(), Instant::now());
+    let before = Instant::now();
+    let wall_ms = tier.clock.now_ms();
+    let after = Instant::now();
     let broker = BrokerReport {
         broker_id: tier.config.node_id.0,
         time_ms: clock.earliest_ms(round),
@@ -111,7 +113,8 @@ pub(super) async fn report(tier: &Tier, last: &mut Reported) -> Result<(), TierE
             end,
             complete_ms: clock.earliest_ms(at),
         });
-    let (partitions, is_stopping) = (partitions.collect(), false);
+    let partitions = partitions.collect();
+    let is_stopping = false;
     tier.commit_progress(ProgressReport {
         broker,
         is_stopping,
@@ -130,9 +133,11 @@ impl Tier {
     /// Reports the log ends of the partitions that go offline with this broker. If the bucket has
     /// reached them, they do not age the backup.
     pub(in crate::tier) async fn report_stop(&self) {
-        let (image, me) = (self.metadata.image(), self.config.node_id);
+        let image = self.metadata.image();
+        let me = self.config.node_id;
         let last_led = self.replicas.online().into_iter().filter_map(|replica| {
-            let (topic_id, partition) = (replica.identity().topic_id, replica.index());
+            let topic_id = replica.identity().topic_id;
+            let partition = replica.index();
             let state = image.topic_by_id(topic_id)?.partition(partition)?;
             (state.leader.or(state.last_known_leader) == Some(me)).then(|| PartitionProgress {
                 topic_id,
@@ -156,7 +161,8 @@ impl Tier {
 
     /// Returns the ages of this broker's uploads, and of the part of them that a checkpoint has.
     fn update_freshness(&self, image: &MetadataImage) -> [Duration; 2] {
-        let (freshness, claim) = (&mut *self.freshness.lock(), image.tier.bucket());
+        let freshness = &mut *self.freshness.lock();
+        let claim = image.tier.bucket();
         let pointer = |it: Folder| image.tier.pointer(it.topic_id, it.partition);
         let uploaded = freshness.update(|it| pointer(it).map_or(0, |it| it.backup_end()));
         if let Some(at) = uploaded.filter(|_| image.metadata_version() < RESTORE_POINTS) {
@@ -194,11 +200,9 @@ impl Tier {
 
     /// Fails with the cause, if something holds the backup up.
     fn check_backup(&self) -> Result<(), TierError> {
-        let (image, age, interval) = (
-            self.metadata.image(),
-            self.backup_age(),
-            self.config.tier.interval,
-        );
+        let image = self.metadata.image();
+        let age = self.backup_age();
+        let interval = self.config.tier.interval;
         let is_owner = image.tier.phase() == Some(Phase::Owner);
         if !is_owner || age < PROBLEM_AGE_MIN.max(PROBLEM_INTERVALS * interval) {
             return Ok(());

@@ -95,16 +95,20 @@ impl Queue {
             let partition = topic.and_then(|it| it.partition(folder.partition));
             partition.is_some_and(|it| it.leader == Some(tier.config.node_id))
         };
-        let (known, may_write) = (self.remember(&led, is_elected), tier.may_write(claim));
+        let known = self.remember(&led, is_elected);
+        let may_write = tier.may_write(claim);
         let due = if may_write {
             find_due(tier, &led, &known).await
         } else {
             BTreeMap::new()
         };
-        let (mut changes, mut waiting, mut adopted) = (Vec::new(), Vec::new(), Ok(()));
+        let mut changes = Vec::new();
+        let mut waiting = Vec::new();
+        let mut adopted = Ok(());
         let age = (claim.phase() == Phase::Owner).then(|| tier.upload_age());
         for (led, known) in led.iter().zip(&known) {
-            let (due, failed) = (due.get(&led.folder()), known.failed.as_ref());
+            let due = due.get(&led.folder());
+            let failed = known.failed.as_ref();
             let failed = failed.filter(|(sequence, _)| *sequence == led.pointer.sequence);
             let is_idle = due.is_none() && !known.is_running && may_write;
             let has_orphans = is_idle && known.orphans_at == Some(led.pointer.sequence);
@@ -148,7 +152,8 @@ impl Queue {
     /// Returns the state of each of `led`, and forgets the other partitions. A leader that cannot
     /// serve for a while `is_elected` still, and nobody else knows its orphans.
     fn remember(&self, led: &[Led], is_elected: impl Fn(&Folder) -> bool) -> Vec<Known> {
-        let (state, now) = (&mut *self.state.lock(), Instant::now());
+        let state = &mut *self.state.lock();
+        let now = Instant::now();
         let mut before = std::mem::take(&mut state.known);
         let new = || Known {
             tried_at: now,
@@ -215,9 +220,11 @@ impl Queue {
         let has_grown = after
             .as_ref()
             .is_none_or(|it| led.pointer.end < it.pointer.end);
-        let (state, now) = (&mut *self.state.lock(), Instant::now());
+        let state = &mut *self.state.lock();
+        let now = Instant::now();
         if let Some(known) = state.known.get_mut(&led.folder()) {
-            (known.is_running, known.tried_at) = (false, now);
+            known.is_running = false;
+            known.tried_at = now;
             known.failed = uploaded.clone().err().map(|it| (led.pointer.sequence, it));
             match (due.cause, &uploaded) {
                 (_, Err(_)) => known.orphans_at = Some(led.pointer.sequence),
@@ -250,7 +257,8 @@ async fn confirmed(
     adopted: &mut Result<(), TierError>,
 ) -> Option<Change> {
     if led.is_held {
-        let (partition, end) = (led.partition.identity(), led.pointer.backup_end());
+        let partition = led.partition.identity();
+        let end = led.pointer.backup_end();
         tracing::warn!(%partition, end, "remote.log.copy.disable: a partition gives up its backup");
     }
     if !matches!(change, Change::Enable(_)) {

@@ -65,7 +65,9 @@ fn parts(lost: &Entry, start: i64, local_start: i64, spares: &[Entry]) -> Vec<Pa
 
 /// Commits a manifest with the same offsets, and as few lost objects as possible.
 pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError> {
-    let (bucket, pointer, partition) = (tier.bucket()?, &*led.pointer, &led.partition);
+    let bucket = tier.bucket()?;
+    let pointer = &*led.pointer;
+    let partition = &led.partition;
     let suspect = tier.losses.lock().begin_repair(led.folder());
     let audit = Audit::of(bucket, pointer, suspect).await?;
     if audit.is_clean() {
@@ -78,7 +80,8 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
     }
     let new_id = || objects::new_id(tier, led);
     let spares = audit.spares(bucket, pointer, &new_id()?).await?;
-    let (source, mut bytes) = (Source::whole(partition, led.folder()), 0);
+    let source = Source::whole(partition, led.folder());
+    let mut bytes = 0;
     let mut draft = Draft::repairing(&audit.named.objects, pointer);
     draft.set_purge_point(source.purge_point);
     for object in &audit.named.objects {
@@ -121,7 +124,8 @@ pub(in crate::tier) async fn upload_spares(
     partition: &Arc<Partition>,
     audit: &Audit,
 ) -> Result<(), TierError> {
-    let (image, topic_id) = (tier.metadata.image(), partition.identity().topic_id);
+    let image = tier.metadata.image();
+    let topic_id = partition.identity().topic_id;
     let state = image
         .topic_by_id(topic_id)
         .and_then(|it| it.partition(partition.index()));
@@ -137,7 +141,8 @@ pub(in crate::tier) async fn upload_spares(
     let new_id = || tier.new_id(epoch.0, pointer.sequence + 1);
     let spares = audit.spares(tier.bucket()?, &pointer, &new_id()?).await?;
     let local = partition.local_start().0.max(pointer.start)..partition.last_stable();
-    let (source, mut bytes) = (Source::whole(partition, folder_of(&pointer)), 0);
+    let source = Source::whole(partition, folder_of(&pointer));
+    let mut bytes = 0;
     for lost in audit.lost_objects() {
         for part in cover(lost, &spares) {
             if let Some(part) = part.within(&local).filter(|it| it.id == lost.id)
@@ -172,11 +177,11 @@ async fn write(
 
 /// Copies a segment object to a new name; `None` if it is lost too.
 async fn copy(tier: &Tier, led: &Led, old: &Entry) -> Result<Option<Entry>, TierError> {
-    let (bucket, folder, id) = (tier.bucket()?, led.folder(), objects::new_id(tier, led)?);
-    let (key, new) = (
-        folder.key(&old.id, Kind::Segment),
-        Entry { id, ..old.clone() },
-    );
+    let bucket = tier.bucket()?;
+    let folder = led.folder();
+    let id = objects::new_id(tier, led)?;
+    let key = folder.key(&old.id, Kind::Segment);
+    let new = Entry { id, ..old.clone() };
     let copy = || async {
         let mut object = bucket.store().upload(folder.key(&new.id, Kind::Segment));
         for block in &bucket.index(folder, old).await?.blocks {

@@ -53,10 +53,8 @@ pub(super) fn upkeep(tier: &Tier, led: &Led, has_orphans: bool) -> Upkeep {
 
 /// See [`upload::lateness`]. The state of transactions is never backed up.
 pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<Change> {
-    let (committed, times) = (
-        led.partition.high_watermark(),
-        [age, tier.config.tier.interval],
-    );
+    let committed = led.partition.high_watermark();
+    let times = [age, tier.config.tier.interval];
     let late = upload::lateness(led, committed, times, tier.clock.now_ms());
     late.filter(|_| &**led.partition.topic() != TRANSACTIONS_TOPIC)
 }
@@ -68,7 +66,9 @@ pub(super) fn backlog(
     log: &Log,
     since: Since,
 ) -> Result<Backlog, TierError> {
-    let (pointer, image, now_ms) = (&*led.pointer, tier.metadata.image(), tier.clock.now_ms());
+    let pointer = &*led.pointer;
+    let image = tier.metadata.image();
+    let now_ms = tier.clock.now_ms();
     let first = pointer
         .first_tail()
         .and_then(|it| image.tier.tails_from(it).next());
@@ -88,7 +88,8 @@ pub(super) fn backlog(
 }
 
 fn tiering(tier: &Tier, led: &Led, log: &Log, since: Since) -> Result<Tiering, TierError> {
-    let (view, configs) = (led.partition.view(), led.partition.config().tiering);
+    let view = led.partition.view();
+    let configs = led.partition.config().tiering;
     let beyond = |limits| view.expired_end(limits, Offset(log.stable), Some(tier.clock.now_ms()));
     let has_lag = configs.copy_lag.ms != Some(0) && configs.copy_lag.bytes != Some(0);
     let pause = tier.config.tier.upload_pause_intervals * tier.config.tier.interval;

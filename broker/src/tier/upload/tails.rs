@@ -45,7 +45,8 @@ struct Goal {
 impl Goal {
     /// `None` if the bucket has all committed records.
     fn of(led: &Led) -> Option<Self> {
-        let (epoch, end) = (led.epoch, led.partition.high_watermark());
+        let epoch = led.epoch;
+        let end = led.partition.high_watermark();
         let partition = Arc::clone(&led.partition);
         (!led.is_held && led.pointer.backup_end() < end).then_some(Self {
             partition,
@@ -61,7 +62,8 @@ pub(super) async fn run(tier: &Tier) {
     }
     let mut reported = None;
     loop {
-        let (began, mut led) = (Instant::now(), tier.all_led());
+        let began = Instant::now();
+        let mut led = tier.all_led();
         led.retain(|it| it.uploads == Uploads::All);
         progress::begin_round(tier, began, &led);
         let goals: Vec<_> = led.iter().filter_map(Goal::of).collect();
@@ -84,7 +86,8 @@ pub(super) async fn run(tier: &Tier) {
 
 /// Writes tails until each partition has reached its goal, or is left to its segment objects.
 async fn upload(tier: &Tier, goals: &[Goal]) -> Result<(), TierError> {
-    let (mut waiting, mut result) = (goals.iter().cloned().collect::<VecDeque<_>>(), Ok(()));
+    let mut waiting = goals.iter().cloned().collect::<VecDeque<_>>();
+    let mut result = Ok(());
     while !waiting.is_empty() {
         let id = tier.new_id(0, 0)?;
         let wanted = waiting
@@ -92,7 +95,8 @@ async fn upload(tier: &Tier, goals: &[Goal]) -> Result<(), TierError> {
             .filter_map(|goal| Some((wanted(tier, &goal)?, goal)));
         let wanted: VecDeque<_> = wanted.collect();
         let (tail, rest, failure) = tier.disk.run(move || collect(wanted)).await?;
-        (waiting, result) = (rest, result.and(failure));
+        waiting = rest;
+        result = result.and(failure);
         if !tail.blocks.is_empty() {
             write(tier, id, tail).await?;
         }
@@ -115,14 +119,16 @@ pub(super) async fn put(
     id: ObjectId,
     tail: TailBuilder,
 ) -> Result<LastTail, TierError> {
-    let (index, index_position) = (seal(&tail.index), tail.bytes() as i64);
+    let index = seal(&tail.index);
+    let index_position = tail.bytes() as i64;
     let object = TailObject {
         size: index_position + index.len() as i64,
         created_ms: tier.clock.now_ms(),
         index_position,
         id,
     };
-    let (bucket, mut parts) = (tier.bucket()?, tail.blocks);
+    let bucket = tier.bucket()?;
+    let mut parts = tail.blocks;
     parts.push(index);
     bucket.write(names::tail(&object.id), parts).await?;
     tier.check_place().await?;
@@ -146,7 +152,8 @@ fn wanted(tier: &Tier, goal: &Goal) -> Option<Led> {
     let led = tier
         .led(&goal.partition)
         .filter(|it| it.epoch == goal.epoch)?;
-    let (from, view) = (led.pointer.backup_end(), led.partition.view());
+    let from = led.pointer.backup_end();
+    let view = led.partition.view();
     let is_continued = view.local_start().0.max(view.purge_point().offset) <= from;
     let is_busy = 2 * FOLD_BYTES < view.estimate_bytes(from, led.partition.last_stable());
     (from < goal.end && is_continued && !is_busy).then_some(led)
@@ -157,7 +164,9 @@ fn wanted(tier: &Tier, goal: &Goal) -> Option<Led> {
 fn collect(
     mut wanted: VecDeque<(Led, Goal)>,
 ) -> (TailBuilder, VecDeque<Goal>, Result<(), TierError>) {
-    let (mut tail, mut unfinished, mut result) = (TailBuilder::default(), Vec::new(), Ok(()));
+    let mut tail = TailBuilder::default();
+    let mut unfinished = Vec::new();
+    let mut result = Ok(());
     while tail.bytes() < TAIL_BYTES_MAX
         && let Some((led, goal)) = wanted.pop_front()
     {

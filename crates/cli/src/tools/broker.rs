@@ -244,7 +244,8 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
     let path = format!("/v1/brokers/{id}");
     let begun: Option<BrokerDuty> = ports.post(&format!("{path}/{}", verb.name())).await?;
     let mut broker = begun.ok_or_else(|| unknown(id))?;
-    let (all, mut signals) = (verb.left(&broker), EndSignals::listen());
+    let all = verb.left(&broker);
+    let mut signals = EndSignals::listen();
     let mut progress = ProgressBar::begin(all);
     loop {
         match next(&broker) {

@@ -61,7 +61,8 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Outcome {
     options.print.warn_of_old_names();
-    let (config, source) = (config(&options), source(&options));
+    let config = config(&options);
+    let source = source(&options);
     let printer = || options.print.printer(options.skip_message_on_error);
     let ((config, protocol), printer) = match config.and_then(|config| Ok((config, printer()?))) {
         Ok(read) => read,

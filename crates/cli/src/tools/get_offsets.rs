@@ -80,7 +80,8 @@ async fn print(options: &Options) -> Result<(), String> {
 }
 
 fn selection(options: &Options) -> Result<Selection, String> {
-    let (topic, partitions) = (options.topic.as_deref(), options.partitions.as_deref());
+    let topic = options.topic.as_deref();
+    let partitions = options.partitions.as_deref();
     match &options.topic_partitions {
         None => Selection::of_topics(topic, partitions),
         Some(_) if topic.or(partitions).is_some() => {

@@ -141,7 +141,9 @@ fn parse(file: &JsonFile) -> Result<BTreeSet<TopicPartition>, JsonError> {
 
 /// Prints the partitions that got a new leader, that needed no election, and that failed.
 fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(), Failure> {
-    let (mut elected, mut unchanged, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+    let mut elected = Vec::new();
+    let mut unchanged = Vec::new();
+    let mut failed = Vec::new();
     for (partition, result) in results {
         match result {
             Ok(()) => elected.push(partition),

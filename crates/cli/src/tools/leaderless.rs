@@ -62,7 +62,8 @@ fn report(cluster: &ClusterStatus) -> String {
     for partition in &leaderless {
         let election = partition.election.as_ref();
         let cause = election.map_or_else(|| partition.reasons.join("; "), |it| it.cause.clone());
-        let (topic, index) = (&partition.topic, partition.partition);
+        let topic = &partition.topic;
+        let index = partition.partition;
         let _ = writeln!(report, "{topic}-{index} has no leader: {cause}.");
         for choice in election.iter().flat_map(|election| &election.choices) {
             let _ = writeln!(

@@ -475,7 +475,8 @@ async fn check_directories(admin: &Admin, plan: &Plan, before: &Plan) -> Result<
 
 fn check_factors(plan: &Plan, current: &ByPartition<Vec<i32>>) -> Result<(), Failure> {
     let changed = plan.partitions.iter().filter_map(|(partition, planned)| {
-        let (before, after) = (current.get(partition)?.len(), planned.replicas.len());
+        let before = current.get(partition)?.len();
+        let after = planned.replicas.len();
         (before != after).then(|| {
             format!("{partition}: The replication factor is changed from {before} to {after}")
         })

@@ -73,7 +73,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 /// A signal ends the run after the next commit, so that no letter is repeated.
 async fn execute(admin: &Admin, redrive: &Redrive, preview: &Report) -> Outcome {
-    let (mut signals, must_stop) = (EndSignals::listen(), AtomicBool::new(false));
+    let mut signals = EndSignals::listen();
+    let must_stop = AtomicBool::new(false);
     output::flush();
     let mut sending = pin!(redrive.execute(admin, &preview.extent, || must_stop.load(Relaxed)));
     let (outcome, (report, result)) = tokio::select! {

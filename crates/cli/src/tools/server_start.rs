@@ -34,7 +34,8 @@ pub(crate) struct Options {
 }
 
 pub(crate) async fn run(options: Options) -> Outcome {
-    let (started, mut command) = (StartedBrokers::of_environment(), broker_program::command());
+    let started = StartedBrokers::of_environment();
+    let mut command = broker_program::command();
     command.args(options.arguments);
     if !options.daemon {
         if let Err(error) = started.add(process::id()) {
@@ -64,7 +65,8 @@ async fn start_daemon(started: &StartedBrokers, mut command: Command) -> Result<
     // In its own process group, the broker does not get the signals of the terminal.
     let child = command.stdin(Stdio::null()).process_group(0).spawn();
     let mut child = child.map_err(|error| broker_program::explain(&command, &error))?;
-    let (pid, shown) = (child.id(), path.display());
+    let pid = child.id();
+    let shown = path.display();
     if let Err(error) = started.add(pid) {
         let problem = unwritable(started, &error);
         output::error(&format!(
@@ -113,7 +115,9 @@ enum Start {
 
 async fn follow(child: &mut Child, mut log: BufReader<File>) -> io::Result<Start> {
     let deadline = Instant::now() + READY_WITHIN;
-    let (mut lines, mut line, mut console) = (Vec::new(), Vec::new(), None);
+    let mut lines = Vec::new();
+    let mut line = Vec::new();
+    let mut console = None;
     while Instant::now() < deadline {
         // Checked first, so that the last words of the process are read below.
         let has_ended = child.try_wait()?.is_some();

@@ -157,7 +157,8 @@ async fn list(
     let listed = admin.list_transactions(longer_than_ms, id_pattern).await;
     let listed = listed.map_err(|error| format!("Failed to list transactions: {error}"))?;
     let rows = listed.into_iter().map(|it| {
-        let (coordinator, producer) = (it.coordinator_id.to_string(), it.producer_id.to_string());
+        let coordinator = it.coordinator_id.to_string();
+        let producer = it.producer_id.to_string();
         [it.id, coordinator, producer, it.state]
     });
     let titles = [

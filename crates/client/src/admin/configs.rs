@@ -550,7 +550,8 @@ mod tests {
     fn what_one_broker_knows_is_asked_there_and_nowhere_else() {
         let topic = ConfigResource::Topic("t".to_owned());
         let defaults = ConfigResource::BrokerDefaults;
-        let (first, second) = (ConfigResource::Broker(1), ConfigResource::Broker(2));
+        let first = ConfigResource::Broker(1);
+        let second = ConfigResource::Broker(2);
         let loggers = ConfigResource::BrokerLoggers(1);
         let asked = by_broker([&topic, &first, &defaults, &second, &loggers]);
         assert_eq!(asked[&None], [&topic, &defaults]);

@@ -87,11 +87,13 @@ impl Admin {
         };
         let read = |answer: OffsetCommitResponse| {
             results(answer.topics.into_iter().flat_map(|topic| {
-                let (name, each) = (Arc::<str>::from(topic.name), topic.partitions.into_iter());
+                let name = Arc::<str>::from(topic.name);
+                let each = topic.partitions.into_iter();
                 each.map(move |it| (name.clone(), it.partition_index, it.error_code))
             }))
         };
-        let (what, target) = ("set a group's offsets", Target::Coordinator(group));
+        let what = "set a group's offsets";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 
@@ -116,11 +118,13 @@ impl Admin {
         let read = |answer: OffsetDeleteResponse| {
             Error::check(group, answer.error_code, None)?;
             results(answer.topics.into_iter().flat_map(|topic| {
-                let (name, each) = (Arc::<str>::from(topic.name), topic.partitions.into_iter());
+                let name = Arc::<str>::from(topic.name);
+                let each = topic.partitions.into_iter();
                 each.map(move |it| (name.clone(), it.partition_index, it.error_code))
             }))
         };
-        let (what, target) = ("delete a group's offsets", Target::Coordinator(group));
+        let what = "delete a group's offsets";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 }

@@ -215,7 +215,8 @@ impl Admin {
             let classic = members.filter(|it| it.member_type == CLASSIC_MEMBER);
             Ok(classic.map(|it| it.member_id).collect())
         };
-        let (what, target) = ("describe a group's members", Target::Coordinator(group));
+        let what = "describe a group's members";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 
@@ -356,7 +357,8 @@ fn assigned(bytes: &Bytes) -> Option<Vec<TopicPartition>> {
 /// Each partition once, in order.
 fn in_order(topics: impl Iterator<Item = (String, Vec<i32>)>) -> Vec<TopicPartition> {
     let partitions = topics.flat_map(|(topic, partitions)| {
-        let (topic, each) = (Arc::<str>::from(topic), partitions.into_iter());
+        let topic = Arc::<str>::from(topic);
+        let each = partitions.into_iter();
         each.map(move |partition| TopicPartition::new(Arc::clone(&topic), partition))
     });
     let partitions: BTreeSet<TopicPartition> = partitions.collect();

@@ -193,7 +193,9 @@ impl Admin {
         name: &str,
         time_ms: Option<i64>,
     ) -> Result<BTreeMap<String, ByPartition<CommittedOffset>>, Error> {
-        let (topic, name, id) = (Arc::<str>::from(name), name.to_owned(), None);
+        let topic = Arc::<str>::from(name);
+        let name = name.to_owned();
+        let id = None;
         let mut query = query(kind, &RestoreSource { name, id, time_ms });
         let mut groups = BTreeMap::<_, ByPartition<_>>::new();
         while 0 <= query.cursor {
@@ -210,7 +212,8 @@ impl Admin {
                 page => page?,
             };
             for found in page.offsets {
-                let (topic, partition) = (Arc::clone(&topic), found.partition);
+                let topic = Arc::clone(&topic);
+                let partition = found.partition;
                 let committed = CommittedOffset {
                     offset: found.offset,
                     leader_epoch: None,
@@ -247,7 +250,8 @@ impl Admin {
         for (group, offsets) in found {
             // The coordinator may not know the new topic yet.
             let commit = || self.commit_restored(&group, &offsets, time_ms.is_some());
-            let (what, timeout) = ("set a group's offsets", self.cluster.config().api_timeout);
+            let what = "set a group's offsets";
+            let timeout = self.cluster.config().api_timeout;
             let result = match self.cluster.retrying(what, timeout, commit).await {
                 Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
                     GroupRestore::Active

@@ -111,7 +111,8 @@ impl Admin {
             }],
         };
         let read = |answer| offsets(group, answer);
-        let (what, target) = ("read a share group's offsets", Target::Coordinator(group));
+        let what = "read a share group's offsets";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 
@@ -146,7 +147,8 @@ impl Admin {
                 each.map(move |it| (name.clone(), it.partition_index, it.error_code))
             }))
         };
-        let (what, target) = ("set a share group's offsets", Target::Coordinator(group));
+        let what = "set a share group's offsets";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 
@@ -169,7 +171,8 @@ impl Admin {
             });
             Ok(each.collect())
         };
-        let (what, target) = ("delete a share group's offsets", Target::Coordinator(group));
+        let what = "delete a share group's offsets";
+        let target = Target::Coordinator(group);
         self.ask(what, target, |_| Ok(request.clone()), read).await
     }
 }

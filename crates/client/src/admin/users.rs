@@ -70,7 +70,8 @@ impl Admin {
             password,
         } in alterations
         {
-            let (name, number) = (name.to_owned(), mechanism.number());
+            let name = name.to_owned();
+            let number = mechanism.number();
             let Some((password, iterations)) = password else {
                 request.deletions.push(ScramCredentialDeletion {
                     name,

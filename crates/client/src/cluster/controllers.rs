@@ -42,7 +42,8 @@ impl Cluster {
             answer.error_message,
         )?;
         let controllers = answer.brokers.into_iter().filter_map(|it| {
-            let (id, rack) = (it.broker_id, it.rack);
+            let id = it.broker_id;
+            let rack = it.rack;
             let address = Address::new(it.host, u16::try_from(it.port).ok()?);
             Some((id, Broker { id, address, rack }))
         });

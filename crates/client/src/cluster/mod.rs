@@ -253,7 +253,8 @@ impl Cluster {
         if self.bootstrap == Bootstrap::PreferredBrokers {
             candidates.sort_by_key(|(id, _)| id.is_some());
         }
-        let (mut candidates, mut attempts) = (candidates.into_iter(), FuturesUnordered::new());
+        let mut candidates = candidates.into_iter();
+        let mut attempts = FuturesUnordered::new();
         let mut last = Error::NoBroker;
         loop {
             if let Some((id, address)) = candidates.next() {

@@ -172,7 +172,8 @@ impl Fetcher {
     /// once, and is sent at most once per `fetch.max.wait.ms`.
     fn fetch(&mut self, image: &ClusterImage, now: Instant) {
         let mut by_broker: HashMap<i32, Asked> = HashMap::new();
-        let (mut buffered, mut with_more) = (HashSet::new(), HashSet::new());
+        let mut buffered = HashSet::new();
+        let mut with_more = HashSet::new();
         for (place, assigned) in self.shared.assignment.lock().iter() {
             if assigned.chunk.is_some() && !assigned.paused {
                 let partition = image.partition(&place.topic, place.partition);
@@ -227,7 +228,8 @@ impl Fetcher {
         let broker = self.brokers.entry(id).or_default();
         broker.session.ask(&wanted.collect(), &mut request);
         let timeout = config.client.request_timeout + config.fetch_max_wait;
-        let (cluster, events) = (Arc::clone(&self.cluster), self.events.0.clone());
+        let cluster = Arc::clone(&self.cluster);
+        let events = self.events.0.clone();
         tokio::spawn(async move {
             let answer = async {
                 let connection = cluster.connect_to_fetch(id).await?;
@@ -247,7 +249,8 @@ impl Fetcher {
         let Some(topics) = self.staleness.take_due(now, image.topics.keys()) else {
             return;
         };
-        let (cluster, events) = (Arc::clone(&self.cluster), self.events.0.clone());
+        let cluster = Arc::clone(&self.cluster);
+        let events = self.events.0.clone();
         tokio::spawn(async move {
             let refreshed = cluster.refresh(&image::Wanted::Named(topics)).await;
             let _ = events.send(Event::Refreshed(refreshed.map(|_| ()))).await;
@@ -408,7 +411,9 @@ mod tests {
 
     #[test]
     fn idle_partitions_beside_buffered_ones_are_fetched_without_a_wait_once_per_period() {
-        let (mut broker, start, ms) = (Broker::default(), Instant::now(), Duration::from_millis);
+        let mut broker = Broker::default();
+        let start = Instant::now();
+        let ms = Duration::from_millis;
         for (at, would_block, expected) in [
             (0, false, Some(500)),
             (1, true, None),

@@ -473,7 +473,8 @@ fn join(
     shared: &Shared,
     stop: &CancellationToken,
 ) -> (Arc<Group>, JoinHandle<()>) {
-    let (coordinator, link) = (Arc::new(coordinator), Arc::<Link>::default());
+    let coordinator = Arc::new(coordinator);
+    let link = Arc::<Link>::default();
     let (commits, committer) = Committer::new(
         Arc::clone(&coordinator),
         Arc::clone(&link),
@@ -481,7 +482,8 @@ fn join(
     );
     // The task ends when all handles that can request a commit are dropped.
     tokio::spawn(committer.run());
-    let (for_poll, stop) = (Arc::clone(&shared.arrived), stop.clone());
+    let for_poll = Arc::clone(&shared.arrived);
+    let stop = stop.clone();
     let (requests, membership) = match protocol {
         GroupProtocol::Classic => {
             let office = Arc::new(Office {

@@ -185,7 +185,8 @@ impl Positions {
         if asked.is_empty() {
             return;
         }
-        let (cluster, answers) = (Arc::clone(&self.cluster), self.answers.0.clone());
+        let cluster = Arc::clone(&self.cluster);
+        let answers = self.answers.0.clone();
         tokio::spawn(async move {
             let wanted = asked.iter().map(|(place, _, spec)| (place.clone(), *spec));
             let mut found = offsets::list_offsets(&cluster, &wanted.collect()).await;
@@ -202,7 +203,8 @@ impl Positions {
         if asked.is_empty() {
             return;
         }
-        let (cluster, answers) = (Arc::clone(&self.cluster), self.answers.0.clone());
+        let cluster = Arc::clone(&self.cluster);
+        let answers = self.answers.0.clone();
         tokio::spawn(async move {
             let wanted = asked
                 .iter()
@@ -315,7 +317,8 @@ impl Positions {
             Ok(end) => validation::judge(position, end),
             Err(error) if error.is_final() => {
                 // Validation failed permanently. The next fetch will detect a wrong position.
-                let (topic, partition) = (&place.topic, place.partition);
+                let topic = &place.topic;
+                let partition = place.partition;
                 tracing::debug!(%topic, partition, %error, "not validated");
                 Verdict::Holds
             }
@@ -329,7 +332,8 @@ impl Positions {
         assigned.whereabouts = match verdict {
             Verdict::Holds => Whereabouts::At(position),
             Verdict::Diverged(diverged_at) => {
-                let (topic, partition) = (Arc::clone(&place.topic), place.partition);
+                let topic = Arc::clone(&place.topic);
+                let partition = place.partition;
                 tracing::warn!(
                     %topic, partition, offset = position.offset, ?diverged_at,
                     "the log was truncated: it has lost records that were already read"

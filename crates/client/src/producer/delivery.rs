@@ -184,7 +184,8 @@ impl Delivery {
 
     /// Waits until the record is acknowledged as `acks` requires, or has failed permanently.
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
-        let (mut outcome, mut index) = (self.outcome, self.index);
+        let mut outcome = self.outcome;
+        let mut index = self.index;
         let delivered = loop {
             let part = match outcome.fate().await {
                 Fate::Settled(outcome) => break outcome.clone()?,
@@ -220,10 +221,8 @@ mod tests {
         let promises = Arc::<Promises>::default();
         let promise = promises.make();
         let topic = Arc::from("t");
-        let (first, third) = (
-            promise.delivery(&topic, 1, 0, 5),
-            promise.delivery(&topic, 1, 2, 6),
-        );
+        let first = promise.delivery(&topic, 1, 0, 5);
+        let third = promise.delivery(&topic, 1, 2, 6);
         promise.keep(Ok(Delivered {
             base_offset: Some(100),
             append_time_ms: None,

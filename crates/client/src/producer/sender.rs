@@ -276,7 +276,8 @@ impl Sender {
                 acks: self.config.acks.code(),
                 request_timeout: self.config.client.request_timeout,
             };
-            let (cluster, returns) = (Arc::clone(&self.cluster), self.returns.0.clone());
+            let cluster = Arc::clone(&self.cluster);
+            let returns = self.returns.0.clone();
             tokio::spawn(courier::run(cluster, terms, queue, returns));
             Courier {
                 orders,
@@ -300,7 +301,8 @@ impl Sender {
         }
         if !self.is_identifying && self.identify_not_before <= now {
             self.is_identifying = true;
-            let (cluster, done) = (Arc::clone(&self.cluster), self.errands.0.clone());
+            let cluster = Arc::clone(&self.cluster);
+            let done = self.errands.0.clone();
             tokio::spawn(async move {
                 let identity = identity(&cluster).await;
                 let _ = done.send(Errand::Identified(identity)).await;
@@ -319,7 +321,8 @@ impl Sender {
         let Some(topics) = self.staleness.take_due(now, image.topics.keys()) else {
             return;
         };
-        let (cluster, done) = (Arc::clone(&self.cluster), self.errands.0.clone());
+        let cluster = Arc::clone(&self.cluster);
+        let done = self.errands.0.clone();
         tokio::spawn(async move {
             let refreshed = cluster.refresh(&Wanted::Named(topics)).await;
             let _ = done.send(Errand::Refreshed(refreshed.map(|_| ()))).await;

@@ -119,7 +119,8 @@ impl Redrive {
         }
         let starts = requests::offsets(admin, dead_letters, OffsetSpec::Earliest).await?;
         let ends = requests::offsets(admin, dead_letters, OffsetSpec::Latest).await?;
-        let (options, seen) = (self, HashSet::new());
+        let options = self;
+        let seen = HashSet::new();
         let mut scan = Scan {
             admin,
             options,

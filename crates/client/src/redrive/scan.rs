@@ -81,7 +81,8 @@ impl Scan<'_> {
         batch.verify_crc().map_err(|it| self.unreadable(at, it))?;
         let records = BatchRecords::read_within(batch, self.options.batch_bytes_max);
         let records = records.map_err(|it| self.unreadable(at, it))?;
-        let (header, mut selected) = (batch.header(), Vec::new());
+        let header = batch.header();
+        let mut selected = Vec::new();
         for record in records.iter().filter(|_| !header.attributes.is_control()) {
             let record = record.map_err(|it| self.unreadable(at, it))?;
             if record.offset < at.unread.start {
@@ -121,10 +122,8 @@ impl Scan<'_> {
         record: &Record<'r>,
         letter: Option<Letter<'r>>,
     ) -> Result<Option<Selected<'r>>, RedriveError> {
-        let (offset, source) = (
-            record.offset,
-            letter.as_ref().map(|it| (it.partition, it.offset)),
-        );
+        let offset = record.offset;
+        let source = letter.as_ref().map(|it| (it.partition, it.offset));
         let mut skip = |reason| {
             self.report.skipped.push(Skipped {
                 partition,

@@ -100,11 +100,13 @@ impl<'a> Sender<'a> {
 
     /// The caller may lack the right to read the topic's size limit, so this tries it out.
     async fn produce(&self, partition: i32, letters: &[Selected<'_>]) -> Result<(), Error> {
-        let (mut batch, now_ms) = (BatchBuilder::new(), clock::now_ms());
+        let mut batch = BatchBuilder::new();
+        let now_ms = clock::now_ms();
         for letter in letters {
             letter.payload.add_to(&mut batch, now_ms);
         }
-        let (is_large, plain) = (PLAIN_BYTES_MAX < batch.total_len(), batch.build());
+        let is_large = PLAIN_BYTES_MAX < batch.total_len();
+        let plain = batch.build();
         let mut compressed = dead_letter::CODECS
             .into_iter()
             .filter_map(|it| recompress(&plain, it, u32::MAX).ok());

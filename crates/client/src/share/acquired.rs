@@ -50,7 +50,8 @@ impl Acquired {
                 match record {
                     Ok(record) => acquired.take(&mut ranges, record),
                     Err(error) => {
-                        (acquired.error, rest) = (Some(error), Acknowledgement::Release as i8);
+                        acquired.error = Some(error);
+                        rest = Acknowledgement::Release as i8;
                         break;
                     }
                 }
@@ -111,10 +112,8 @@ mod tests {
             last_offset,
             delivery_count,
         };
-        let (place, ranges) = (
-            TopicPartition::new("t", 0),
-            ranges.iter().map(range).collect(),
-        );
+        let place = TopicPartition::new("t", 0);
+        let ranges = ranges.iter().map(range).collect();
         let acquired = Acquired::read(&place, batches.concat().into(), ranges, true);
         let records = acquired.records.iter();
         (

@@ -100,7 +100,8 @@ impl ShareConsumer {
         if config.client.client_id.is_empty() {
             config.client.client_id = name_in(&config.group_id);
         }
-        let (cluster, config) = (Cluster::new(config.client.clone()), Arc::new(config));
+        let cluster = Cluster::new(config.client.clone());
+        let config = Arc::new(config);
         let coordinator =
             CoordinatorLink::new(Arc::clone(&cluster), Kind::Group, config.group_id.clone());
         let profile = Profile {
@@ -113,7 +114,9 @@ impl ShareConsumer {
             exclude_internal_topics: false,
         };
         let heartbeats = Heartbeats::new(Arc::new(coordinator), profile);
-        let (link, noticed, stop) = (Arc::default(), Arc::default(), CancellationToken::new());
+        let link = Arc::default();
+        let noticed = Arc::default();
+        let stop = CancellationToken::new();
         let member = RemoteMember::new(
             Arc::clone(&heartbeats),
             Arc::clone(&link),

@@ -273,7 +273,8 @@ mod tests {
         for (partition, kind) in [(0, 4), (1, 1)] {
             let mut session = opened();
             session.acknowledge(TOPIC, &place(partition), 5..=5, kind);
-            let (next, renews) = (session.next(named(&[0])), kind == 4);
+            let next = session.next(named(&[0]));
+            let renews = kind == 4;
             assert!(matches!(next, Some(Request::Acknowledge(it)) if it.is_renew_ack == renews));
         }
     }

@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn records_are_not_returned_after_the_end_of_their_lock_or_their_session() {
-        let (mut waiting, start) = (Waiting::new(), Instant::now());
+        let mut waiting = Waiting::new();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         waiting.add(1, Some(at(30)), vec![10, 11, 12]);
         waiting.add(2, Some(at(40)), vec![20]);

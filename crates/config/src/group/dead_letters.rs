@@ -122,7 +122,8 @@ impl Owner {
         target: &str,
         source: Option<(Operation, &str)>,
     ) -> Result<(), Denied> {
-        let (principal, host) = (self.principal.as_str(), self.host);
+        let principal = self.principal.as_str();
+        let host = self.host;
         let asker = Asker {
             principal,
             groups: &self.groups,

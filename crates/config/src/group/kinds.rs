@@ -164,7 +164,8 @@ impl ShareGroups {
 pub(crate) fn warnings(settings: &Settings) -> Vec<Warning> {
     let mut warnings = Vec::new();
     let mut warn = |key: &str, what: &str| {
-        let (place, what) = (place(settings.origin(key), key), what.to_owned());
+        let place = place(settings.origin(key), key);
+        let what = what.to_owned();
         warnings.push(Warning { place, what });
     };
     if settings.is_written(PROTOCOLS) && has_protocol(settings, "streams") {

@@ -45,7 +45,8 @@ fn each_key_of_a_queue_has_its_field() {
         ("errors.deadletterqueue.topic.name", "dlq.g"),
         ("errors.deadletterqueue.copy.record.enable", "TRUE"),
     ]);
-    let (config, ms) = (config(""), Duration::from_millis);
+    let config = config("");
+    let ms = Duration::from_millis;
     let expected = QueueConfig {
         lock_duration: ms(20_000),
         delivery_count_limit: 3,

@@ -143,7 +143,8 @@ fn check_client(rule: &AclBinding) -> Result<(), Problem> {
 }
 
 fn check_resource(rule: &AclBinding) -> Result<(), Problem> {
-    let (name, is_prefixed) = (&rule.resource.name, rule.resource.pattern_type == PREFIXED);
+    let name = &rule.resource.name;
+    let is_prefixed = rule.resource.pattern_type == PREFIXED;
     let kind = ResourceType::from_number(rule.resource.resource_type).expect("the form lists it");
     let is_legal = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
     let operation = Operation::from_number(rule.operation);
@@ -165,10 +166,8 @@ fn check_resource(rule: &AclBinding) -> Result<(), Problem> {
 
 /// The ACL of the form: as a rule, in words, and as a command.
 fn read(params: &Params, action: &str) -> Result<(AclBinding, String, Command), Problem> {
-    let (principal, host) = (
-        params.required("principal")?,
-        params.optional("host").unwrap_or("*"),
-    );
+    let principal = params.required("principal")?;
+    let host = params.optional("host").unwrap_or("*");
     if !principal.contains(':') {
         return Err(Problem::invalid(
             "Write the principal with its type: User:alice.",

@@ -32,7 +32,8 @@ pub(super) fn reset_fields() -> Vec<Field> {
 }
 
 pub(super) async fn reset<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (params, group) = (&visit.params, idle_group(visit).await?);
+    let params = &visit.params;
+    let group = idle_group(visit).await?;
     let target = Target::parse(params, &TARGETS)?;
     let command = reset_command(&group, params.trimmed("topic"), target)?;
     let positions = groups::positions_of(&visit.admin, &group)
@@ -167,7 +168,8 @@ async fn write(visit: &Visit<'_>, group: Group, offsets: Offsets) -> Result<Stri
 
 /// A consumer group may keep its members, if they do not subscribe to the topic.
 pub(super) async fn delete_offsets<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (admin, topic) = (&visit.admin, visit.params.required("topic")?);
+    let admin = &visit.admin;
+    let topic = visit.params.required("topic")?;
     visit.require(Operation::Read, ResourceType::Topic, topic)?;
     let group = groups::find(admin, visit.params.required("group")?).await?;
     let mut positions = groups::positions_of(admin, &group).await?;

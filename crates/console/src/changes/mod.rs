@@ -122,7 +122,8 @@ async fn plan<'a>(
 }
 
 async fn carry_out(plan: Plan<'_>, visit: &Visit<'_>, back: &Link) -> Result<Reply, Problem> {
-    let (principal, change) = (&visit.person.principal, &plan.summary);
+    let principal = &visit.person.principal;
+    let change = &plan.summary;
     // The line comes first, because the browser may leave before the result is known.
     let detail = (!plan.pinned.is_empty()).then_some(plan.pinned.as_str());
     tracing::info!(?principal, peer = %visit.peer, ?change, detail, "console change");
@@ -147,15 +148,12 @@ fn note(change: Change, back: &Link) -> Option<&'static str> {
 
 impl Dialog {
     fn of(change: Change, params: &Params) -> Self {
-        let (topic, group) = (params.text("topic"), params.text("group"));
-        let (topic, group) = (
-            Link::new(topic, topic_url(topic)),
-            Link::new(group, group_url(group)),
-        );
-        let (acls, users) = (
-            Link::new("ACLs", "/access"),
-            Link::new("Users", "/access/users"),
-        );
+        let topic = params.text("topic");
+        let group = params.text("group");
+        let topic = Link::new(topic, topic_url(topic));
+        let group = Link::new(group, group_url(group));
+        let acls = Link::new("ACLs", "/access");
+        let users = Link::new("Users", "/access/users");
         let (title, back, fields) = match change {
             Change::Duty => (
                 "Change a broker's duty",

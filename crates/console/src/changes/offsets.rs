@@ -87,10 +87,8 @@ pub(super) fn report<T>(
     done: &str,
     results: ByPartition<Result<T, Error>>,
 ) -> Result<String, Problem> {
-    let (changed, all) = (
-        results.values().flatten().count(),
-        plural(results.len(), "partition"),
-    );
+    let changed = results.values().flatten().count();
+    let all = plural(results.len(), "partition");
     match results.into_values().find_map(Result::err) {
         Some(error) => Err(Problem::conflict(format!(
             "{done} {changed} of {all}. {error}"

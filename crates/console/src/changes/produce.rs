@@ -72,8 +72,10 @@ pub(super) async fn plan<'a>(
     let topic = topics::find(&visit.admin, &record.topic)
         .await?
         .unless_internal()?;
-    let (name, count) = (topic.name.as_str(), topic.partitions.len());
-    let (ids, is_tombstone) = (uuid_text(topic.id) + source_id, record.value.is_none());
+    let name = topic.name.as_str();
+    let count = topic.partitions.len();
+    let ids = uuid_text(topic.id) + source_id;
+    let is_tombstone = record.value.is_none();
     let Choice {
         partitions,
         reasons: mut effects,
@@ -152,7 +154,8 @@ async fn send_to_each(
             ..ProducerConfig::new(client)
         })
     };
-    let (plain, mut notices) = (producer(Compression::None), Vec::new());
+    let plain = producer(Compression::None);
+    let mut notices = Vec::new();
     let any = partitions.is_empty().then_some(None);
     for partition in partitions.into_iter().map(Some).chain(any) {
         let record = ProducerRecord {

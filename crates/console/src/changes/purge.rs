@@ -38,10 +38,8 @@ pub(super) fn fields() -> Vec<Field> {
 }
 
 pub(super) async fn purge<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (name, target) = (
-        visit.params.required("topic")?,
-        Target::parse(&visit.params, &TARGETS)?,
-    );
+    let name = visit.params.required("topic")?;
+    let target = Target::parse(&visit.params, &TARGETS)?;
     let mut topic = topics::find(&visit.admin, name).await?.unless_internal()?;
     check_cleanup_policy(visit, name).await?;
     if let Some(index) = visit.params.number("partition")? {

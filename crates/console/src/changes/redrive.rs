@@ -105,7 +105,8 @@ pub(super) async fn redrive<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Proble
 }
 
 fn read(params: &Params) -> Result<(Redrive, Command), Problem> {
-    let (topic, source) = (params.required("topic")?, params.required("source")?.trim());
+    let topic = params.required("topic")?;
+    let source = params.required("source")?.trim();
     let group = params
         .optional("progress")
         .map(str::trim)
@@ -149,7 +150,8 @@ fn deadline() -> impl Fn() -> bool {
 }
 
 fn effects(redrive: &Redrive, report: &Report) -> Vec<String> {
-    let (sent, skipped) = (plural(report.sent, "letter"), count(report.skipped.len()));
+    let sent = plural(report.sent, "letter");
+    let skipped = count(report.skipped.len());
     let mut effects = vec![
         format!("{sent} to send, {skipped} to skip."),
         "Every group that reads the source topic gets the records again.".to_owned(),

@@ -41,14 +41,13 @@ pub(super) async fn resend<'a>(
     visit: &'a Visit<'a>,
     searches: &Rc<Searches>,
 ) -> Result<Plan<'a>, Problem> {
-    let (admin, params) = (&visit.admin, &visit.params);
+    let admin = &visit.admin;
+    let params = &visit.params;
     let topic = params.required("topic")?;
     let target = params.trimmed("target").unwrap_or(topic);
     visit.require(Operation::Write, ResourceType::Topic, target)?;
-    let (partition, offset) = (
-        params.required_number("partition")?,
-        params.required_number("offset")?,
-    );
+    let partition = params.required_number("partition")?;
+    let offset = params.required_number("offset")?;
     let found = Lookup {
         admin,
         searches,
@@ -57,7 +56,8 @@ pub(super) async fn resend<'a>(
     .record(partition, offset)
     .await?;
     let source_id = uuid_text(topics::find(admin, topic).await?.id);
-    let (transaction, mut record) = (found.transaction, copy(found, target)?);
+    let transaction = found.transaction;
+    let mut record = copy(found, target)?;
     record.partition = params.number("target_partition")?;
     let place = format!("offset {offset} of {topic}-{partition}");
     let summary = if params.choice("value", &VALUES)?.0 == "tombstone" {

@@ -47,7 +47,8 @@ pub(super) fn fields() -> Vec<Field> {
 
 pub(super) async fn restore<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let params = &visit.params;
-    let (wanted, topic) = (source(params)?, params.required_trimmed("topic")?);
+    let wanted = source(params)?;
+    let topic = params.required_trimmed("topic")?;
     let name = params.trimmed("name").unwrap_or(topic);
     let (_, with_offsets) = params.choice("offsets", &[("no", false), ("yes", true)])?;
     visit.require(Operation::Read, ResourceType::Topic, topic)?;
@@ -61,7 +62,8 @@ pub(super) async fn restore<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Proble
         )));
     }
     let found = visit.admin.find_backup_topic(&wanted).await?;
-    let (id, point) = (uuid_text(found.id), time(found.time_ms));
+    let id = uuid_text(found.id);
+    let point = time(found.time_ms);
     let mut command = Command::new("backup")
         .word("restore-topic")
         .option("--topic", topic)

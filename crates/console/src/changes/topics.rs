@@ -40,7 +40,8 @@ pub(super) fn create_fields() -> Vec<Field> {
 }
 
 pub(super) async fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (params, name) = (&visit.params, visit.params.required("topic")?);
+    let params = &visit.params;
+    let name = visit.params.required("topic")?;
     let configs = params.pairs("configs")?.into_iter();
     let topic = NewTopic {
         partitions: params.number("partitions")?,
@@ -109,10 +110,8 @@ pub(super) fn config_fields() -> Vec<Field> {
 }
 
 pub(super) async fn configure<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (name, key) = (
-        visit.params.required("topic")?,
-        visit.params.required_trimmed("key")?,
-    );
+    let name = visit.params.required("topic")?;
+    let key = visit.params.required_trimmed("key")?;
     let command = Command::new("configs")
         .word("--alter")
         .option("--entity-type", "topics")
@@ -242,7 +241,8 @@ pub(super) async fn add_partitions<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>,
 pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let name = visit.params.required("topic")?;
     let topic = topics::find(&visit.admin, name).await?.unless_internal()?;
-    let (id, partitions) = (topic.id, plural(topic.partitions.len(), "partition"));
+    let id = topic.id;
+    let partitions = plural(topic.partitions.len(), "partition");
     let pinned = uuid_text(id);
     if visit
         .params

@@ -205,7 +205,8 @@ fn quota_entity<'a>(
     params: &'a Params,
     read: impl Fn(&str, &'a str) -> Result<&'a str, Problem>,
 ) -> Result<(QuotaEntity, String, Command), Problem> {
-    let (mut entity, mut owners) = (QuotaEntity::default(), Vec::new());
+    let mut entity = QuotaEntity::default();
+    let mut owners = Vec::new();
     let mut command = Command::new("configs").word("--alter");
     for (field, part) in [
         ("user", &mut entity.user),

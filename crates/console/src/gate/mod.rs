@@ -119,7 +119,8 @@ impl Gate {
 
     /// Removes old logins with their secrets, and closes old connections to the brokers.
     pub(crate) fn expire(&self) {
-        let (now, mut sessions) = (Instant::now(), self.sessions.borrow_mut());
+        let now = Instant::now();
+        let mut sessions = self.sessions.borrow_mut();
         sessions.expire(now);
         sessions
             .persons()
@@ -243,7 +244,8 @@ impl Gate {
             return Ok(None);
         };
         let params = self.params(call, body, FORM_BYTES_MAX).await?;
-        let (settings, broker) = (&self.settings, &*self.broker);
+        let settings = &self.settings;
+        let broker = &*self.broker;
         let admin = match person.admin(settings, broker).await {
             Err(problem) if problem.status == StatusCode::UNAUTHORIZED => {
                 self.sessions.borrow_mut().end(&call.cookie);
@@ -299,7 +301,8 @@ impl Gate {
     }
 
     fn frame(&self, call: &Call) -> Frame {
-        let (form_token, path) = (self.form_key.token(&call.cookie), call.head.uri.path());
+        let form_token = self.form_key.token(&call.cookie);
+        let path = call.head.uri.path();
         let Some(person) = &call.person else {
             return Frame {
                 form_token,

@@ -73,7 +73,8 @@ mod tests {
     fn ten_failures_stop_one_network_for_a_minute_despite_successes() {
         let [a, same, other] =
             &["fd00::1", "fd00::2", "fd01::1"].map(|it| Source::address(it.parse().unwrap()));
-        let (mut attempts, now) = (Attempts::default(), Instant::now());
+        let mut attempts = Attempts::default();
+        let now = Instant::now();
         for _ in 0..FAILURES_MAX {
             assert!(attempts.begin(a, now));
             attempts.succeed(a);

@@ -29,7 +29,8 @@ impl Cookie {
     /// The value of the header `Set-Cookie`. Other applications behind the same proxy do not get
     /// the cookie, because they are not below `base`.
     pub(crate) fn header(&self, host: &Authority, base: &str, is_https: bool) -> String {
-        let (prefix, value) = (prefix(host), BASE64.encode(self.0));
+        let prefix = prefix(host);
+        let value = BASE64.encode(self.0);
         let secure = if is_https { "; Secure" } else { "" };
         let path = if base.is_empty() { "/" } else { base };
         format!("{prefix}{value}; Path={path}; HttpOnly; SameSite=Strict{secure}")
@@ -69,7 +70,8 @@ mod tests {
 
     #[test]
     fn a_token_fits_only_its_cookie_and_its_console() {
-        let (key, cookie) = (FormKey::random(), Cookie::random());
+        let key = FormKey::random();
+        let cookie = Cookie::random();
         let token = key.token(&cookie);
         assert!(key.accepts(&cookie, &token));
         assert!(!key.accepts(&cookie, ""));

@@ -212,7 +212,8 @@ mod tests {
 
     #[test]
     fn a_client_is_dropped_after_five_minutes() {
-        let (person, now) = (Person::anonymous(), Instant::now());
+        let person = Person::anonymous();
+        let now = Instant::now();
         person
             .client
             .replace(Some((Admin::new(ClientConfig::new(Vec::new())), now)));

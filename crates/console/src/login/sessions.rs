@@ -90,7 +90,9 @@ mod tests {
     #[test]
     fn a_session_ends_after_30_idle_minutes_or_8_hours() {
         for (is_use, end) in [(false, 30), (true, 480)] {
-            let (mut sessions, cookie, start) = (Sessions::new(), Cookie::random(), Instant::now());
+            let mut sessions = Sessions::new();
+            let cookie = Cookie::random();
+            let start = Instant::now();
             sessions.begin(cookie, "a".into(), (), start);
             let ended = (0..600).find(|minute| {
                 sessions
@@ -103,7 +105,9 @@ mod tests {
 
     #[test]
     fn sessions_are_bounded_and_one_principal_replaces_only_its_own() {
-        let (mut sessions, first, now) = (Sessions::new(), Cookie::random(), Instant::now());
+        let mut sessions = Sessions::new();
+        let first = Cookie::random();
+        let now = Instant::now();
         sessions.begin(first, "first".into(), (), now);
         for _ in 0..300 {
             sessions.begin(Cookie::random(), "busy".into(), (), now);

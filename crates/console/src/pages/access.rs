@@ -176,8 +176,8 @@ pub(super) async fn quotas(visit: &Visit<'_>) -> Result<View, Problem> {
         .page(&mut table, &quotas)
         .iter()
         .map(|(names, (kind, value))| {
-            let ([user, client, ip], value) =
-                (names.map(Option::unwrap_or_default), value.to_string());
+            let [user, client, ip] = names.map(Option::unwrap_or_default);
+            let value = value.to_string();
             let params = [
                 ("user", user),
                 ("client", client),
@@ -208,7 +208,9 @@ fn names(entity: &QuotaEntity) -> [Option<&str>; 3] {
 }
 
 pub(super) async fn why_denied(visit: &Visit<'_>) -> Result<View, Problem> {
-    let (params, operations, types) = (&visit.params, acls::operations(), acls::types());
+    let params = &visit.params;
+    let operations = acls::operations();
+    let types = acls::types();
     let mut view = heading(visit, "Add an ACL", "/access/acls/add");
     let fields = vec![
         Field::line("principal", "Principal")
@@ -226,10 +228,8 @@ pub(super) async fn why_denied(visit: &Visit<'_>) -> Result<View, Problem> {
         view.add(Block::Note(advice.to_owned()));
         return Ok(view);
     };
-    let (operation, kind) = (
-        params.choice("operation", &operations)?.0,
-        params.choice("type", &types)?.0,
-    );
+    let operation = params.choice("operation", &operations)?.0;
+    let kind = params.choice("type", &types)?.0;
     let name = trim(params.text("name"));
     let request = [
         ("principal", principal),

@@ -93,7 +93,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
 
 impl<'a> Report<'a> {
     async fn load(visit: &Visit<'_>, broker: &'a BrokerDescription) -> Self {
-        let (id, is_up) = (broker.id, !broker.is_fenced);
+        let id = broker.id;
+        let is_up = !broker.is_fenced;
         let (duty, safety, status, recovery) = tokio::join!(
             visit.document(Document::Duty(id)),
             visit.document(Document::RestartSafety(id)),
@@ -111,7 +112,8 @@ impl<'a> Report<'a> {
 
     /// The `silent` brokers do not answer, but the metadata still counts their replicas as in sync.
     fn row(&self, visit: &Visit<'_>, controller: Option<i32>, silent: &[i32]) -> Vec<Cell> {
-        let (id, duty) = (self.broker.id, self.duty.as_ref());
+        let id = self.broker.id;
+        let duty = self.duty.as_ref();
         let voter = duty.is_some_and(|it| it.is_voter).then_some("Voter");
         let role = (controller == Some(id)).then_some("Controller").or(voter);
         let actions: &[_] = match duty.map(|it| it.duty) {

@@ -35,7 +35,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             visit.document::<BrokerStatus>(Document::Status(id)).await,
         )
     };
-    let (mut reports, mut silent) = (Vec::new(), Vec::new());
+    let mut reports = Vec::new();
+    let mut silent = Vec::new();
     for (id, status) in join_all(up.map(|it| ask(it.id))).await {
         match status {
             Ok(status) => reports.extend(status.tier.map(|it| (id, it))),

@@ -159,7 +159,8 @@ mod tests {
     #[test]
     fn brokers_share_a_finding_and_no_path_is_shown() {
         let report = |id, reason: &str| {
-            let (reason, message) = (reason.to_owned(), "/data/secret-0/0.log".to_owned());
+            let reason = reason.to_owned();
+            let message = "/data/secret-0/0.log".to_owned();
             let tier = TierStatus {
                 problem: Some(TierProblem { reason, message }),
                 partitions_restoring: 2,

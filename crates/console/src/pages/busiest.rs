@@ -80,7 +80,8 @@ fn busiest<'a, K: Ord + 'a>(
         sums.bytes_out += rates.bytes_out;
         sums.messages_in += rates.messages_in;
     }
-    let (mut all, total) = (Vec::from_iter(all), |it: &Sums| it.bytes_in + it.bytes_out);
+    let mut all = Vec::from_iter(all);
+    let total = |it: &Sums| it.bytes_in + it.bytes_out;
     all.sort_by(|(_, one), (_, other)| total(other).total_cmp(&total(one)));
     all.into_iter()
 }

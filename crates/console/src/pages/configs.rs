@@ -34,10 +34,8 @@ pub(super) async fn of_topic(visit: &Visit<'_>, topic: &str) -> Result<Table, Pr
 }
 
 pub(super) async fn of_broker(visit: &Visit<'_>) -> Result<View, Problem> {
-    let (id, listing) = (
-        visit.params.required_number("broker")?,
-        Listing::new(visit, "page")?,
-    );
+    let id = visit.params.required_number("broker")?;
+    let listing = Listing::new(visit, "page")?;
     match visit
         .admin
         .describe_cluster_with_fenced()

@@ -131,7 +131,8 @@ mod tests {
         assert_eq!(state(&restore).text, "Restoring");
         restore.problems.push("the store fails".to_owned());
         assert_eq!(state(&restore).text, "Blocked");
-        (restore.done_partitions, restore.problems) = (1, Vec::new());
+        restore.done_partitions = 1;
+        restore.problems = Vec::new();
         restore.losses.push("offset 7 is lost".to_owned());
         assert_eq!(state(&restore).text, "Lacks records");
         assert_eq!(state(&restore).notes, ["offset 7 is lost"]);

@@ -189,7 +189,8 @@ async fn offsets(
         Table::new("Offsets", &columns).when_empty("The group has no offsets in your topics.");
     let page = Listing::new(visit, "page")?.page(&mut table, &positions);
     let rows = page.iter().map(|it| {
-        let (partition, offset) = (it.partition.to_string(), it.offset.to_string());
+        let partition = it.partition.to_string();
+        let offset = it.offset.to_string();
         let topic = ("topic", it.topic.as_str());
         let next = [
             topic,
@@ -251,10 +252,8 @@ fn members(visit: &Visit<'_>, report: &documents::Group) -> Result<Table, Proble
 fn rebalances(visit: &Visit<'_>, rebalances: &[Rebalance]) -> Table {
     let rows = rebalances.iter().map(|it| {
         let changes = it.changes.members.iter().map(|it| {
-            let (host, why) = (
-                it.client_host.trim_start_matches('/'),
-                reason(visit, &it.why),
-            );
+            let host = it.client_host.trim_start_matches('/');
+            let why = reason(visit, &it.why);
             let why = if why == it.what { "" } else { &why };
             let colon = if why.is_empty() { "" } else { ": " };
             format!("{} ({host}) {}{colon}{why}", it.member_id, it.what)
@@ -289,7 +288,8 @@ fn reason(visit: &Visit<'_>, text: &str) -> String {
 fn without_topics(text: &str, sees: impl Fn(&str) -> bool) -> String {
     let ends_name = |it: char| !it.is_ascii_alphanumeric() && !matches!(it, '.' | '_' | '-');
     let is_number = |word: &str| word.bytes().all(|it| it.is_ascii_digit());
-    let (mut shown, mut depth) = (String::new(), 0_usize);
+    let mut shown = String::new();
+    let mut depth = 0_usize;
     for part in text.split_inclusive(ends_name) {
         let (word, end) = part.split_at(part.trim_end_matches(ends_name).len());
         let is_visible = depth == 0 || is_number(word) || sees(word);

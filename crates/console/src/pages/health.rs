@@ -71,7 +71,8 @@ pub(super) fn of_topic_losses(mut reports: Vec<LossReport>, topic: &str) -> Opti
 
 /// Replaces the cluster's document for a person who may describe only some topics.
 pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> ClusterStatus {
-    let (mut partitions, mut troubled_partitions) = (PartitionCounts::default(), Vec::new());
+    let mut partitions = PartitionCounts::default();
+    let mut troubled_partitions = Vec::new();
     for (topic, it) in topics.iter().flat_map(Topic::named_partitions) {
         let (count, trouble, reason) = if it.leader_id < 0 {
             (
@@ -202,7 +203,8 @@ pub(super) fn reasons(partition: &TroubledPartition) -> Vec<&str> {
 
 pub(super) fn of_broker(id: i32, status: &BrokerStatus, sees: Sees<'_>) -> Vec<Finding> {
     let finding = |tone, what: &str| Finding::new(tone, format!("Broker {id} {what}"));
-    let (storage, mut findings) = (&status.storage, Vec::new());
+    let storage = &status.storage;
+    let mut findings = Vec::new();
     // The text of a failure has a path, which may name a topic.
     if storage.failure.is_some() || status.metadata_log_failure.is_some() {
         let advice = "Its log names the file. Repair the disk, and restart the broker.";

@@ -66,7 +66,8 @@ pub(super) async fn findings(visit: &Visit<'_>) -> Vec<Finding> {
 }
 
 fn problems(mirror: &MirrorStatus) -> Vec<Finding> {
-    let (name, mut findings) = (&mirror.name, Vec::new());
+    let name = &mirror.name;
+    let mut findings = Vec::new();
     let mut lines: Vec<_> = mirror
         .problems
         .iter()

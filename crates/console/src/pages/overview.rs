@@ -39,7 +39,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         visit.sees_topic(topic)
     }));
     let mut missing: Vec<_> = down.iter().map(|it| it.id).collect();
-    let (mut tiers, mut busiest) = (Vec::new(), Vec::new());
+    let mut tiers = Vec::new();
+    let mut busiest = Vec::new();
     let load = if visit.sees_cluster() {
         let reports = join_all(up.iter().map(|it| report(visit, it.id)));
         let tables = busiest::tables(visit, up.iter().map(|it| it.id).collect());
@@ -175,7 +176,8 @@ async fn lost_quorum(
     brokers: impl Iterator<Item = &i32>,
     missing: &[i32],
 ) -> Option<Finding> {
-    let (mut voters, mut silent) = (0, 0);
+    let mut voters = 0;
+    let mut silent = 0;
     for id in brokers {
         let duty: BrokerDuty = visit.document(Document::Duty(*id)).await.ok()?;
         voters += usize::from(duty.is_voter);

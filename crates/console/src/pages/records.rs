@@ -61,10 +61,8 @@ pub(super) async fn show(visit: &Visit<'_>, searches: &Rc<Searches>) -> Result<R
 }
 
 pub(super) async fn export(visit: &Visit<'_>, searches: &Rc<Searches>) -> Result<Reply, Problem> {
-    let (topic, mut query) = (
-        visit.params.required("topic")?,
-        Query::parse(&visit.params)?,
-    );
+    let topic = visit.params.required("topic")?;
+    let mut query = Query::parse(&visit.params)?;
     // A file in the order of the log can be produced again.
     if query.start == Start::Newest {
         query.start = Start::Oldest;
@@ -145,7 +143,8 @@ fn row(visit: &Visit<'_>, topic: &str, record: &Found) -> Row {
             only = only.with(name, format);
         }
     }
-    let (partition, offset) = (record.partition.to_string(), record.offset.to_string());
+    let partition = record.partition.to_string();
+    let offset = record.offset.to_string();
     let place = [
         ("topic", topic),
         ("partition", &partition),

@@ -86,7 +86,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
 }
 
 async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Result<(), Problem> {
-    let (admin, name) = (&visit.admin, topic.name.as_str());
+    let admin = &visit.admin;
+    let name = topic.name.as_str();
     let (starts, local_starts, ends, sizes, cluster) = tokio::join!(
         topics::offsets(admin, [topic], Place::Start),
         local_starts(visit, topic),

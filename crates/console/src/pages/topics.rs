@@ -78,7 +78,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         let sized = measured.iter().filter(|_| visit.sees_cluster());
         let sizes = topics::sizes(&visit.admin, sized);
         let (sizes, lags) = tokio::join!(sizes, highest_lags(visit, measured, &mut view));
-        (figures.sizes, figures.lags) = (sizes, lags?);
+        figures.sizes = sizes;
+        figures.lags = lags?;
     }
     match listing.sort {
         "size" => topics.sort_by_cached_key(|it| Reverse(figures.sizes.total(it).lower_bound())),
@@ -128,7 +129,8 @@ impl TopicFigures {
     }
 
     fn row(&self, topic: &Topic, has_loss: bool) -> Vec<Cell> {
-        let (name, partitions) = (&topic.name, &topic.partitions);
+        let name = &topic.name;
+        let partitions = &topic.partitions;
         let configs = self.configs.get(name);
         vec![
             Cell::link(name, topic_url(name)).notes(topic.is_internal.then_some("internal")),

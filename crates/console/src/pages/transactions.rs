@@ -32,7 +32,8 @@ pub(super) async fn holding_back(visit: &Visit<'_>, topic: &Topic, ends: &Figure
         .iter()
         .map(|it| it.partition_index)
         .filter_map(|index| {
-            let (stable, end) = (stable_ends.get(name, index)?, ends.get(name, index)?);
+            let stable = stable_ends.get(name, index)?;
+            let end = ends.get(name, index)?;
             (stable < end).then_some((index, stable, end))
         });
     let mut held: Vec<_> = held.collect();

@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn brokers_add_up_and_an_unknown_rack_is_not_zero() {
-        let (mut bill, mut rates) = (Bill::default(), RackRates::default());
+        let mut bill = Bill::default();
+        let mut rates = RackRates::default();
         rates.cross_rack.replication = 100e6;
         rates.unknown_rack.producer = 50e6;
         bill.include(&rates);

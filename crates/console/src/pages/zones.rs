@@ -33,7 +33,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let brokers = visit.admin.describe_cluster_with_fenced().await?.brokers;
     let ask = |id: &i32| visit.document::<ZonesStatus>(Document::Zones(*id));
     let answers = join_all(brokers.keys().map(ask)).await;
-    let (mut reports, mut silent) = (Vec::new(), Silent::new());
+    let mut reports = Vec::new();
+    let mut silent = Silent::new();
     for (id, answer) in brokers.keys().zip(answers) {
         match answer {
             Ok(report) => reports.push(report),
@@ -48,7 +49,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let Some(bill) = bill_of(&reports) else {
         return Ok(view);
     };
-    let (total, prices) = (bill.total(), prices_of(&reports));
+    let total = bill.total();
+    let prices = prices_of(&reports);
     let (cost, saved) = relay_balance(&reports);
     let relay_cost = Cell::text(amount(cost, "USD"));
     let saving = (0.0 < saved).then(|| format!("saves {} of traffic", amount(saved, "USD")));
@@ -207,7 +209,8 @@ fn topic_table(visit: &Visit<'_>, reports: &[ZonesStatus]) -> Result<Table, Prob
     by_name.retain(|name, _| visit.sees_topic(name));
     let mut topics: Vec<_> = by_name.into_values().collect();
     topics.sort_by(|(_, one), (_, other)| {
-        let (one, other) = (one.total(), other.total());
+        let one = one.total();
+        let other = other.total();
         let by_unknown = other.unknown.total_cmp(&one.unknown);
         other.crossing.total_cmp(&one.crossing).then(by_unknown)
     });

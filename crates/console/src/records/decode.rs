@@ -172,7 +172,8 @@ impl Decoder {
             reason: error.to_string(),
             hides_matches: !matches!(error, LookupError::NotFound(_)),
         })?;
-        let (decoded, name) = (schema.decode(frame), format!("{schema} schema {id}"));
+        let decoded = schema.decode(frame);
+        let name = format!("{schema} schema {id}");
         pace.spend(decoded.work).await;
         match decoded.json {
             Ok(text) => Ok(Reading::Json { name, text }),

@@ -172,11 +172,13 @@ impl Lane {
             if 4 * WINDOW_BYTES < pass.work_bytes {
                 // The records are larger than expected. A later window reads these offsets again.
                 pass = pass_from(end - 1 - (end - 1 - pass.position) / 8);
-                (self.found, self.found_bytes) = (VecDeque::new(), 0);
+                self.found = VecDeque::new();
+                self.found_bytes = 0;
             }
             self.read_fetch(&mut pass, reader).await?;
             if pass.is_stopped {
-                (self.found, self.found_bytes) = (VecDeque::new(), 0);
+                self.found = VecDeque::new();
+                self.found_bytes = 0;
                 return Ok(());
             }
         }
@@ -191,7 +193,8 @@ impl Lane {
         pass: &mut Pass,
         reader: &mut Reader<impl Source>,
     ) -> Result<(), Problem> {
-        let (first, work_before) = (pass.position, pass.work_bytes);
+        let first = pass.position;
+        let work_before = pass.work_bytes;
         let Fetched {
             batches,
             mut aborted,
@@ -270,7 +273,8 @@ impl Lane {
             if !self.is_backwards || pass.bytes == 0 {
                 self.frontier = Some(record.timestamp);
             }
-            (pass.position, pass.bytes) = (record.offset + 1, pass.bytes + size);
+            pass.position = record.offset + 1;
+            pass.bytes = pass.bytes + size;
             let readings = reader.decoder.read(&record, &mut reader.pace).await;
             if !reader.matches(&record, &readings) {
                 continue;
@@ -280,7 +284,8 @@ impl Lane {
                 && let Some(oldest) = self.found.pop_front()
             {
                 self.found_bytes -= oldest.memory_bytes();
-                (pass.start, self.frontier) = (oldest.offset + 1, Some(oldest.timestamp));
+                pass.start = oldest.offset + 1;
+                self.frontier = Some(oldest.timestamp);
             }
             let found = Found::new(
                 self.partition,
@@ -304,7 +309,8 @@ impl Lane {
     }
 
     fn unreadable(&self, pass: &Pass, error: &dyn std::error::Error) -> String {
-        let (partition, offset) = (self.partition, pass.position);
+        let partition = self.partition;
+        let offset = pass.position;
         format!("The batch at offset {offset} of partition {partition} cannot be read: {error}.")
     }
 }

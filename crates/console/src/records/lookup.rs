@@ -61,7 +61,8 @@ impl Lookup<'_> {
             ..newest()?
         };
         let mut scan = self.open(query, Limits::PAGE).await?;
-        let (mut found, began) = (Vec::new(), Instant::now());
+        let mut found = Vec::new();
+        let began = Instant::now();
         while !scan.cursor.0.is_empty()
             && began.elapsed() < SEARCH_TIME_MAX
             && !scan.reader.pace.is_step_over()

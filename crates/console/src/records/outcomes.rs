@@ -53,14 +53,16 @@ impl Outcomes {
         if !header.attributes.is_transactional() || header.attributes.is_control() {
             return Ok(None);
         }
-        let (producer, start) = (header.producer_id, header.base_offset);
+        let producer = header.producer_id;
+        let start = header.base_offset;
         let (known, known_mark) = self
             .0
             .get(&(partition, producer))
             .cloned()
             .unwrap_or_default();
         // `position` is the last offset that is known not to be the marker.
-        let (mut position, mut fetched) = (header.last_offset(), None);
+        let mut position = header.last_offset();
+        let mut fetched = None;
         let (end, mark) = loop {
             if known.contains(&position) {
                 break (known.end, known_mark);
@@ -90,7 +92,8 @@ impl Outcomes {
             let next = source.fetch_uncommitted(partition, position + 1).await?;
             pace.resume();
             pace.spend(next.0.len()).await;
-            (later, fetched) = (Batches::new(next.0), Some((position, next.1)));
+            later = Batches::new(next.0);
+            fetched = Some((position, next.1));
         };
         self.0.insert((partition, producer), (start..end, mark));
         Ok(mark)

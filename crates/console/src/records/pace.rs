@@ -94,7 +94,8 @@ impl Pace {
     }
 
     pub(crate) fn begin_step(&mut self) {
-        (self.step_began_at, self.step_bytes) = (Instant::now(), 0);
+        self.step_began_at = Instant::now();
+        self.step_bytes = 0;
     }
 
     pub(crate) fn is_step_over(&self) -> bool {
@@ -149,7 +150,8 @@ mod tests {
 
     #[tokio::test]
     async fn many_bytes_cause_a_pause_and_end_the_step() {
-        let (mut pace, start) = (Pace::enter(&Rc::default()).unwrap(), Instant::now());
+        let mut pace = Pace::enter(&Rc::default()).unwrap();
+        let start = Instant::now();
         pace.spend(STEP_BYTES_MAX).await;
         assert!(pace.is_step_over() && PAUSE_MAX <= start.elapsed());
     }

@@ -117,7 +117,8 @@ async fn ranges(
         (Start::Time(ms), None) => offsets(Place::Time(ms)).await,
         _ => Figures::default(),
     };
-    let (mut cursor, mut silent) = (Cursor::default(), Vec::new());
+    let mut cursor = Cursor::default();
+    let mut silent = Vec::new();
     let mut warnings = BTreeSet::new();
     for index in topic.partitions.iter().map(|it| it.partition_index) {
         let earlier = query.cursor.as_ref().and_then(|it| it.0.get(&index));
@@ -179,7 +180,9 @@ impl<S: Source> Scan<S> {
         let mut order: BinaryHeap<_> = (0..lanes.len())
             .map(|index| Reverse((None, index)))
             .collect();
-        let (mut found, mut found_bytes, mut held_bytes) = (Vec::new(), 0, 0);
+        let mut found = Vec::new();
+        let mut found_bytes = 0;
+        let mut held_bytes = 0;
         while found.len() < limits.records
             && found_bytes < limits.bytes
             && let Some(Reverse((_, index))) = order.pop()
@@ -214,7 +217,8 @@ impl Source for Leaders {
         }
         let mut aborted = Some(data.aborted_transactions.take().unwrap_or_default());
         if data.records.is_empty() {
-            (data, aborted) = (self.ask(partition, offset, false, 0).await?, None);
+            data = self.ask(partition, offset, false, 0).await?;
+            aborted = None;
         }
         match data.records {
             Records::Inline(batches) => Ok(Fetched { batches, aborted }),

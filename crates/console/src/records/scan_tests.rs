@@ -115,9 +115,11 @@ async fn a_transaction_whose_marker_was_not_read_never_looks_committed() {
             .record(0, None, None)
             .build()
     };
-    let (logs, first) = (Logs(vec![(0..9).map(batch).collect()]), batch(0));
+    let logs = Logs(vec![(0..9).map(batch).collect()]);
+    let first = batch(0);
     for (spent, expected) in [(0, "pending"), (64 << 20, "outcome unknown")] {
-        let (mut pace, mut outcomes) = (Pace::enter(&Rc::default()).unwrap(), Outcomes::default());
+        let mut pace = Pace::enter(&Rc::default()).unwrap();
+        let mut outcomes = Outcomes::default();
         pace.spend(spent).await;
         let mark = outcomes.of_unstable(
             &logs,

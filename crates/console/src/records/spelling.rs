@@ -53,7 +53,8 @@ fn fragment(mut rest: &str) -> String {
             None => rest.find(is_punctuation).unwrap_or(rest.len()).max(1),
         };
         tokens.push(regex::escape(&unescape(rest[..size].trim_end())));
-        (rest, is_in_string) = (rest[size..].trim_start(), false);
+        rest = rest[size..].trim_start();
+        is_in_string = false;
     }
     tokens.join(SPACE)
 }

@@ -174,10 +174,13 @@ fn indent(json: &str) -> Option<String> {
         return None;
     }
     serde_json::from_str::<IgnoredAny>(json).ok()?;
-    let (mut output, mut depth, mut previous) = (String::new(), 0, ' ');
+    let mut output = String::new();
+    let mut depth = 0;
+    let mut previous = ' ';
     let mut rest = json.chars();
     while let Some(token) = rest.find(|it| !it.is_ascii_whitespace()) {
-        let (has_opened, closes) = (matches!(previous, '{' | '['), matches!(token, '}' | ']'));
+        let has_opened = matches!(previous, '{' | '[');
+        let closes = matches!(token, '}' | ']');
         depth = depth + usize::from(has_opened) - usize::from(closes);
         if has_opened != closes || previous == ',' {
             output.push('\n');

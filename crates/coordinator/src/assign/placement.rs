@@ -62,7 +62,8 @@ impl Placement<'_, '_> {
     fn keep(&mut self, may_stay: impl Fn(Option<&str>, &Racks<'_>) -> bool) {
         for position in 0..self.pool.seats.len() {
             let seat = &mut self.pool.seats[position];
-            let (rack, racks) = (seat.rack, &self.pool.partitions);
+            let rack = seat.rack;
+            let racks = &self.pool.partitions;
             let kept = seat.previous.extract_if(.., |it| may_stay(rack, racks[it]));
             for partition in kept.collect::<Vec<_>>() {
                 self.give(position, partition);

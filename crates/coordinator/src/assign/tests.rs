@@ -84,7 +84,8 @@ fn range_gives_a_member_the_same_numbers_of_each_topic() {
 #[test]
 fn simple_leaves_no_member_idle_and_no_partition_unread() {
     for size in 1..8 {
-        let (topics, mut targets) = (topics(&[size], 0), Vec::new());
+        let topics = topics(&[size], 0);
+        let mut targets = Vec::new();
         for count in (1..20).chain((1..20).rev()) {
             targets = assign(Assignor::Simple, &topics, count, &targets);
             assert!(targets.iter().all(|it| !it.is_empty()));

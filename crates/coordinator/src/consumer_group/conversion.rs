@@ -29,7 +29,8 @@ impl ConsumerGroup {
         let value = classic.record_at_rest().ok_or(GroupError::Busy)?;
         let mut group = Self::new(Arc::clone(classic.id()), Kind::Consumer);
         let epoch = value.generation.max(1);
-        (group.state.group.epoch, group.state.target.epoch) = (epoch, epoch);
+        group.state.group.epoch = epoch;
+        group.state.target.epoch = epoch;
         let members = value
             .members
             .iter()

@@ -128,15 +128,18 @@ impl ConsumerGroup {
         mut request: Heartbeat,
         cx: &mut Context<'_>,
     ) -> Result<HeartbeatAnswer, GroupError> {
-        let (claimed, is_full) = (request.epoch, request.is_full(self.kind));
+        let claimed = request.epoch;
+        let is_full = request.is_full(self.kind);
         let connection = request.connection;
         let mut member = match claimed {
             JOIN => self.admit_heartbeat(&request, cx)?,
             ..JOIN => return self.leave(&request, cx),
             _ => self.check_epoch(&request)?,
         };
-        let (id, before) = (Arc::clone(&member.id), Arc::clone(&member.current));
-        let (owned, matches) = (request.owned.take(), request.matches.take());
+        let id = Arc::clone(&member.id);
+        let before = Arc::clone(&member.current);
+        let owned = request.owned.take();
+        let matches = request.matches.take();
         member.metadata = request.update(&member.metadata);
         self.subscribe(member, cx);
         if let Some(matches) = matches {

@@ -76,7 +76,8 @@ impl ConsumerGroup {
     pub(super) fn expect_all(&mut self, cx: &mut Context<'_>) {
         let members = self.state.members.clone();
         self.presences.retain(|id, it| {
-            (it.connection, it.matched_index) = (None, None);
+            it.connection = None;
+            it.matched_index = None;
             members.contains_key(id) && it.alarm.rings_after(cx.now.instant)
         });
         for member in members.values() {

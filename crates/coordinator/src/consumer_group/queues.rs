@@ -173,7 +173,8 @@ impl ConsumerGroup {
             }
         }
         // The members have waited for the states, and need not wait for the interval too.
-        (self.seen_index, self.assigned_at) = (None, None);
+        self.seen_index = None;
+        self.assigned_at = None;
     }
 
     /// Forgets partitions whose states are deleted.

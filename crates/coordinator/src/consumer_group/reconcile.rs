@@ -39,7 +39,8 @@ impl ConsumerGroup {
         owned: Option<&Partitions>,
         cx: &Context<'_>,
     ) -> Option<Current> {
-        let (current, epoch) = (&member.current, self.state.target.epoch);
+        let current = &member.current;
+        let epoch = self.state.target.epoch;
         let is_exclusive = self.kind == Kind::Consumer;
         let may_still_read = |held: &Held| {
             is_exclusive

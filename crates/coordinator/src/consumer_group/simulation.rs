@@ -92,10 +92,8 @@ impl Simulation {
 
     /// The client's process ends, with or without a last heartbeat, and another one starts.
     fn restart(&mut self, client: usize) {
-        let (old, kind) = (
-            std::mem::take(&mut self.clients[client]),
-            self.world.group.kind,
-        );
+        let old = std::mem::take(&mut self.clients[client]);
+        let kind = self.world.group.kind;
         if !old.is_classic && self.random.bool() {
             let epoch = if old.instance_id.is_some() {
                 AWAY
@@ -124,13 +122,16 @@ impl Simulation {
     }
 
     fn send(&mut self, position: usize) {
-        let (is_slow, is_lost) = (self.fault(2), self.fault(8));
-        let (client, world) = (&mut self.clients[position], &mut self.world);
+        let is_slow = self.fault(2);
+        let is_lost = self.fault(8);
+        let client = &mut self.clients[position];
+        let world = &mut self.world;
         if client.waits.is_some() {
             return;
         }
         if !is_slow && client.reads != client.assigned {
-            (client.reads, client.is_understood) = (client.assigned.clone(), false);
+            client.reads = client.assigned.clone();
+            client.is_understood = false;
         }
         let answer = if !client.is_classic {
             let request = client.heartbeat(world.group.kind);
@@ -217,7 +218,8 @@ impl Simulation {
     }
 
     fn check(&self) -> Partitions {
-        let (group, mut read) = (&self.world.group, Partitions::new());
+        let group = &self.world.group;
+        let mut read = Partitions::new();
         assert_eq!(group.index, Index::of(group.state.members.values()));
         for partition in self.clients.iter().flat_map(|it| &it.reads) {
             let is_alone = read.insert(*partition);
@@ -240,7 +242,8 @@ impl Simulation {
                 self.check();
             }
         }
-        let (state, seed) = (&self.world.group.state, self.seed);
+        let state = &self.world.group.state;
+        let seed = self.seed;
         assert!(state.is_settled(), "seed {seed}: {state:?}");
         assert_eq!(state.members.len(), CLIENTS, "seed {seed}");
         assert!(

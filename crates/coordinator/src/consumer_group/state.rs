@@ -72,7 +72,8 @@ impl State {
     /// The epochs start at 1, because a member's epoch 0 means that it joins.
     pub(super) fn new() -> Self {
         let mut state = Self::default();
-        (state.group.epoch, state.target.epoch) = (1, 1);
+        state.group.epoch = 1;
+        state.target.epoch = 1;
         state
     }
 

@@ -84,7 +84,8 @@ impl ConsumerGroup {
         let has_same_rights = known
             .intersection(&hidden)
             .eq(known.intersection(&presence.hidden));
-        (presence.matched_index, presence.hidden) = (Some(applied_index), hidden);
+        presence.matched_index = Some(applied_index);
+        presence.hidden = hidden;
         if visible != *known || !has_same_rights {
             // The pattern may name topics that a reader of this reason must not see.
             self.raise_epoch(format!("other topics match the pattern of member {id}"), cx);

@@ -64,7 +64,8 @@ impl World {
         let image = &mut self.image;
         image.applied_index += 1;
         if image.topic(name).is_none() {
-            let (name, topic_id) = (name.to_owned(), Uuid::from_u128(image.applied_index.into()));
+            let name = name.to_owned();
+            let topic_id = Uuid::from_u128(image.applied_index.into());
             image
                 .apply(TopicRecord { name, topic_id }.into(), 0)
                 .unwrap();
@@ -156,7 +157,8 @@ impl World {
             .retain(|(key, _)| keys.insert(key.to_vec()) || !is_compacted());
         self.log.reverse();
         self.group = ConsumerGroup::new("g".into(), self.group.kind);
-        (self.in_flight, self.rings) = (None, Vec::new());
+        self.in_flight = None;
+        self.rings = Vec::new();
         for (key, value) in &self.log {
             self.group
                 .restore(Record::decode(key, value.as_ref()).unwrap().unwrap().2);

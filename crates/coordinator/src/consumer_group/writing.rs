@@ -116,7 +116,8 @@ impl ConsumerGroup {
     /// Derives everything else from the state.
     pub(super) fn start_afresh(&mut self, cx: &mut Context<'_>) {
         self.index = Index::of(self.state.members.values());
-        (self.is_edited, self.seen_index) = (false, None);
+        self.is_edited = false;
+        self.seen_index = None;
         self.progress = Progress::default();
         self.expect_all(cx);
     }

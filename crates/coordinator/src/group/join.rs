@@ -225,7 +225,8 @@ impl Group {
         }
         self.invited.remove(id);
         self.leader.get_or_insert_with(|| Arc::clone(id));
-        let (request_id, why) = (request.id, why(&request));
+        let request_id = request.id;
+        let why = why(&request);
         let member = Member::new(Arc::clone(id), request);
         self.changes.push(change(What::Joined, &member, &why));
         self.roster.insert(member);

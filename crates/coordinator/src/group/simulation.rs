@@ -180,7 +180,8 @@ impl Simulation {
     /// Restarts the broker. Waiting clients lose their connections and retry.
     fn restart_broker(&mut self) {
         self.world.restart();
-        (self.leaders, self.labels) = (BTreeMap::new(), BTreeMap::new());
+        self.leaders = BTreeMap::new();
+        self.labels = BTreeMap::new();
         for client in &mut self.clients {
             if !matches!(client.doing, Doing::Dead | Doing::Fenced) {
                 client.doing = Doing::Nothing;
@@ -199,7 +200,8 @@ impl Simulation {
                 client.member_id.clear();
             }
             (4, Doing::Consuming) => {
-                let (id, instance_id) = (client.member_id.clone(), client.instance_id.clone());
+                let id = client.member_id.clone();
+                let instance_id = client.instance_id.clone();
                 client.doing = Doing::Dead;
                 self.world.leave(&id, instance_id.as_deref());
             }

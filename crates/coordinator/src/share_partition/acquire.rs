@@ -95,7 +95,8 @@ impl Claim {
     fn add(&mut self, offsets: &Range<i64>, delivery_count: i16) {
         self.room.records -= len(offsets);
         self.room.taken += len(offsets);
-        let (first_offset, last_offset) = (offsets.start, offsets.end - 1);
+        let first_offset = offsets.start;
+        let last_offset = offsets.end - 1;
         match self.acquired.last_mut() {
             Some(it)
                 if (it.last_offset + 1, it.delivery_count) == (first_offset, delivery_count) =>
@@ -164,7 +165,8 @@ impl Records {
 
     /// Returns whether any record was acquired.
     fn acquire_batch(&mut self, claim: &mut Claim, batch: &Batch, rules: &Rules, now: Now) -> bool {
-        let (mut rest, mut is_sent) = (batch.offsets.clone(), false);
+        let mut rest = batch.offsets.clone();
+        let mut is_sent = false;
         // The first batch of a response may have any size (KIP-74).
         let fits = batch.bytes <= claim.room.bytes || claim.room.taken == 0;
         while let Some((offsets, state)) = self.available(&rest, now) {

@@ -38,13 +38,12 @@ pub fn verdicts(
     batches: &[AcknowledgementBatch],
     may_renew: bool,
 ) -> Result<Verdicts, AcknowledgeError> {
-    let (mut verdicts, mut next) = (Vec::new(), 0);
+    let mut verdicts = Vec::new();
+    let mut next = 0;
     for batch in batches {
-        let (first, last, types) = (
-            batch.first_offset,
-            batch.last_offset,
-            &batch.acknowledge_types,
-        );
+        let first = batch.first_offset;
+        let last = batch.last_offset;
+        let types = &batch.acknowledge_types;
         if first < next || last < first || last == i64::MAX {
             return Err(AcknowledgeError::Malformed(
                 "the acknowledged offsets must ascend",

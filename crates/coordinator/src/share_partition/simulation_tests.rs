@@ -35,12 +35,14 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Self {
-        let (mut world, mut random) = (World::new(BATCHES), Rng::with_seed(seed));
+        let mut world = World::new(BATCHES);
+        let mut random = Rng::with_seed(seed);
         world.rules.deliveries_max = random.i16(2..6);
         world.rules.locks_max = random.i64(5..80);
         world.rules.backoff_ms = 100 * random.i64(0..2);
         world.rules.delay_ms = 500 * random.i64(0..2);
-        let (mut promised, mut excused) = (Promises::new(), BTreeSet::new());
+        let mut promised = Promises::new();
+        let mut excused = BTreeSet::new();
         for batch in &mut world.log {
             batch.timestamp_ms_max += random.i64(-1000..4000);
             batch.is_deliverable = random.u8(..8) != 0;
@@ -52,7 +54,8 @@ impl Run {
             promised.extend(batch.offsets.clone().map(|it| (it, due_ms)));
             excused.extend(batch.offsets.clone().filter(|_| !batch.is_deliverable));
         }
-        let (locks, confirmed) = (BTreeMap::new(), promised.clone());
+        let locks = BTreeMap::new();
+        let confirmed = promised.clone();
         Self {
             world,
             random,
@@ -122,7 +125,8 @@ impl Run {
             Some(Attempt::Ordinary) => SessionState::Busy,
             None => SessionState::Idle,
         };
-        let (records, bytes) = (self.random.i64(1..40), self.random.u32(..500));
+        let records = self.random.i64(1..40);
+        let bytes = self.random.u32(..500);
         let room = Room {
             records,
             bytes,

@@ -52,10 +52,8 @@ impl World {
             last_lock_factor: 1,
             has_dead_letters: true,
         };
-        let (log, records) = (
-            (0..batches).map(batch).collect(),
-            Records::new(&stored, &rules),
-        );
+        let log = (0..batches).map(batch).collect();
+        let records = Records::new(&stored, &rules);
         Self {
             log,
             records,
@@ -67,7 +65,8 @@ impl World {
 
     /// Reads three batches at a time. Checks that the batches and the offsets match.
     pub(super) fn fetch(&mut self, holder: Holder, room: Room) -> Vec<(Range<i64>, i16)> {
-        let (mut claim, mut sent) = (Claim::new(holder, room), Vec::new());
+        let mut claim = Claim::new(holder, room);
+        let mut sent = Vec::new();
         while !claim.room.is_full()
             && let Some(from) =
                 self.records
@@ -345,7 +344,9 @@ fn only_the_poison_record_is_given_up_at_any_limit_and_however_the_attempts_end(
     ];
     for (limit, is_exact) in (2..=25).flat_map(|it| [(it, false), (it, true)]) {
         for fail in failures {
-            let (mut world, mut sizes, mut done) = (World::new(10), Vec::new(), 0);
+            let mut world = World::new(10);
+            let mut sizes = Vec::new();
+            let mut done = 0;
             world.rules.deliveries_max = limit;
             while let got @ [_, ..] = world.fetch(ANN, Room { is_exact, ..ANY }).as_slice() {
                 let size: i64 = got.iter().map(|it| len(&it.0)).sum();
@@ -447,7 +448,8 @@ fn a_backoff_holds_across_brokers_that_store_only_its_end() {
 #[test]
 fn a_last_attempt_has_time_for_the_records_of_other_brokers() {
     let mut world = World::new(1);
-    (world.rules.deliveries_max, world.rules.last_lock_factor) = (2, 3);
+    world.rules.deliveries_max = 2;
+    world.rules.last_lock_factor = 3;
     world.fetch(ANN, ANY);
     world.wait(1001);
     assert_eq!(world.fetch(ANN, ANY), [(0..1, 2)]);

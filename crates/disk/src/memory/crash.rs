@@ -240,7 +240,8 @@ impl CrashPoint {
         self.events += 1;
         match event {
             Event::Change(change) => {
-                let (lost, change) = (false, change.clone());
+                let lost = false;
+                let change = change.clone();
                 self.unsynced.push(Unsynced { id, lost, change });
             }
             Event::Sync { site, .. } if ignored_site == Some(site) => {}
@@ -294,7 +295,8 @@ fn keep(image: &mut Image, change: &Change, kept: Kept) {
             image.write(*file, position + from as u64, &data[from..]);
         }
         Kept::AllButSector(nth) => {
-            let (end, from) = (boundary(nth), boundary(nth + 1));
+            let end = boundary(nth);
+            let from = boundary(nth + 1);
             image.write(*file, *position, &data[..end]);
             image.write(*file, position + from as u64, &data[from..]);
         }

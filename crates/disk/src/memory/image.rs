@@ -314,7 +314,8 @@ impl Image {
 impl Image {
     /// The nodes that a path leads to.
     pub(super) fn named_nodes(&self) -> Vec<NodeId> {
-        let (mut named, mut next) = (vec![ROOT], 0);
+        let mut named = vec![ROOT];
+        let mut next = 0;
         while let Some(&node) = named.get(next) {
             named.extend(self.directory(node).into_iter().flat_map(BTreeMap::values));
             next += 1;

@@ -220,7 +220,8 @@ fn check_epochs(
     wanted: &PartitionRequest,
     resigns: bool,
 ) -> Result<(), ErrorCode> {
-    let (leader_epoch, partition_epoch) = (partition.leader_epoch.0, partition.partition_epoch.0);
+    let leader_epoch = partition.leader_epoch.0;
+    let partition_epoch = partition.partition_epoch.0;
     if leader_epoch < wanted.leader_epoch || partition_epoch < wanted.partition_epoch {
         // The broker knows later decisions than this controller. So there is another active
         // controller.

@@ -187,7 +187,8 @@ fn what_is_so_already_changes_nothing() {
 #[test]
 fn a_partition_named_twice_changes_once() {
     let mut cluster = shrunk();
-    let (first, second) = (wanted(&cluster, &[1, 2]), wanted(&cluster, &[1, 3]));
+    let first = wanted(&cluster, &[1, 2]);
+    let second = wanted(&cluster, &[1, 3]);
     let answers = ask(&mut cluster, 1, vec![first, second]);
     let codes: Vec<_> = answers.iter().map(|answer| answer.error_code).collect();
     assert_eq!(codes, [ErrorCode::None, ErrorCode::InvalidUpdateVersion]);

@@ -174,7 +174,8 @@ fn a_name_twice_in_a_request_fails_both_and_a_collision_fails_the_second() {
         .iter()
         .map(|result| result.as_ref().err().map(|refusal| refusal.code))
         .collect();
-    let (duplicate, collides) = (ErrorCode::InvalidRequest, ErrorCode::InvalidTopicException);
+    let duplicate = ErrorCode::InvalidRequest;
+    let collides = ErrorCode::InvalidTopicException;
     assert_eq!(
         codes,
         [Some(duplicate), None, Some(duplicate), Some(collides), None]

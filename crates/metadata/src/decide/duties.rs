@@ -110,7 +110,8 @@ fn check(
     broker: BrokerId,
     voters: &[BrokerId],
 ) -> Result<(), Refusal> {
-    let (had, has) = (before.duty(broker), after.duty(broker));
+    let had = before.duty(broker);
+    let has = after.duty(broker);
     if has <= had || !after.brokers.contains_key(&broker) {
         return Ok(());
     }

@@ -109,7 +109,8 @@ mod tests {
         let mut cluster = Cluster::new(2, &[&[1, 2]]);
         cluster.fence(2);
         assert_eq!(cluster.state(0), (Some(1), vec![1], vec![2]));
-        let (key, broker) = ("min.insync.replicas", ConfigResource::broker(BrokerId(1)));
+        let key = "min.insync.replicas";
+        let broker = ConfigResource::broker(BrokerId(1));
         configure(&mut cluster, &ConfigResource::all_brokers(), key, "3");
         assert_eq!(cluster.state(0), (Some(1), vec![1], vec![2]));
         configure(&mut cluster, &broker, key, "1");

@@ -100,7 +100,8 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
             }
         }
         Step::ReportLog(partition, replica) => {
-            let (present, id) = (cluster.partition(partition), BrokerId(replica));
+            let present = cluster.partition(partition);
+            let id = BrokerId(replica);
             let may_report = present.replicas.contains(&id)
                 && leaderless::compares_logs(&cluster.image, present)
                 && (present.leader.is_none()
@@ -117,7 +118,8 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
             cluster.commit(records);
         }
         Step::ElectUncleanly(partition) => {
-            let (image, election) = (&cluster.image, Election::Unclean);
+            let image = &cluster.image;
+            let election = Election::Unclean;
             if let Ok(record) = change_leader(image, "t", partition, election, cluster.rules) {
                 cluster.commit(vec![record]);
             }

@@ -119,7 +119,8 @@ mod tests {
     #[test]
     fn busy_partitions_fail_over_first_and_end_in_the_same_state() {
         let layout: &[&[i32]] = &[&[1, 2, 3], &[2, 1], &[1], &[1, 3, 2]];
-        let (mut cluster, mut at_once) = (Cluster::new(3, layout), Cluster::new(3, layout));
+        let mut cluster = Cluster::new(3, layout);
+        let mut at_once = Cluster::new(3, layout);
         let topic = cluster.image.topics.iter().next().unwrap().id;
         let busy = [0, 1, 2, 99].map(|index| (topic, index)).into();
         let early = |epoch| fail_over(&cluster.image, &[(BrokerId(1), epoch)], &busy, RULES);

@@ -39,9 +39,11 @@ pub(super) fn found_cluster(
         }
         Some(_) => {
             for (name, _) in features::KNOWN {
-                let (level, known) = (image.level_of(name), known(name));
+                let level = image.level_of(name);
+                let known = known(name);
                 if !known.contains(&level) {
-                    let (lowest, highest) = (known.start(), known.end());
+                    let lowest = known.start();
+                    let highest = known.end();
                     let message = format!(
                         "The cluster is at level {level} of {name}, but {node} supports only \
                          levels {lowest} to {highest}."

@@ -90,7 +90,8 @@ pub(super) fn brokers(image: &MetadataImage) -> impl Iterator<Item = Broker> {
 
 /// The error for a request with more replicas than brokers.
 fn too_few_brokers(image: &MetadataImage, error: TooFewBrokers) -> Refusal {
-    let (replicas, registered) = (error.replication_factor, image.brokers.len());
+    let replicas = error.replication_factor;
+    let registered = image.brokers.len();
     let reason = if error.brokers == 0 && 0 < registered {
         "all brokers are currently fenced".to_owned()
     } else {

@@ -90,7 +90,8 @@ fn alter_entity(
     changes: &[OpData],
 ) -> Result<Vec<Record>, Refusal> {
     let is_address = matches!(entity, QuotaEntity::Address(_));
-    let (mut seen, mut records) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut records = Vec::new();
     for OpData { key, value, remove } in changes {
         let kind = QuotaKind::from_key(key)
             .filter(|kind| is_address == (*kind == QuotaKind::ConnectionCreation))
@@ -152,7 +153,8 @@ fn check_conditions(conditions: &[ComponentData]) -> Result<(), Refusal> {
 fn meets(part: &EntityData, condition: &ComponentData) -> bool {
     // An IPv6 address has several spellings.
     let address = |name: Option<&str>| Some(name?.parse::<IpAddr>().ok()?.to_canonical());
-    let (name, wanted) = (part.entity_name.as_deref(), condition.r#match.as_deref());
+    let name = part.entity_name.as_deref();
+    let wanted = condition.r#match.as_deref();
     part.entity_type == condition.entity_type
         && (condition.match_type == MATCH_ANY
             || name == wanted

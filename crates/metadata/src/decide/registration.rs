@@ -255,7 +255,8 @@ mod tests {
     fn a_start_that_goes_on_elsewhere_keeps_its_epoch() {
         let mut cluster = Cluster::new(2, &[&[1, 2]]);
         cluster.restart(1);
-        let (epoch, state) = (cluster.epoch(1), cluster.state(0));
+        let epoch = cluster.epoch(1);
+        let state = cluster.state(0);
         let mut again = cluster.registration(1);
         let known = &cluster.image.brokers[&BrokerId(1)];
         again.broker.incarnation_id = known.incarnation_id;

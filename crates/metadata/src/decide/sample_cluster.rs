@@ -128,7 +128,8 @@ impl Cluster {
     }
 
     pub(crate) fn unfence(&mut self, broker: i32) {
-        let (epoch, applied) = (self.epoch(broker), self.image.applied_index);
+        let epoch = self.epoch(broker);
+        let applied = self.image.applied_index;
         let records = unfence(
             &self.image,
             BrokerId(broker),

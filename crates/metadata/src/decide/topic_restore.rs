@@ -190,7 +190,8 @@ fn check_space(image: &MetadataImage, created: &[Record], source: &Source) -> Re
             } else {
                 ""
             };
-            let (bytes, free) = (bytes.div_ceil(1 << 20), free >> 20);
+            let bytes = bytes.div_ceil(1 << 20);
+            let free = free >> 20;
             let message = format!(
                 "The restored topic needs {bytes} MiB on broker {broker}, which has only {free} \
                  MiB free{beside}. Add disk space or delete records, and try again."
@@ -250,10 +251,8 @@ fn new_topic(request: &NewRestore, source: &Source) -> NewTopic {
 
 /// A sentence about the records that the existing source has deleted since the restore point.
 fn deleted_since(image: &MetadataImage, old: &Pointer) -> Option<String> {
-    let (end, start) = (
-        old.backup_end(),
-        image.tier.pointer(old.topic_id, old.partition)?.start,
-    );
+    let end = old.backup_end();
+    let start = image.tier.pointer(old.topic_id, old.partition)?.start;
     (end < start).then(|| {
         format!(
             "the offsets {end} to {} were written later, and are deleted in the original too. To \
@@ -264,7 +263,8 @@ fn deleted_since(image: &MetadataImage, old: &Pointer) -> Option<String> {
 }
 
 fn origin(image: &MetadataImage, request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
-    let (end, known_end) = (old.backup_end(), old.known_end.max(old.late_end));
+    let end = old.backup_end();
+    let known_end = old.known_end.max(old.late_end);
     let configs = source.image.configs.of_topic(&source.topic.name);
     let is_disabled = configs.get(COPY_DISABLE).is_some_and(|it| &**it == "true");
     let loss = if is_disabled || !source.is_complete {

@@ -18,7 +18,8 @@ const NEW: Uuid = Uuid::from_u128(0x4e);
 
 /// The backup of `t` has the offsets 5 to 19.
 fn cluster(level: i16, phase: Phase) -> Cluster {
-    let (mut cluster, name) = (Cluster::new(2, &[&[1, 2]]), METADATA_VERSION.to_owned());
+    let mut cluster = Cluster::new(2, &[&[1, 2]]);
+    let name = METADATA_VERSION.to_owned();
     let bucket = BucketRecord {
         phase: phase as i8,
         generation: 1,

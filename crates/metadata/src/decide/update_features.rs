@@ -71,7 +71,8 @@ fn update_feature(
     let Some((_, levels)) = known.find(|(name, _)| name == feature) else {
         return refuse("the controller does not know this feature".to_owned());
     };
-    let (lowest, highest) = (levels.start(), levels.end());
+    let lowest = levels.start();
+    let highest = levels.end();
     if !levels.contains(level) {
         return refuse(format!(
             "the controller supports only levels {lowest} to {highest}"
@@ -80,7 +81,9 @@ fn update_feature(
     for broker in image.brokers.values() {
         let known = broker.supported(feature).filter(|it| !it.contains(level));
         if let Some(known) = known {
-            let (id, lowest, highest) = (broker.id, known.start(), known.end());
+            let id = broker.id;
+            let lowest = known.start();
+            let highest = known.end();
             return refuse(format!(
                 "broker {id} supports only levels {lowest} to {highest}"
             ));

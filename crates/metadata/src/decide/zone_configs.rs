@@ -164,7 +164,8 @@ mod tests {
 
     #[test]
     fn an_internal_topic_is_never_relayed_but_can_be_pinned() {
-        let (image, topic) = (image_with(ZONES, "a b"), "__consumer_offsets");
+        let image = image_with(ZONES, "a b");
+        let topic = "__consumer_offsets";
         let relayed = check_topic(&image, topic, REPLICATION_PATH, BUCKET, true);
         assert!(relayed.is_err_and(|it| it.message.contains("internal")));
         assert_eq!(check_topic(&image, topic, LEADER_RACKS, "a", true), Ok(()));

@@ -63,7 +63,8 @@ impl MetadataImage {
         for record in records {
             image.apply(record, index)?;
         }
-        (image.applied_index, image.applied_epoch) = (index, epoch);
+        image.applied_index = index;
+        image.applied_epoch = epoch;
         Ok(image)
     }
 

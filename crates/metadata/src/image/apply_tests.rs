@@ -132,8 +132,11 @@ fn new_topic(name: &str, topic_id: Uuid, partitions: i32) -> Vec<Record> {
 }
 
 fn partition_record(topic_id: Uuid, partition: i32, leader: i32) -> Record {
-    let (replicas, isr, directories) = (vec![leader], vec![leader], vec![Uuid::nil()]);
-    let (leader_epoch, partition_epoch) = (leader, leader);
+    let replicas = vec![leader];
+    let isr = vec![leader];
+    let directories = vec![Uuid::nil()];
+    let leader_epoch = leader;
+    let partition_epoch = leader;
     PartitionRecord {
         topic_id,
         partition,
@@ -206,7 +209,8 @@ proptest! {
         changes in proptest::collection::vec((change(), any::<bool>()), 0..60),
     ) {
         let mut image = MetadataImage::default();
-        let (mut acted_on, mut known) = (image.clone(), std::collections::BTreeMap::new());
+        let mut acted_on = image.clone();
+        let mut known = std::collections::BTreeMap::new();
         for ((change, looks), index) in changes.iter().zip(1..) {
             let records = records(&image, change, index.into());
             apply_all(&mut image, records, index);

@@ -165,7 +165,8 @@ impl MirrorsImage {
         if removed.is_promoted()
             && let Some(mirror) = self.mirrors.get_mut(&removed.mirror)
         {
-            let (mirror, name) = (Arc::make_mut(mirror), topic.name.to_string());
+            let mirror = Arc::make_mut(mirror);
+            let name = topic.name.to_string();
             let topic_id = removed.source_topic_id;
             if has_level_31 && !topic_id.is_nil() {
                 mirror.forget_retired(&name);

@@ -192,7 +192,8 @@ impl TierImage {
     /// The tails as records without chunks.
     pub(crate) fn tail_records(&self) -> impl Iterator<Item = Record> {
         self.tails_from(i64::MIN).map(|(number, object)| {
-            let (object, chunks) = (object.clone(), Vec::new());
+            let object = object.clone();
+            let chunks = Vec::new();
             Record::from(TailRecord {
                 number,
                 object,

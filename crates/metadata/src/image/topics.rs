@@ -287,7 +287,8 @@ mod tests {
 
     #[test]
     fn a_collision_key_is_taken_only_while_its_topic_exists() {
-        let (mut topics, id) = (TopicsImage::default(), Uuid::from_u128(1));
+        let mut topics = TopicsImage::default();
+        let id = Uuid::from_u128(1);
         for name in ["a.b.c", "a_b.c", "a_b_c"] {
             topics.insert(name.into(), id);
             assert_eq!(topics.by_collision_key("a_b_c"), Some(name));
@@ -301,7 +302,8 @@ mod tests {
         fn the_loads_equal_a_count_of_all_partitions(
             changes in prop::collection::vec((0..4_usize, prop::collection::vec(0..4, 0..4)), 0..30)
         ) {
-            let (mut topics, id) = (TopicsImage::default(), Uuid::from_u128(1));
+            let mut topics = TopicsImage::default();
+            let id = Uuid::from_u128(1);
             topics.insert("t".into(), id);
             for (index, replicas) in changes {
                 let index = index.min(topics.topics[&id].partitions.len());

@@ -116,7 +116,8 @@ pub fn replaceable<'a>(
 /// The change after which our ACLs and quotas follow a source that mirrors them, too. It is due
 /// once for each takeover by the source, and after the first one by this cluster.
 pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
-    let (image, mirror) = (&*stored.image, &stored.mirror.name);
+    let image = &*stored.image;
+    let mirror = &stored.mirror.name;
     let peer = found
         .values()
         .find_map(|it| it.as_copy.as_ref().and(it.peer.as_ref()));

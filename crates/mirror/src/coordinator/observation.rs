@@ -213,7 +213,8 @@ impl Observation {
     }
 
     pub fn partitions(&self, topic: Topic<'_>) -> Vec<Partition<'_>> {
-        let (id, origin) = (topic.image.id, self.origin(topic).ok());
+        let id = topic.image.id;
+        let origin = self.origin(topic).ok();
         let partitions = (0..).zip(&topic.image.partitions).map(|(index, state)| {
             let report = self.reports.get(&(id, index));
             Partition {

@@ -119,7 +119,8 @@ fn blockers(
         Err(problem) => return vec![problem],
     };
     let mut blockers = condense(seen.partitions(topic).iter().filter_map(blocker));
-    let (here, there) = (topic.image.partitions.len(), source.len());
+    let here = topic.image.partitions.len();
+    let there = source.len();
     if here != there {
         let message = format!("the source has {there} partitions, and the copy still has {here}");
         blockers.push(problem("PartitionCount", message));

@@ -145,8 +145,11 @@ fn skipped_offsets(stored: &Stored) -> Option<String> {
     let skipped = stored.topics().into_iter().flat_map(|topic| {
         let partitions = stored.image.mirrors.partitions(topic.image.id);
         partitions.filter_map(move |it| {
-            let (name, offsets) = (topic.name(), it.skipped.as_ref()?);
-            let (partition, first, last) = (it.partition, offsets.start, offsets.end - 1);
+            let name = topic.name();
+            let offsets = it.skipped.as_ref()?;
+            let partition = it.partition;
+            let first = offsets.start;
+            let last = offsets.end - 1;
             let message = format!(
                 "{name}-{partition} never had the offsets {first} to {last}: DeleteRecords removed \
                  them in the source before they were copied"
@@ -162,7 +165,8 @@ fn only_in_source(partition: &MirrorPartitionStatus) -> i64 {
 }
 
 fn stored_topic(stored: &Stored, topic: Topic<'_>) -> MirrorTopicStatus {
-    let (mirrors, id) = (&stored.image.mirrors, topic.image.id);
+    let mirrors = &stored.image.mirrors;
+    let id = topic.image.id;
     let failures = mirrors.partitions(id).filter_map(|it| {
         let cause = it.failure.as_ref().filter(|_| topic.is_copy())?;
         Some(problem(
@@ -359,7 +363,8 @@ fn add_outage(status: &mut MirrorStatus, error: &MirrorProblem) {
 
 fn summary(stored: &Stored, mut topics: Vec<MirrorTopicStatus>) -> MirrorStatus {
     topics.sort_by(|a, b| a.name.cmp(&b.name));
-    let (mirror, settings) = (&stored.mirror, stored.mirror.settings.clone());
+    let mirror = &stored.mirror;
+    let settings = stored.mirror.settings.clone();
     let copied = |prefix: &str| {
         let ledger = stored.image.mirrors.ledger(&mirror.name);
         ledger.filter(|(key, _)| key.starts_with(prefix)).count() as i32

@@ -129,7 +129,8 @@ fn in_sync() -> Observation {
 }
 
 fn stopped() -> Observation {
-    let (mut seen, mut topic) = (in_sync(), record(TopicState::Draining));
+    let mut seen = in_sync();
+    let mut topic = record(TopicState::Draining);
     topic.promotion = Some(Promotion {
         is_stopped: true,
         ..Default::default()
@@ -177,7 +178,8 @@ fn here(seen: &mut Observation) -> &mut PartitionProgress {
 
 /// The step at the second of two looks.
 fn step(first: &Observation, second: &Observation) -> Step {
-    let (mut quiet, now) = (Quiet::default(), Instant::now());
+    let mut quiet = Quiet::default();
+    let now = Instant::now();
     planned(first, &first.stored.topics(), &mut quiet, now);
     planned(
         second,
@@ -230,7 +232,8 @@ fn each_accident_blocks_a_planned_promotion_before_and_after_the_stop() {
     assert_eq!(step(&in_sync(), &in_sync()), Step::Stop);
     assert!(matches!(step(&stopped(), &stopped()), Step::Promote(_)));
     for (reason, accident) in NOT_IN_SYNC.into_iter().chain(NOT_FINAL) {
-        let (mut before, mut after) = (in_sync(), stopped());
+        let mut before = in_sync();
+        let mut after = stopped();
         accident(&mut before);
         accident(&mut after);
         assert_eq!(reasons(step(&before, &before)), [reason]);
@@ -275,7 +278,9 @@ fn a_forced_promotion_needs_only_our_leaders_and_names_its_losses() {
 
 #[test]
 fn the_lag_in_time_is_the_age_of_the_last_reached_end_and_grows_in_an_outage() {
-    let (mut seen, mut lags, start) = (in_sync(), Lags::default(), Instant::now());
+    let mut seen = in_sync();
+    let mut lags = Lags::default();
+    let start = Instant::now();
     let looks = [
         (Some(20), 10),
         (Some(30), 20),
@@ -299,8 +304,10 @@ fn the_lag_in_time_is_the_age_of_the_last_reached_end_and_grows_in_an_outage() {
 #[test]
 fn only_a_planned_switch_turns_our_topic_into_a_copy() {
     let fate_of = |fenced_by: &str, state, promotion, source_topic_id| {
-        let (mut seen, mut topic) = (in_sync(), record(TopicState::Fenced));
-        (topic.mirror, topic.fenced_by) = (String::new(), fenced_by.into());
+        let mut seen = in_sync();
+        let mut topic = record(TopicState::Fenced);
+        topic.mirror = String::new();
+        topic.fenced_by = fenced_by.into();
         apply(&mut seen, topic);
         let as_copy = Some(MirrorTopicStatus {
             source_topic_id,
@@ -425,7 +432,8 @@ fn every_topic_key_has_a_rule() {
 
 #[test]
 fn in_sync_needs_recent_rounds_that_have_copied_the_configs_and_the_acls() {
-    let (mut seen, now) = (in_sync(), Instant::now());
+    let mut seen = in_sync();
+    let now = Instant::now();
     Arc::make_mut(&mut seen.stored.mirror).settings.copies_acls = true;
     let state_after = |accident: fn(&mut Findings), seconds| {
         let mut round = Findings {

@@ -72,7 +72,8 @@ impl LastValues {
 
     /// Notes a chunk from `offset` on. Returns the offset after it; `None` if a batch is corrupt.
     pub fn read(&mut self, side: Side, mut offset: i64, chunk: Chunk) -> Option<i64> {
-        let (mut upcoming, mut aborting) = (chunk.aborted.into_iter().peekable(), BTreeSet::new());
+        let mut upcoming = chunk.aborted.into_iter().peekable();
+        let mut aborting = BTreeSet::new();
         for batch in Batches::new(chunk.records) {
             if matches!(batch, Err(BatchError::Incomplete { .. })) {
                 break;
@@ -144,7 +145,9 @@ mod tests {
     /// A log with one word for each offset: `k` is a value of the key k, `-k` its tombstone, `+k` a
     /// value in a transaction, `!` an abort marker, `.` a commit marker, and `_` a gap.
     fn log(words: &str) -> Chunk {
-        let (mut records, mut aborted, mut first) = (Vec::new(), BTreeSet::new(), None);
+        let mut records = Vec::new();
+        let mut aborted = BTreeSet::new();
+        let mut first = None;
         let marker = |outcome| {
             let marker = EndTransactionMarker {
                 outcome,
@@ -195,7 +198,8 @@ mod tests {
 
     #[test]
     fn logs_agree_however_far_each_is_compacted() {
-        let (whole, compacted) = ("a b -a b +b ! +c .", "_ _ _ b _ _ +c .");
+        let whole = "a b -a b +b ! +c .";
+        let compacted = "_ _ _ b _ _ +c .";
         assert_eq!(difference(whole, compacted, 0), None);
         assert_eq!(difference(compacted, whole, 0), None);
         assert_eq!(difference("a b", "_ b a c -b", 0), None);

@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn only_a_later_and_recent_look_at_the_source_resets_a_consumer() {
-        let (mut seen, start) = (Overshoot::default(), Instant::now());
+        let mut seen = Overshoot::default();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         seen.source_ends(100, at(0));
         assert!(!seen.is_beyond_source(120, 90, at(1)));

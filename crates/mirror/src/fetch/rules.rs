@@ -100,8 +100,10 @@ pub fn judge(asked: &Asked, data: &PartitionData) -> Result<Verdict, Setback> {
 
 /// Takes batches up to the first doubtful one, which then begins the next response.
 fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<Verdict, Setback> {
-    let (mut offset, mut epoch) = (asked.offset, asked.last_epoch);
-    let (mut rest, mut has_gaps) = (&records[..], false);
+    let mut offset = asked.offset;
+    let mut epoch = asked.last_epoch;
+    let mut rest = &records[..];
+    let mut has_gaps = false;
     let doubt = loop {
         let header = match BatchHeader::parse(rest) {
             Ok(header) => header,
@@ -143,7 +145,9 @@ fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<
             break None;
         }
         has_gaps |= offset < header.base_offset || header.record_count <= header.last_offset_delta;
-        (offset, epoch, rest) = (header.next_offset(), its_epoch, after);
+        offset = header.next_offset();
+        epoch = its_epoch;
+        rest = after;
     };
     let records = records.slice(..records.len() - rest.len());
     match doubt {

@@ -113,7 +113,8 @@ impl FetchSession {
             self.restart();
             return Err(response.error_code);
         }
-        let (mut topics, mut news) = (response.responses, BTreeMap::new());
+        let mut topics = response.responses;
+        let mut news = BTreeMap::new();
         for topic in &mut topics {
             for data in topic.partitions.drain(..) {
                 news.insert(
@@ -144,7 +145,8 @@ impl FetchSession {
             }
         }
         drop(news);
-        (self.id, self.epoch) = (response.session_id, self.epoch.checked_add(1).unwrap_or(1));
+        self.id = response.session_id;
+        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         if self.id == 0 {
             self.restart();
         }
@@ -203,7 +205,8 @@ mod tests {
         } else {
             ("", Uuid::max())
         };
-        let (topic, partitions) = (topic.to_owned(), (0..).zip(ends).map(data).collect());
+        let topic = topic.to_owned();
+        let partitions = (0..).zip(ends).map(data).collect();
         let responses = vec![FetchableTopicResponse {
             topic,
             topic_id,

@@ -73,7 +73,9 @@ impl CopyState {
             Setback::Fail(failure) => _ = self.failure.get_or_insert(failure),
             Setback::Retry(problem) => {
                 if problem == Problem::Refused(ErrorCode::UnknownTopicOrPartition) {
-                    (self.was_missing, self.is_compared, self.validated_in) = (true, false, None);
+                    self.was_missing = true;
+                    self.is_compared = false;
+                    self.validated_in = None;
                 }
                 let since = self.trouble.as_ref().map_or(now, |it| it.since);
                 let retry_at = now + (now - since).clamp(BACKOFF.start, BACKOFF.end);
@@ -115,7 +117,8 @@ impl CopyState {
     pub fn observe(&mut self, source_end: i64, asked_at: Instant, high_watermark: i64) {
         self.source_end = Some(source_end);
         if source_end <= high_watermark {
-            (self.target, self.caught_up_at) = (None, Some(asked_at));
+            self.target = None;
+            self.caught_up_at = Some(asked_at);
             return;
         }
         if let Some((_, at)) = self.target.take_if(|(end, _)| *end <= high_watermark) {
@@ -142,7 +145,9 @@ impl CopyState {
 
     /// The copy passes a gap, so only another second read can verify it.
     pub const fn meet_gap(&mut self) {
-        (self.gaps, self.has_second_read, self.gapless_end) = (self.gaps + 1, false, None);
+        self.gaps = self.gaps + 1;
+        self.has_second_read = false;
+        self.gapless_end = None;
     }
 
     /// The number of gaps so far. A second read covers those before its start.
@@ -188,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_copy_under_load_is_as_old_as_the_last_end_that_it_has_committed() {
-        let (mut state, start) = (CopyState::default(), Instant::now());
+        let mut state = CopyState::default();
+        let start = Instant::now();
         state.observe(100, start, 0);
         state.observe(200, start + SECOND, 99);
         assert_eq!(state.caught_up_at(), None);
@@ -217,7 +223,8 @@ mod tests {
 
     #[test]
     fn a_problem_is_reported_if_it_lasts_and_its_pauses_grow() {
-        let (mut state, start) = (CopyState::default(), Instant::now());
+        let mut state = CopyState::default();
+        let start = Instant::now();
         state.set_back(Problem::Clock.into(), start);
         assert_eq!(
             (state.pause(start), state.problem(start)),

@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn a_large_response_is_paid_in_full_unless_the_limit_is_lifted() {
-        let (mut throttle, start) = (Throttle::default(), Instant::now());
+        let mut throttle = Throttle::default();
+        let start = Instant::now();
         throttle.share(3000, 1, 3);
         throttle.spend(20_000, start);
         throttle.spend(10_000, start);

@@ -166,7 +166,8 @@ impl Cluster {
             wanted: wanted(it),
             leader_racks: it.pin(),
         });
-        let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());
+        let hosts: Vec<_> = hosts.collect();
+        let partitions: Vec<_> = partitions.collect();
         moves::plan_within(&hosts, &partitions, goal, &self.space())
     }
 

@@ -120,7 +120,8 @@ impl<'a> Layout<'a> {
 
     fn add(&mut self, partition: &'a Partition, traffic: Traffic, is_measured: bool) {
         let position = |id: &i32| self.hosts.binary_search_by_key(id, |it| it.id).ok();
-        let (bytes, replicas) = (partition.bytes.unwrap_or(0) as f64, &partition.replicas);
+        let bytes = partition.bytes.unwrap_or(0) as f64;
+        let replicas = &partition.replicas;
         let mut hosts: Vec<usize> = replicas.iter().filter_map(position).collect();
         partition
             .pin()
@@ -191,7 +192,8 @@ impl<'a> Layout<'a> {
     }
 
     pub(super) fn allows(&self, Transfer { kind, at, from, to }: Transfer) -> bool {
-        let (hosts, target) = (self.hosts_of(at), &self.hosts[to]);
+        let hosts = self.hosts_of(at);
+        let target = &self.hosts[to];
         let pin = self.spots[at].partition.pin();
         let keeps_pin = pin.rank(self.rack_names[from]) == pin.rank(self.rack_names[to]);
         match kind {

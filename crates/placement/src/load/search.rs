@@ -214,7 +214,8 @@ impl Round<'_, '_> {
 
     /// The partitions that would relieve a broker, with the most relief per copied byte first.
     fn offers(&self, from: usize, kind: Kind) -> Vec<usize> {
-        let (host, excess) = (&self.layout.hosts[from], self.excess(from));
+        let host = &self.layout.hosts[from];
+        let excess = self.excess(from);
         let mean = host.load.map(|it| it / host.movable.len() as f64);
         let relief = |load: Load| {
             let of = |it: usize| excess[it] * excess[it].min(load[it] * host.scale[it]);
@@ -238,10 +239,12 @@ impl Round<'_, '_> {
         let takers = self.takers(from, harm_max);
         let rack = |at: &usize| self.layout.hosts[*at].rack;
         let racks: Vec<_> = takers.chunk_by(|a, b| rack(a) == rack(b)).collect();
-        let (mut offers, mut refusals) = (self.offers(from, kind).into_iter(), 0);
+        let mut offers = self.offers(from, kind).into_iter();
+        let mut refusals = 0;
         while let Some(at) = offers.nth(refusals / REFUSALS_PER_SKIP) {
             let layout = &*self.layout;
-            let (host, load) = (&layout.hosts[from], layout.load_of(kind, at, from));
+            let host = &layout.hosts[from];
+            let load = layout.load_of(kind, at, from);
             let is_needed = |it: usize| {
                 self.limit(stage) < host.level(it)
                     && 0.0 < load[it]
@@ -315,7 +318,8 @@ impl Round<'_, '_> {
 
     /// The relay that lowers the cost most.
     fn best_relay(&self, from: usize, samples: &[Vec<usize>]) -> Option<[Transfer; 2]> {
-        let (layout, kind) = (&*self.layout, Kind::Leadership);
+        let layout = &*self.layout;
+        let kind = Kind::Leadership;
         let handovers = |from: usize| {
             let all = samples[from].iter().flat_map(move |&at| {
                 let hosts = layout.hosts_of(at).iter();

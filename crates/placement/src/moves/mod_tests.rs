@@ -294,7 +294,8 @@ proptest! {
         partitions in any_partitions(),
         goal in any_goal(),
     ) {
-        let (mut turned_hosts, mut turned) = (hosts.clone(), partitions.clone());
+        let mut turned_hosts = hosts.clone();
+        let mut turned = partitions.clone();
         turned_hosts.reverse();
         turned.reverse();
         prop_assert_eq!(
@@ -314,7 +315,8 @@ fn leader_skew(topics: &[(usize, usize)], sizes: &[usize], zones: usize) -> usiz
         let wanted = Some(*factor);
         partitions.extend(new.map(|it| Partition { wanted, ..it }));
     }
-    let (mut before, mut skew) = (0, 0);
+    let mut before = 0;
+    let mut skew = 0;
     for size in [&[3], sizes].concat() {
         let racks = (0..size).map(|id| Some(["a", "b", "c"][id % zones]));
         let hosts = hosts(&racks.collect::<Vec<_>>());
@@ -328,7 +330,8 @@ fn leader_skew(topics: &[(usize, usize)], sizes: &[usize], zones: usize) -> usiz
         assert_eq!(copied(&reordered), 0);
         partitions = applied(&partitions, &reordered);
         let leaders = tally(&hosts, partitions.iter().map(|it| &it.replicas[0]));
-        (before, skew) = (size, skew.max(difference(&leaders)));
+        before = size;
+        skew = skew.max(difference(&leaders));
     }
     skew
 }

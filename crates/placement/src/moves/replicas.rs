@@ -90,7 +90,8 @@ fn most_suitable(spread: &Spread<'_>, at: usize) -> Option<usize> {
 fn most_dispensable(spread: &Spread<'_>, at: usize) -> usize {
     let hosts = spread.spots[at].hosts.iter().enumerate();
     let dispensable = hosts.max_by_key(|(place, host)| {
-        let (on_rack, is_follower) = (spread.on_rack_of(at, **host), *place != 0);
+        let on_rack = spread.on_rack_of(at, **host);
+        let is_follower = *place != 0;
         let burden = burden(spread, at, **host);
         let rank = spread.rank_of_replica(at, **host);
         (on_rack, !spread.is_open(**host), rank, is_follower, burden)
@@ -177,7 +178,8 @@ fn next_move(spread: &Spread<'_>, scope: Scope) -> Option<(usize, usize, usize)>
 /// The partition that may move from `from` to `to` and best balances their replication factors,
 /// and then their disk usage.
 fn partition_to_move(spread: &Spread<'_>, scope: Scope, from: usize, to: usize) -> Option<usize> {
-    let (more, less) = (spread.share(scope, from), spread.share(scope, to));
+    let more = spread.share(scope, from);
+    let less = spread.share(scope, to);
     // The partition size that makes the bytes equal when the replica counts are equal.
     let fair = more.bytes.saturating_sub(less.bytes) / (more.replicas - less.replicas);
     let candidates = spread.within(scope).filter(|at| {

@@ -165,7 +165,8 @@ impl<'a> Spread<'a> {
     /// Puts the preferred leader first again, after the brokers of a partition have changed.
     pub(super) fn follow_pin(&mut self, at: usize) {
         let spot = &self.spots[at];
-        let (leader_racks, hosts) = (spot.partition.leader_racks, spot.hosts.iter().copied());
+        let leader_racks = spot.partition.leader_racks;
+        let hosts = spot.hosts.iter().copied();
         if let Some(host) = leader_racks.preferred(hosts, |host| self.rack(host)) {
             self.lead(at, host);
         }
@@ -173,7 +174,8 @@ impl<'a> Spread<'a> {
 
     /// Whether the broker has the partition on its disk, or has the space for it.
     pub(super) fn fits(&self, at: usize, host: usize) -> bool {
-        let (id, partition) = (self.id(host), &self.spots[at].partition);
+        let id = self.id(host);
+        let partition = &self.spots[at].partition;
         self.space.fits(id, partition.bytes) || partition.replicas.contains(&id)
     }
 

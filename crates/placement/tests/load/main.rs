@@ -52,7 +52,8 @@ fn untidy_cluster(seed: u64) -> Cluster {
     for it in &mut cluster.brokers {
         let rack = random.choice([None, Some("a"), Some("b"), Some("c")]);
         it.rack = rack.flatten().map(str::to_owned);
-        (it.is_open, it.weight) = (0 < random.u8(..8), random.u32(1..4));
+        it.is_open = 0 < random.u8(..8);
+        it.weight = random.u32(1..4);
     }
     for it in &mut cluster.partitions {
         it.replicas = (0..random.i32(1..=brokers)).collect();
@@ -187,7 +188,8 @@ fn plans_keep_the_rules_and_the_second_is_empty() {
 fn no_plan_fills_a_disk_even_if_all_moves_run_at_once() {
     let mut checked = 0;
     for seed in 0..400 {
-        let (mut cluster, mut random) = (untidy_cluster(seed), fastrand::Rng::with_seed(!seed));
+        let mut cluster = untidy_cluster(seed);
+        let mut random = fastrand::Rng::with_seed(!seed);
         set_disks(&mut cluster, |_, used| used + random.u64(..600 * MB));
         for disk in cluster.brokers.iter_mut().flat_map(|it| &mut it.disk) {
             disk.incoming = random.u64(..50 * MB);

@@ -45,7 +45,8 @@ impl Shape {
 
     fn partition(self, at: usize, random: &mut fastrand::Rng) -> Partition {
         let mut skewed = |least: f64| (least / (1.0 - 0.999 * random.f64())) as u64;
-        let (bytes, produced) = (skewed(1e7), skewed(1e4));
+        let bytes = skewed(1e7);
+        let produced = skewed(1e4);
         let broker = |rack: usize| {
             let on_rack = (self.brokers - self.empty - rack).div_ceil(3);
             (rack + 3 * (random.f64().powf(1.3) * on_rack as f64) as usize) as i32
@@ -86,7 +87,8 @@ pub(crate) fn set_disks(cluster: &mut Cluster, mut capacity: impl FnMut(&Broker,
 /// broker has the largest replica, at best the largest broker.
 pub(crate) fn above_bound(cluster: &Cluster) -> [f64; 2] {
     let usage = cluster.usage();
-    let (brokers, partitions) = (cluster.brokers.iter(), cluster.partitions.iter());
+    let brokers = cluster.brokers.iter();
+    let partitions = cluster.partitions.iter();
     let capacity = |it: &Broker| it.disk.map_or(0, Disk::capacity);
     let of_leader = |it: &Partition| Some(it.traffic?.of_leader(it.replicas.len()));
     [
@@ -106,7 +108,8 @@ pub(crate) fn above_bound(cluster: &Cluster) -> [f64; 2] {
 fn ratio(brokers: impl Iterator<Item = (Option<u64>, u64)>, largest: Option<u64>) -> f64 {
     let [mut loads, mut sizes, mut size_max, mut busiest] = [0.0_f64; 4];
     for (load, size) in brokers {
-        let (load, size) = (load.expect("all is measured") as f64, size as f64);
+        let load = load.expect("all is measured") as f64;
+        let size = size as f64;
         loads += load;
         sizes += size;
         size_max = size_max.max(size);
@@ -122,7 +125,8 @@ pub(crate) fn add_noise(cluster: &mut Cluster, part: f64, seed: u64) {
     for partition in &mut cluster.partitions {
         partition.bytes = partition.bytes.map(&mut vary);
         if let Some(it) = &mut partition.traffic {
-            (it.produced, it.consumed) = (vary(it.produced), vary(it.consumed));
+            it.produced = vary(it.produced);
+            it.consumed = vary(it.consumed);
         }
     }
 }

@@ -181,7 +181,8 @@ pub fn pkcs12(data: &[u8]) -> Option<()> {
         path: path.clone(),
         password: Some(PASSWORD.into()),
     };
-    let (trusted, identity) = (store.trusted(), store.identity(None));
+    let trusted = store.trusted();
+    let identity = store.identity(None);
     fs::remove_file(path).expect("the file was just written");
     for certificate in trusted.ok()? {
         distinguished_name::subject(&certificate).ok()?;

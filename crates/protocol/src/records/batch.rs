@@ -504,9 +504,11 @@ impl RecordBatch {
 /// may be invalid.
 fn damage(bytes: &[u8]) -> Option<BatchError> {
     let mut fields = bytes.first_chunk::<HEADER_LEN>()?.as_slice();
-    let (_base_offset, length, _leader_epoch) =
-        (fields.get_i64(), fields.get_i32(), fields.get_i32());
-    let (magic, stored) = (fields.get_i8(), fields.get_u32());
+    let _base_offset = fields.get_i64();
+    let length = fields.get_i32();
+    let _leader_epoch = fields.get_i32();
+    let magic = fields.get_i8();
+    let stored = fields.get_u32();
     let len = usize::try_from(length).ok()? + LENGTH_PREFIX_LEN;
     if magic != MAGIC || len < HEADER_LEN {
         return None;

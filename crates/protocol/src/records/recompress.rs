@@ -171,7 +171,8 @@ mod tests {
     #[test]
     fn a_result_above_the_limit_is_refused_with_its_size() {
         let size = batch(Compression::None).header().total_len();
-        let (source, target) = (batch(Compression::Zstd), to(Compression::None, None));
+        let source = batch(Compression::Zstd);
+        let target = to(Compression::None, None);
         assert!(recompress(&source, target, size as u32).is_ok());
         let refused = recompress(&source, target, size as u32 - 1);
         assert_eq!(refused, Err(RecompressError::TooLarge { size }));

@@ -53,7 +53,8 @@ fn what_stays_of_a_batch_is_what_it_was_whatever_the_codec() {
         rewritten.verify_crc().unwrap();
         let before = owned(&batch);
         assert_eq!(owned(&rewritten), [before[0].clone(), before[2].clone()]);
-        let (header, was) = (rewritten.header(), batch.header());
+        let header = rewritten.header();
+        let was = batch.header();
         assert_eq!(header.attributes, was.attributes);
         assert_eq!(header.record_count, 2);
         assert_eq!(header.max_timestamp, 600);
@@ -113,7 +114,8 @@ fn a_batch_without_records_still_names_its_offsets_and_its_producer() {
         empty.verify_crc().unwrap();
         assert_eq!(empty.to_bytes().len(), HEADER_LEN);
         assert_eq!(owned(&empty), []);
-        let (header, was) = (empty.header(), batch.header());
+        let header = empty.header();
+        let was = batch.header();
         assert_eq!(header.last_offset(), was.last_offset());
         assert_eq!(header.last_sequence(), was.last_sequence());
         assert_eq!(header.max_timestamp, was.max_timestamp);

@@ -114,7 +114,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     /// The only call that waits for the disk, because a vote is a promise.
     async fn save_vote(&mut self, vote: &VoteOf<TypeConfig>) -> io::Result<()> {
-        let (_writing, began) = (self.patience.writing(), Instant::now());
+        let _writing = self.patience.writing();
+        let began = Instant::now();
         let (saved, outcome) = oneshot::channel();
         let vote = vote_from_raft(vote);
         let done = Box::new(move |result| {

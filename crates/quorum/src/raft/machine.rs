@@ -173,7 +173,8 @@ impl Machine {
             membership: self.membership.clone(),
         };
         let data = self.with_machine(|machine| machine.snapshot()).await?;
-        let (snapshots, is_taking) = (self.snapshots.clone(), Arc::clone(&self.is_taking_snapshot));
+        let snapshots = self.snapshots.clone();
+        let is_taking = Arc::clone(&self.is_taking_snapshot);
         Runtime::spawn(async move {
             match snapshots.save(Snapshot { meta, data }).await {
                 Ok(()) => snapshots.notify_taken(),

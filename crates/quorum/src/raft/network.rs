@@ -237,7 +237,9 @@ impl Peer {
         time_max: Duration,
     ) -> Result<PeerResponse, Failed> {
         let request = self.shared.request(self.to, message);
-        let (shared, address, sent) = (Arc::clone(&self.shared), self.address(), Instant::now());
+        let shared = Arc::clone(&self.shared);
+        let address = self.address();
+        let sent = Instant::now();
         let mut answer = Box::pin(async move {
             let answer = shared.transport.send_boxed(&address, lane, request).await;
             answer.inspect(|_| shared.patience.note_delay(sent.elapsed()))
@@ -283,7 +285,8 @@ impl Peer {
                 .get()
                 .map(|it| it.borrow_watched().current_term)
         };
-        let (address, began_in) = (self.address(), epoch());
+        let address = self.address();
+        let began_in = epoch();
         let request = self.shared.request(self.to, message);
         let mut answer = pin!(self.shared.transport.send_boxed(&address, lane, request));
         loop {

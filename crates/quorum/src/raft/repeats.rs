@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn only_the_same_heartbeat_is_a_repeat_and_only_for_a_while() {
-        let (mut repeats, now) = (Repeats::default(), Instant::now());
+        let mut repeats = Repeats::default();
+        let now = Instant::now();
         let number = repeats.begin();
         assert!(!repeats.contains(heartbeat(8), now));
         repeats.accept(number, heartbeat(8), now);
@@ -99,7 +100,8 @@ mod tests {
 
     #[test]
     fn another_message_ends_the_repetition_even_before_the_first_answer() {
-        let (mut repeats, now) = (Repeats::default(), Instant::now());
+        let mut repeats = Repeats::default();
+        let now = Instant::now();
         let number = repeats.begin();
         repeats.accept(number, heartbeat(8), now);
         let overtaken = repeats.begin();

@@ -116,10 +116,8 @@ impl ReplicaState {
     /// The leader that this replica must fetch from, if there is one.
     pub fn following(&self) -> Option<Following> {
         let follows = matches!(self.role, Role::Follower { .. } | Role::Disputing);
-        let (leader, epoch) = (
-            self.leader.filter(|it| follows && *it != self.me)?,
-            self.leader_epoch,
-        );
+        let leader = self.leader.filter(|it| follows && *it != self.me)?;
+        let epoch = self.leader_epoch;
         Some(Following { leader, epoch })
     }
 
@@ -230,7 +228,8 @@ impl ReplicaState {
     }
 
     fn demand(&mut self, data: &PartitionData, log: &impl LogFacts) -> Result<Demand, Unusable> {
-        let (end, start) = (self.sound_end(log), data.log_start_offset);
+        let end = self.sound_end(log);
+        let start = data.log_start_offset;
         let cut = match data.error_code {
             ErrorCode::None if 0 <= data.diverging_epoch.end_offset => {
                 Cut::From(log::agreed_end(log, &data.diverging_epoch).min(end))
@@ -341,7 +340,8 @@ impl ReplicaState {
         data: &PartitionData,
         log: &impl LogFacts,
     ) -> Result<TruncationPermit, Unusable> {
-        let (offset, committed) = (cut.offset(), self.high_watermark);
+        let offset = cut.offset();
+        let committed = self.high_watermark;
         let diverges = 0 <= data.diverging_epoch.end_offset;
         if let Role::Follower {
             trust: Trust::Unverified,

@@ -81,7 +81,8 @@ impl ReplicaState {
             return false;
         };
         if self.leader_epoch == epoch && 1 < leader.replicas() && !self.has_asked_others {
-            (self.role, self.has_asked_others) = (Role::Disputing, true);
+            self.role = Role::Disputing;
+            self.has_asked_others = true;
             self.effects.push(Effect::Dispute(first));
         }
         self.restores_in() == Some(epoch)
@@ -202,7 +203,8 @@ impl ReplicaState {
     pub fn propose_isr(&mut self, now: Instant, lag_max: Duration) -> Option<IsrProposal> {
         let uncommitted = self.uncommitted();
         let leader = self.leading_in(self.leader_epoch)?;
-        let (wanted, in_sync) = (leader.propose(uncommitted, now, lag_max), leader.in_sync());
+        let wanted = leader.propose(uncommitted, now, lag_max);
+        let in_sync = leader.in_sync();
         if self.commit() {
             self.effects.push(Effect::WakeReaders);
         }

@@ -88,7 +88,8 @@ impl ReplicaState {
         has_rebooted: bool,
         log: &impl LogFacts,
     ) -> Option<(Step, Loss)> {
-        let (leader, epoch) = (self.leading()?, LeaderEpoch(pending.leader_epoch));
+        let leader = self.leading()?;
+        let epoch = LeaderEpoch(pending.leader_epoch);
         let own_start = leader
             .epoch_start()
             .filter(|_| epoch <= self.leader_epoch)?;

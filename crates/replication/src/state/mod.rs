@@ -255,7 +255,8 @@ impl ReplicaState {
         }
         let waited_for = self.leading().and_then(Leader::reassignment_waits_for);
         self.in_bucket.clone_from(&assignment.in_bucket);
-        (self.access, self.promotion) = (assignment.access, assignment.promotion);
+        self.access = assignment.access;
+        self.promotion = assignment.promotion;
         self.is_under_min_in_sync = assignment.in_sync < assignment.min_in_sync;
         self.note_complete(assignment);
         if self.leader_epoch < assignment.leader_epoch {
@@ -382,7 +383,8 @@ impl ReplicaState {
     pub fn keep_records(&mut self, offset: i64) {
         if self.health.corrupt_from() == Some(offset) {
             self.health.forget_corruption();
-            (self.intact, self.is_fetch_stale) = (None, true);
+            self.intact = None;
+            self.is_fetch_stale = true;
             self.effects.push(Effect::WakeReaders);
         }
     }
@@ -472,8 +474,10 @@ impl ReplicaState {
         } else {
             Role::leader(leader(), assignment.access)
         };
-        (self.leader, self.leader_epoch) = (assignment.leader, assignment.leader_epoch);
-        (self.source_high_watermark, self.is_fetch_stale) = (0, false);
+        self.leader = assignment.leader;
+        self.leader_epoch = assignment.leader_epoch;
+        self.source_high_watermark = 0;
+        self.is_fetch_stale = false;
         self.relay = (self.path == Path::Bucket).then(Box::default);
     }
 

@@ -165,8 +165,10 @@ impl ReplicaState {
 
     /// The segments that this replica may delete now.
     pub fn permit_retention(&self, config: &LogConfig, eviction: Eviction) -> RetentionPermit {
-        let (leads, committed) = (matches!(self.role, Role::Leader(_)), self.high_watermark);
-        let (pointer, tiering) = (self.in_bucket.pointer.as_deref(), config.tiering);
+        let leads = matches!(self.role, Role::Leader(_));
+        let committed = self.high_watermark;
+        let pointer = self.in_bucket.pointer.as_deref();
+        let tiering = config.tiering;
         let (limits, below) = match pointer.filter(|it| it.rules_log_start()) {
             Some(pointer) => {
                 let evicts = pointer.is_tiered && tiering.is_enabled && !tiering.is_copy_disabled;
@@ -306,7 +308,8 @@ impl ReplicaState {
         }
         self.intact = None;
         self.note_missed_purge(false);
-        let (done, known) = ((permit.epoch, log_end), &mut self.truncations);
+        let done = (permit.epoch, log_end);
+        let known = &mut self.truncations;
         let is_repeat = known.last.replace(done) == Some(done);
         known.repeats = if is_repeat {
             known.repeats.saturating_add(1)

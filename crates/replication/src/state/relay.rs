@@ -66,7 +66,8 @@ impl ReplicaState {
     /// Assigns the waiting records to `object`, as far as a follower would download them. Each
     /// claim needs a [result](Self::upload_ended).
     pub fn claim_upload(&mut self, object: Uuid) -> Option<Range<i64>> {
-        let (leader, takers) = (self.leading()?, &self.relay.as_ref()?.takers);
+        let leader = self.leading()?;
+        let takers = &self.relay.as_ref()?.takers;
         let awaited = takers.iter().filter(|it| leader.waits_for(**it));
         let needed = awaited.filter_map(|it| leader.log_end_of(*it)).min();
         let relay = self.relay.as_mut()?;

@@ -151,8 +151,9 @@ fn committed_records_are_copied_again_only_from_a_leader_that_has_them() {
     assert!(disputes(&data));
     data.high_watermark = 100;
     assert!(!disputes(&data));
-    (data.error_code, data.high_watermark, data.log_start_offset) =
-        (ErrorCode::OffsetOutOfRange, -1, 200);
+    data.error_code = ErrorCode::OffsetOutOfRange;
+    data.high_watermark = -1;
+    data.log_start_offset = 200;
     assert!(!disputes(&data));
 }
 
@@ -284,8 +285,10 @@ fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_
         assignment.others[0].in_sync = true;
         let mut state = replica(&assignment);
         state.assign(&assignment, &Log, Instant::now());
-        (assignment.leader, assignment.leader_epoch) = (Some(BrokerId(2)), EPOCH.next());
-        (assignment.in_sync, assignment.others[0].live_epoch) = (1, Some(live_epoch));
+        assignment.leader = Some(BrokerId(2));
+        assignment.leader_epoch = EPOCH.next();
+        assignment.in_sync = 1;
+        assignment.others[0].live_epoch = Some(live_epoch);
         state.assign(&assignment, &Log, Instant::now());
         assert_eq!(
             state
@@ -502,7 +505,8 @@ fn a_relayed_follower_that_never_reaches_the_log_end_stays_in_sync_until_it_stop
     let mut assignment = led_by(1);
     assignment.others.truncate(1);
     assignment.others[0].in_sync = true;
-    let (mut leader, began) = (replica(&assignment), Instant::now());
+    let mut leader = replica(&assignment);
+    let began = Instant::now();
     leader.set_path(Path::Bucket);
     let second = std::time::Duration::from_secs(1);
     let deadlines = crate::relay::Deadlines {

@@ -271,7 +271,8 @@ impl Cluster {
                 *broker = Broker::default();
                 continue;
             }
-            let (assignment, log) = (&metadata.assignments[at], &mut broker.log);
+            let assignment = &metadata.assignments[at];
+            let log = &mut broker.log;
             let open = || ReplicaState::new(id(at), assignment, log, broker.checkpoint, *NOW);
             let replica = broker.replica.get_or_insert_with(open);
             replica.assign(assignment, log, *NOW);
@@ -284,7 +285,8 @@ impl Cluster {
 
     fn survey(&mut self, at: usize, metadata: &Metadata) -> Option<()> {
         let broker = &mut self.brokers[at];
-        let (replica, first) = (broker.replica.as_mut()?, broker.log.rotten?);
+        let replica = broker.replica.as_mut()?;
+        let first = broker.log.rotten?;
         if let Some((mut survey, copies)) = broker.survey.take() {
             let mut copies = copies.into_iter();
             if !copies.any(|it| replica.surveyed(&mut survey, it, &broker.log).is_break()) {
@@ -292,10 +294,8 @@ impl Cluster {
             }
             return Some(());
         }
-        let (survey, leader) = (
-            replica.begin_survey(first),
-            replica.following().map(|it| it.leader),
-        );
+        let survey = replica.begin_survey(first);
+        let leader = replica.following().map(|it| it.leader);
         let mut peers = metadata.partition.isr.clone();
         peers.retain(|it| *it != id(at));
         peers.sort_by_key(|it| Some(*it) != leader);
@@ -320,8 +320,10 @@ impl Cluster {
             .brokers
             .get_disjoint_mut([at, following.leader.0 as usize])
             .ok()?;
-        let (replica, log) = (follower.replica.as_mut()?, &mut follower.log);
-        let (epoch, end) = (following.epoch, replica.sound_end(log));
+        let replica = follower.replica.as_mut()?;
+        let log = &mut follower.log;
+        let epoch = following.epoch;
+        let end = replica.sound_end(log);
         let data = leader.answer(epoch, me, end, log.epoch_below(end))?;
         match replica.leader_answered(epoch, &data, log) {
             Ok(Demand::Append(fetched)) => {
@@ -389,9 +391,12 @@ impl Cluster {
 
 impl Broker {
     fn close(&mut self) {
-        (self.replica, self.proposal, self.survey) = (None, None, None);
+        self.replica = None;
+        self.proposal = None;
+        self.survey = None;
         self.unanswered.clear();
-        (self.objects, self.uploading) = (Vec::new(), None);
+        self.objects = Vec::new();
+        self.uploading = None;
     }
 
     fn collect(&mut self) -> Option<()> {
@@ -496,8 +501,9 @@ impl Broker {
 
     /// The log for an election, or the resignation of a damaged replica.
     fn report(&self, at: usize, metadata: &Metadata) -> Option<PartitionRequest> {
-        let (replica, image, partition) =
-            (self.replica.as_ref()?, &metadata.image, &metadata.partition);
+        let replica = self.replica.as_ref()?;
+        let image = &metadata.image;
+        let partition = &metadata.partition;
         if replica.disputes().is_some() || asks_for_log(image, partition, id(at)) {
             return Some(PartitionRequest {
                 leader_epoch: partition.leader_epoch.0,

@@ -81,7 +81,8 @@ impl Controller {
             decide(&mut image, &Request::Register(broker, Volume::Empty), rules);
             decide(&mut image, &Request::Unfence(broker), rules);
         }
-        let (topic_id, replicas) = (PARTITION.0, vec![0, 1, 2]);
+        let topic_id = PARTITION.0;
+        let replicas = vec![0, 1, 2];
         let topic = TopicRecord {
             name: "t".to_owned(),
             topic_id,
@@ -156,7 +157,8 @@ fn decide(image: &mut MetadataImage, request: &Request, rules: ElectionRules) ->
             .get(&id(broker))
             .map_or(0, |it| it.broker_epoch)
     };
-    let (mut index, mut code) = (0, ErrorCode::None);
+    let mut index = 0;
+    let mut code = ErrorCode::None;
     let records: Vec<Record> = match *request {
         Request::Fence(broker) => fence(image, &[(id(broker), epoch(broker))], rules),
         Request::Unfence(broker) => unfence(

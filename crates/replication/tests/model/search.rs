@@ -61,7 +61,8 @@ impl Scenario {
         let mut steps = vec![None];
         let mut queue = VecDeque::from([(first, left, 0, 0)]);
         while let Some((cluster, left, number, depth)) = queue.pop_front() {
-            let (own, mut is_at_rest) = (fingerprint(&cluster), true);
+            let own = fingerprint(&cluster);
+            let mut is_at_rest = true;
             for &(event, group) in events
                 .iter()
                 .filter(|(_, group)| group.is_none_or(|it| 0 < left[it]))
@@ -69,7 +70,8 @@ impl Scenario {
                 let Some(next) = cluster.after(event, controller) else {
                     continue;
                 };
-                let (print, mut left) = (fingerprint(&next), left.clone());
+                let print = fingerprint(&next);
+                let mut left = left.clone();
                 match group {
                     _ if print == own => continue,
                     Some(group) => left[group] -= 1,
@@ -124,7 +126,8 @@ impl Scenario {
             let logs = cluster.brokers.iter().map(|it| &it.log);
             logs.filter(|it| it.sound(offset) == Some(record)).count()
         };
-        let (mut is_replaced, mut is_denied) = (false, false);
+        let mut is_replaced = false;
+        let mut is_denied = false;
         for broker in &cluster.brokers {
             let Some(replica) = &broker.replica else {
                 continue;

@@ -28,11 +28,13 @@ impl Types {
 
     /// Follows the message indexes. None at all means the first message.
     fn root(&self, indexes: &mut Input<'_>) -> Result<usize, DecodeError> {
-        let (mut chosen, mut choices) = (self.roots.first(), &self.roots);
+        let mut chosen = self.roots.first();
+        let mut choices = &self.roots;
         let count = indexes.zigzag()?;
         for _ in 0..count {
             let index = indexes.choose(choices)?;
-            (chosen, choices) = (Some(index), &self.messages[*index].nested);
+            chosen = Some(index);
+            choices = &self.messages[*index].nested;
         }
         let chosen = chosen.filter(|_| 0 <= count);
         chosen
@@ -71,7 +73,8 @@ impl Types {
     /// The well-known types have forms of their own.
     fn message(&self, message: &Message, fields: Fields<'_>, json: &mut Json) -> Written {
         let nanos = || {
-            let (seconds, nanos) = (fields.integer(1)?, fields.integer(2)? as i32);
+            let seconds = fields.integer(1)?;
+            let nanos = fields.integer(2)? as i32;
             Ok::<_, DecodeError>(i128::from(seconds) * 1_000_000_000 + i128::from(nanos))
         };
         match (
@@ -84,7 +87,8 @@ impl Types {
             },
             (Some("Duration"), _) => {
                 let nanos = nanos()?;
-                let (sign, size) = (if nanos < 0 { "-" } else { "" }, nanos.abs());
+                let sign = if nanos < 0 { "-" } else { "" };
+                let size = nanos.abs();
                 let text = format!("{sign}{}.{:09}", size / 1_000_000_000, size % 1_000_000_000);
                 json.quoted(format_args!(
                     "{}s",

@@ -36,7 +36,8 @@ pub(super) struct Fields<'a>(pub(super) BTreeMap<u64, Occurrences<'a>>);
 impl<'a> Fields<'a> {
     /// Several parts of a message merge, as if they were one.
     pub(super) fn split(parts: &[Value<'a>], json: &mut Json) -> Result<Self, DecodeError> {
-        let (mut fields, mut position) = (BTreeMap::<_, Occurrences<'_>>::new(), 0);
+        let mut fields = BTreeMap::<_, Occurrences<'_>>::new();
+        let mut position = 0;
         for part in parts {
             let mut input = Input(bytes(&[*part])?);
             while !input.0.is_empty() {

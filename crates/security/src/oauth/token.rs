@@ -171,7 +171,8 @@ impl<'a> Unverified<'a> {
             return Err(TokenError::UnknownKey);
         }
         let mut keys = keys.with_id(self.header.kid.as_deref());
-        let (algorithm, text) = (&self.header.alg, self.signed.as_bytes());
+        let algorithm = &self.header.alg;
+        let text = self.signed.as_bytes();
         if !keys.any(|key| key.has_signed(algorithm, text, &self.signature)) {
             return Err(TokenError::Signature);
         }

@@ -52,7 +52,8 @@ impl Introduction {
         if !(ITERATIONS_MIN..=ITERATIONS_BEARABLE).contains(&first.iterations) {
             return Err(ScramError::Iterations(first.iterations));
         }
-        let (hash, password) = (self.hash, self.password.reveal());
+        let hash = self.hash;
+        let password = self.password.reveal();
         let salted = hash.salted_password(password, &first.salt, first.iterations);
         let client_key = hash.hmac(&salted, b"Client Key");
         let without_proof = format!("c={},r={}", encoded(HEADER.as_bytes()), first.nonce);

@@ -38,7 +38,8 @@ impl Challenge {
         decoy: impl FnOnce(&str) -> Credential,
     ) -> Result<(Self, Vec<u8>), ScramError> {
         let first = ClientFirst::parse(message)?;
-        let (found, decoy) = (find(&first.user), decoy(&first.user));
+        let found = find(&first.user);
+        let decoy = decoy(&first.user);
         let is_real = found.is_some();
         let credential = found.unwrap_or(decoy);
         let nonce = format!("{}{nonce}", first.nonce);

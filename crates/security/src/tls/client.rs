@@ -35,14 +35,16 @@ impl TlsSettings {
     /// A server needs no truststore. So this client also trusts the keystore: its certificate, the
     /// authorities of its chain, and the file `ca.crt` if the keystore is a folder.
     pub fn client_without_identity(&self) -> Result<Arc<ClientConfig>, TlsError> {
-        let (mut trusted, mut own) = (self.trusted()?, None);
+        let mut trusted = self.trusted()?;
+        let mut own = None;
         if let Some(keystore) = &self.keystore {
             let chain = keystore.identity(self.key_password.as_ref())?.chain;
             own = chain.first().cloned();
             trusted.extend(chain);
         }
         if let Some(Store::File { path, .. }) = &self.keystore {
-            let (path, password) = (path.join("ca.crt"), None);
+            let path = path.join("ca.crt");
+            let password = None;
             trusted.extend(Store::File { path, password }.trusted().unwrap_or_default());
         }
         let mut config = self.verifying(trusted, own)?.with_no_client_auth();
@@ -62,7 +64,8 @@ impl TlsSettings {
         trusted: Vec<CertificateDer<'static>>,
         pinned: Option<CertificateDer<'static>>,
     ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
-        let (provider, roots) = (Arc::new(self.provider()), Arc::new(roots(trusted)?));
+        let provider = Arc::new(self.provider());
+        let roots = Arc::new(roots(trusted)?);
         let usual = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
         let usual = usual.build().map_err(|_| TlsError::NoRoots)?;
         let builder =
@@ -87,7 +90,8 @@ impl TlsSettings {
 pub fn also_trusting(certificates: Vec<CertificateDer<'static>>) -> Result<ClientConfig, TlsError> {
     let mut trusted = rustls_native_certs::load_native_certs().certs;
     trusted.extend_from_slice(&certificates);
-    let (provider, roots) = (Arc::new(cryptography()), Arc::new(roots(trusted)?));
+    let provider = Arc::new(cryptography());
+    let roots = Arc::new(roots(trusted)?);
     let usual = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
     let verifier = Arc::new(WithExceptions {
         usual: usual.build().map_err(|_| TlsError::NoRoots)?,

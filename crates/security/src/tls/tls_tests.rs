@@ -112,7 +112,8 @@ const NOW: (i32, i32) = (2020, 2100);
 #[test]
 fn clients_are_known_by_their_certificates_as_far_as_they_are_asked() {
     let authority = Authority::new();
-    let (ca, alice) = (authority.ca(), authority.pem("alice", NOW));
+    let ca = authority.ca();
+    let alice = authority.pem("alice", NOW);
     let localhost = authority.pem("localhost", NOW);
     let server = settings(&[
         ("ssl.keystore.location", &localhost),
@@ -134,7 +135,8 @@ fn clients_are_known_by_their_certificates_as_far_as_they_are_asked() {
 
 #[test]
 fn certificates_that_are_not_good_are_refused_on_both_sides() {
-    let (authority, stranger) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let stranger = Authority::new();
     let ca = authority.ca();
     let good = authority.pem("localhost", NOW);
     let trusting = settings(&[("ssl.truststore.location", &ca)]);
@@ -173,7 +175,8 @@ fn certificates_that_are_not_good_are_refused_on_both_sides() {
 #[test]
 fn the_host_name_is_checked_unless_the_algorithm_is_empty() {
     let authority = Authority::new();
-    let (ca, elsewhere) = (authority.ca(), authority.pem("elsewhere", NOW));
+    let ca = authority.ca();
+    let elsewhere = authority.pem("elsewhere", NOW);
     let server = settings(&[("ssl.keystore.location", &elsewhere)]);
     let strict = settings(&[("ssl.truststore.location", &ca)]);
     let refused = meet(&server, ClientAuth::None, &strict).unwrap_err();
@@ -233,7 +236,8 @@ fn a_store_that_cannot_be_used_says_why() {
     let authority = Authority::new();
     let jks = authority.write("old.jks", [0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2]);
     let jceks = authority.write("old.jceks", [0xce, 0xce, 0xce, 0xce, 0, 0, 0, 2]);
-    let (rubbish, ca) = (authority.write("rubbish", "rubbish"), authority.ca());
+    let rubbish = authority.write("rubbish", "rubbish");
+    let ca = authority.ca();
     let encrypted = authority.write(
         "encrypted",
         format!(
@@ -242,7 +246,8 @@ fn a_store_that_cannot_be_used_says_why() {
         ),
     );
     let other = {
-        let ((certificate, _), key) = (authority.issue("a", NOW), KeyPair::generate().unwrap());
+        let (certificate, _) = authority.issue("a", NOW);
+        let key = KeyPair::generate().unwrap();
         authority.write(
             "mixed",
             format!("{}{}", key.serialize_pem(), certificate.pem()),
@@ -269,7 +274,8 @@ fn a_store_that_cannot_be_used_says_why() {
 #[test]
 fn versions_and_suites_are_those_that_are_named() {
     let authority = Authority::new();
-    let (ca, localhost) = (authority.ca(), authority.pem("localhost", NOW));
+    let ca = authority.ca();
+    let localhost = authority.pem("localhost", NOW);
     let server = settings(&[
         ("ssl.keystore.location", &localhost),
         ("ssl.enabled.protocols", "TLSv1.3"),
@@ -310,7 +316,8 @@ fn refusal(keys: &[(&str, &str)]) -> String {
 
 #[test]
 fn jks_files_of_keytool_serve_both_sides() {
-    let (keystore, truststore) = (made("keystore.jks"), made("truststore.jks"));
+    let keystore = made("keystore.jks");
+    let truststore = made("truststore.jks");
     let mut keys = vec![
         ("ssl.keystore.location", keystore.as_str()),
         ("ssl.keystore.password", "changeit"),
@@ -390,7 +397,8 @@ fn pem_files_open_as_people_save_them() {
 
 #[test]
 fn a_listener_expires_with_its_intermediate_ca_unless_that_is_renewed() {
-    let (root, key) = (Authority::new(), KeyPair::generate().unwrap());
+    let root = Authority::new();
+    let key = KeyPair::generate().unwrap();
     let intermediate = |name: &str, year| {
         let mut parameters = CertificateParams::default();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -400,7 +408,8 @@ fn a_listener_expires_with_its_intermediate_ca_unless_that_is_renewed() {
         (parameters, pem)
     };
     let (parameters, early) = intermediate("middle", 2040);
-    let (renewed, unused) = (intermediate("middle", 2070).1, intermediate("old", 2001).1);
+    let renewed = intermediate("middle", 2070).1;
+    let unused = intermediate("old", 2001).1;
     let leaf_key = KeyPair::generate().unwrap();
     let mut leaf = CertificateParams::new(["localhost".to_owned()]).unwrap();
     leaf.not_after = rcgen::date_time_ymd(2060, 1, 1);

@@ -345,8 +345,10 @@ fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
 
 #[test]
 fn a_copy_of_a_compacted_log_knows_where_each_leader_epoch_begins() {
-    let (here, there) = (Place::new(compacted()), Place::new(compacted()));
-    let (mut leader, mut follower) = (here.open(), there.open());
+    let here = Place::new(compacted());
+    let there = Place::new(compacted());
+    let mut leader = here.open();
+    let mut follower = there.open();
     let write = |log: &mut Log, records, origin, epoch| {
         let context = AppendContext {
             origin,

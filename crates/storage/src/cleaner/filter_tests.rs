@@ -249,7 +249,8 @@ fn expired(batch: &RecordBatch) -> RecordBatch {
 fn a_purge_is_noted_and_stops_below_the_records_that_a_replica_needs() {
     let map = map(&[("hidden", 50)]);
     for fresh in [batch(&[("a", None)]).build(), marker(4)] {
-        let (batch, end) = (expired(&fresh), fresh.header().next_offset());
+        let batch = expired(&fresh);
+        let end = fresh.header().next_offset();
         let mut filter = filter(&map);
         filter.purgeable_below = end - 1;
         assert!(matches!(filter.apply(&batch, false).unwrap(), Fate::Keep));
@@ -272,7 +273,8 @@ fn a_copied_marker_is_not_purged_in_the_same_pass_as_its_records() {
     let mut filter = filter(&map);
     filter.aborted = &aborted;
     let data = batch(&[("a", Some("1"))]).producer(4, 0, 0).transactional();
-    let (data, marker) = (data.build(), expired(&marker(4)));
+    let data = data.build();
+    let marker = expired(&marker(4));
     assert!(matches!(filter.apply(&data, false).unwrap(), Fate::Drop));
     assert!(matches!(filter.apply(&marker, false).unwrap(), Fate::Keep));
     assert!(matches!(filter.apply(&marker, false).unwrap(), Fate::Drop));

@@ -346,7 +346,8 @@ impl Pass<'_> {
                 continue;
             }
             assert!(segment.is_sealed(), "only sealed segments are cleaned");
-            let (offsets, times) = (&segment.offset_index.file, &segment.time_index.file);
+            let offsets = &segment.offset_index.file;
+            let times = &segment.time_index.file;
             sources.portions.push(Portion {
                 base_offset: segment.base_offset(),
                 end_offset,
@@ -374,7 +375,8 @@ impl Pass<'_> {
         let mut output = Output::create(self.state, Offset(first.base_offset()), self.now_ms)
             .map_err(LogError::Io)?;
         filter.markers_dropped.clear();
-        (filter.purgeable_below, filter.purged_to) = (self.purgeable_below(), None);
+        filter.purgeable_below = self.purgeable_below();
+        filter.purged_to = None;
         let written = self.write_group(group, end_offset, filter, &mut output);
         let new = Arc::clone(output.segment());
         let size: u64 = group.iter().map(|segment| u64::from(segment.size())).sum();

@@ -285,7 +285,8 @@ mod tests {
 
     #[test]
     fn zeros_count_as_the_first_batch_only_before_another_entry() {
-        let (zeros, next) = (entry(BASE, 0), entry(BASE + 5, 100));
+        let zeros = entry(BASE, 0);
+        let next = entry(BASE + 5, 100);
         for (entries, valid) in [
             (&[zeros][..], 0),
             (&[zeros, zeros, next], 0),

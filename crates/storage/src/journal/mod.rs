@@ -189,7 +189,8 @@ impl Journal {
             Err(source) if is_no_space(&source) => {
                 let mut queue = self.queue.lock();
                 queue.ring.put_back(frames);
-                (queue.lacks_space, queue.has_news) = (true, true);
+                queue.lacks_space = true;
+                queue.has_news = true;
                 drop((queue, stored));
                 self.sync_logs()?;
                 return Err(self.error("write", source).into());

@@ -132,8 +132,12 @@ mod tests {
     fn no_frame_overwrites_a_needed_one_or_leaves_the_file() {
         const CHUNK: u64 = 4 * BLOCK_BYTES;
         let mut random = fastrand::Rng::with_seed(1);
-        let (mut ring, mut len, mut tail) = (Ring::new(CHUNK, 5), 0, 5);
-        let (mut blocks, mut next, mut refused) = (BTreeMap::new(), 5, 0);
+        let mut ring = Ring::new(CHUNK, 5);
+        let mut len = 0;
+        let mut tail = 5;
+        let mut blocks = BTreeMap::new();
+        let mut next = 5;
+        let mut refused = 0;
         for _ in 0..20_000 {
             match random.u32(..20) {
                 0 if len < 6 * CHUNK => {

@@ -44,8 +44,10 @@ pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
 
 /// Reads the whole file.
 pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> {
-    let (mut found, len) = (Found::default(), file.len()?);
-    let (mut sequences, mut synced_below) = (Vec::new(), header.synced_below);
+    let mut found = Found::default();
+    let len = file.len()?;
+    let mut sequences = Vec::new();
+    let mut synced_below = header.synced_below;
     let is_readable = for_each_frame(file, len, &mut |position, head, entries| {
         if head.id != header.id || head.sequence < header.tail {
             return;
@@ -88,7 +90,9 @@ fn for_each_frame(
     len: u64,
     visit: &mut dyn FnMut(u64, FrameHead, &[u8]),
 ) -> io::Result<bool> {
-    let (mut buffer, mut position, mut is_readable) = (Vec::new(), FRAMES_START, true);
+    let mut buffer = Vec::new();
+    let mut position = FRAMES_START;
+    let mut is_readable = true;
     while position < len {
         // A frame that begins in the first half of the buffer ends within it.
         let start = position;

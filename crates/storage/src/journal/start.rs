@@ -162,7 +162,9 @@ impl Journal {
     fn begin_at(&self, sequence: u64, is_open: bool) {
         let mut queue = self.queue.lock();
         queue.ring = Ring::new(self.chunk_bytes, sequence);
-        (queue.is_open, queue.may_grow, queue.has_news) = (is_open, false, false);
+        queue.is_open = is_open;
+        queue.may_grow = false;
+        queue.has_news = false;
         queue.lacks_space = false;
         self.durable_below
             .store(sequence, std::sync::atomic::Ordering::Release);

@@ -45,9 +45,10 @@ struct Process {
 
 impl Process {
     fn on(disk: MemoryDisk, previous_stop: PreviousStop) -> Self {
-        let (shared, health): (Arc<dyn Disk>, Arc<DirHealth>) =
-            (Arc::new(disk.clone()), Arc::default());
-        let (dir, id) = (Path::new("/data"), disk.fingerprint());
+        let shared: Arc<dyn Disk> = Arc::new(disk.clone());
+        let health: Arc<DirHealth> = Arc::default();
+        let dir = Path::new("/data");
+        let id = disk.fingerprint();
         let journal = Journal::new(Arc::clone(&shared), dir, Arc::clone(&health), 32 << 10, id);
         journal.enable();
         let context = LogContext {

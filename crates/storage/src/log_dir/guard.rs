@@ -62,7 +62,8 @@ impl Guard {
 impl Disk for GuardedDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.guard.disk.open(path, mode)?;
-        let (guard, path) = (Arc::clone(&self.guard), path.to_owned());
+        let guard = Arc::clone(&self.guard);
+        let path = path.to_owned();
         Ok(Arc::new(GuardedFile { file, guard, path }))
     }
 

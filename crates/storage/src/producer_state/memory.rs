@@ -32,7 +32,8 @@ impl ProducerState {
 
     /// A copy of the older half of the producers, if there are more than the limit.
     pub(crate) fn excess(&self) -> Option<Self> {
-        let (count, limit) = (self.forgettable.len(), self.limits.producers_max);
+        let count = self.forgettable.len();
+        let limit = self.limits.producers_max;
         (limit < count).then(|| self.copy_of(self.forgettable.iter().take(count - limit / 2)))
     }
 

@@ -41,7 +41,8 @@ fn check(
 
 #[test]
 fn a_transaction_begins_only_with_a_confirmation_that_no_marker_has_overtaken() {
-    let (mut state, first) = (state(), batch(PRODUCER, 0));
+    let mut state = state();
+    let first = batch(PRODUCER, 0);
     let unconfirmed = Err(TransactionError::Unconfirmed {
         producer_id: PRODUCER,
     });

@@ -188,7 +188,8 @@ impl Opening<'_> {
 
     /// Builds both indexes of a segment from its headers.
     pub(super) fn rebuild_indexes(&mut self, found: &SegmentFiles) -> Result<(), OpenError> {
-        let (files, dir) = (&self.context.files, &self.options.dir);
+        let files = &self.context.files;
+        let dir = &self.options.dir;
         let place = (found.base_offset, found.size);
         let segment = Segment::reindexed(files, dir, place, &self.options.config)?;
         segment.install_indexes(self.disk(), dir)?;

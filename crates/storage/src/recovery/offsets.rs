@@ -46,7 +46,8 @@ impl Witnesses<'_> {
         walk: &mut BatchWalk,
     ) -> Result<Placement, ReadError> {
         let header = &batch.header;
-        let (base, end) = (header.base_offset, header.next_offset());
+        let base = header.base_offset;
+        let end = header.next_offset();
         let right_if = |is_right| {
             Ok(if is_right {
                 Placement::Right

@@ -62,7 +62,8 @@ impl Opening<'_> {
         if let Some((_, end_offset)) = end {
             self.recovery.corrupt_from.get_or_insert(offset);
             if own.is_none() {
-                let (path, position) = (segment.log().path(), position.into());
+                let path = segment.log().path();
+                let position = position.into();
                 let source = damage;
                 self.lost_headers = Some((
                     end_offset,
@@ -101,7 +102,8 @@ pub(crate) fn restore_bits(
     options: &OpenOptions,
     path: &Path,
 ) -> Result<(), OpenError> {
-    let (disk, dir) = (context.disk().as_ref(), &options.dir);
+    let disk = context.disk().as_ref();
+    let dir = &options.dir;
     let found = find_segments(disk, dir)?.into_iter();
     let mut found = found.skip_while(|it| segment_path(dir, it.base_offset, LOG_SUFFIX) != path);
     let Some(segment) = found.next() else {
@@ -114,12 +116,14 @@ pub(crate) fn restore_bits(
         .open(path, OpenMode::Write)
         .map_err(IoError::on("open", path))?;
     let mut walk = BatchWalk::verifying(Arc::clone(&file), 0..segment.size.into());
-    let (mut position, mut offset) = (0, segment.base_offset);
+    let mut position = 0;
+    let mut offset = segment.base_offset;
     while position < segment.size {
         walk.move_to(position);
         let batch = valid_batch(&mut walk)?;
         if let Some(batch) = batch.filter(|it| it.header.base_offset == offset) {
-            (position, offset) = (batch.end_position(), batch.header.next_offset());
+            position = batch.end_position();
+            offset = batch.header.next_offset();
             continue;
         }
         let next = match batch {
@@ -135,14 +139,16 @@ pub(crate) fn restore_bits(
             || next.is_none_or(|it| it.header.next_offset() == after_next);
         let count = |it: &BatchAt| i64::from(it.header.last_offset_delta) + 1;
         if let Some(batch) = batch.filter(|it| !is_certain || count(it) != room.end - room.start) {
-            (position, offset) = (end, batch.header.next_offset());
+            position = end;
+            offset = batch.header.next_offset();
             continue;
         }
         if restore_bit(&*file, position..end, &room).map_err(IoError::on("repair", path))? {
             let segment = path.display();
             tracing::warn!(%segment, offset, "the disk has flipped a bit, and it is restored");
         }
-        (position, offset) = (end, room.end);
+        position = end;
+        offset = room.end;
     }
     Ok(())
 }
@@ -177,7 +183,8 @@ fn flipped_byte(bytes: &mut [u8], room: &Range<i64>) -> Option<(usize, u8)> {
         })
     };
     let mut repairs = (0..8 * bytes.len().min(HEAD_BYTES)).filter_map(|bit| {
-        let (at, mask) = (bit / 8, 1 << (bit % 8));
+        let at = bit / 8;
+        let mask = 1 << (bit % 8);
         bytes[at] ^= mask;
         let repair = is_valid(bytes).then_some((at, bytes[at]));
         bytes[at] ^= mask;

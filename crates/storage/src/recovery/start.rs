@@ -28,7 +28,8 @@ pub(super) fn finish_retention(
     else {
         return Ok(());
     };
-    let (disk, dir) = (context.disk().as_ref(), &options.dir);
+    let disk = context.disk().as_ref();
+    let dir = &options.dir;
     let entries = disk.list(dir).map_err(IoError::on("list", dir))?;
     let suffix = format!("{LOG_SUFFIX}{DELETED_SUFFIX}");
     let base_offsets = |suffix| {

@@ -11,7 +11,8 @@ const WRITTEN_AGAIN_AT_ONCE: usize = 256 << 10;
 pub(super) fn write_again(segment: &Segment, positions: Range<u32>) -> Result<(), IoError> {
     let handle = segment.handle()?;
     let mut buffer = vec![0; WRITTEN_AGAIN_AT_ONCE];
-    let (mut position, end) = (u64::from(positions.start), u64::from(positions.end));
+    let mut position = u64::from(positions.start);
+    let end = u64::from(positions.end);
     while position < end {
         let len = buffer.len().min((end - position) as usize);
         let piece = buffer.get_mut(..len).unwrap_or_default();

@@ -72,7 +72,8 @@ impl<H: Hooks> Disk for HookedDisk<H> {
             self.hooks.take_space()?;
         }
         let file = self.disk.open(path, mode)?;
-        let (hooks, path) = (Arc::clone(&self.hooks), path.to_owned());
+        let hooks = Arc::clone(&self.hooks);
+        let path = path.to_owned();
         Ok(Arc::new(HookedFile { file, path, hooks }))
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

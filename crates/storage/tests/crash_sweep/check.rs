@@ -76,8 +76,11 @@ fn check_indexes(disk: &MemoryDisk, topic: &str) -> Result<(), Problem> {
     for (segment, next_segment) in segments.into_iter().zip(next_segments) {
         let base_offset: i64 = segment.parse().map_err(|_| "a segment without an offset")?;
         let log = read(&format!("{segment}.log"))?;
-        let (mut positions, mut beside_gaps) = (BTreeMap::new(), Vec::new());
-        let (mut end, mut largest, mut next_offset) = (0, 0, base_offset);
+        let mut positions = BTreeMap::new();
+        let mut beside_gaps = Vec::new();
+        let mut end = 0;
+        let mut largest = 0;
+        let mut next_offset = base_offset;
         for batch in Batches::new(Bytes::from(log)) {
             let header = *batch
                 .map_err(|error| format!("{segment}: {error:?}"))?

@@ -36,7 +36,8 @@ pub(crate) fn check_compacted<'a>(
         })?;
     }
     ensure(last_by_key(&left) == last_by_key(&written), || {
-        let (left, written) = (last_by_key(&left), last_by_key(&written));
+        let left = last_by_key(&left);
+        let written = last_by_key(&written);
         format!("the last records are at {left:?}, not {written:?}")
     })?;
     let mut seen = BTreeSet::new();

@@ -105,7 +105,8 @@ impl Host {
     /// Opens every topic that exists, tidies up, and declares the directory recovered.
     pub(crate) fn open(dir: LogDir, topics: &Topics, now_ms: i64) -> Result<Self, Problem> {
         let disk = Arc::clone(dir.disk());
-        let (health, id) = (Arc::clone(dir.health()), now_ms as u64);
+        let health = Arc::clone(dir.health());
+        let id = now_ms as u64;
         let journal = Journal::new(Arc::clone(&disk), dir.path(), health, JOURNAL_BYTES, id);
         journal.enable();
         let context = LogContext {

@@ -124,7 +124,8 @@ impl Run {
     }
 
     fn log_fact(&mut self, topic: &str, began: usize, fact: LogFact) {
-        let (topic, id) = (topic.to_owned(), self.topics[topic]);
+        let id = self.topics[topic];
+        let topic = topic.to_owned();
         self.fact(began, Fact::OfLog { topic, id, fact });
     }
 
@@ -210,7 +211,8 @@ impl Run {
     }
 
     pub(crate) fn mark_synced(&mut self, topic: &str) {
-        let (began, now_ms) = (self.disk.event_count(), self.now_ms);
+        let began = self.disk.event_count();
+        let now_ms = self.now_ms;
         self.log(topic).mark_synced(now_ms).unwrap();
         self.log_fact(topic, began, LogFact::Marked);
     }
@@ -320,7 +322,8 @@ impl Run {
         let began = self.disk.event_count();
         let now_ms = self.now_ms;
         let log = self.log(topic);
-        let (cleaner, config) = (log.cleaner(), log.config().clone());
+        let cleaner = log.cleaner();
+        let config = log.config().clone();
         let standing = Standing {
             cleaned_to: 0,
             last_stable_offset: log.view().log_end_offset(),

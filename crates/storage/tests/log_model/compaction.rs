@@ -246,7 +246,8 @@ impl World {
 
     /// Every record that can be read, and the last offsets of their batches, from `offset` on.
     fn read_from(&self, offset: i64) -> (BTreeMap<i64, Record>, Vec<i64>) {
-        let (mut records, mut ends) = (BTreeMap::new(), Vec::new());
+        let mut records = BTreeMap::new();
+        let mut ends = Vec::new();
         let mut next = offset;
         while next < self.log.view().log_end_offset() {
             let request = ReadRequest {

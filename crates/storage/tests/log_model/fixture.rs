@@ -57,7 +57,8 @@ impl TestLog {
 }
 
 fn open(options: &OpenOptions) -> Log {
-    let (health, dir) = (Arc::<DirHealth>::default(), options.dir.parent().unwrap());
+    let health = Arc::<DirHealth>::default();
+    let dir = options.dir.parent().unwrap();
     let context = LogContext {
         journal: Journal::new(Arc::new(RealDisk), dir, Arc::clone(&health), 0, 1),
         files: FileCache::new(Arc::new(RealDisk), 64),

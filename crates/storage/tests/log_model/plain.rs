@@ -232,7 +232,8 @@ impl World {
     }
 
     fn retain(&mut self) {
-        let (now_ms, high_watermark) = (self.now_ms, self.log_end);
+        let now_ms = self.now_ms;
+        let high_watermark = self.log_end;
         let mut config = self.log.config().clone();
         config.retention_bytes = Some(self.random.below(200_000));
         self.log.update_config(config);

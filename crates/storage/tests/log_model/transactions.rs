@@ -257,7 +257,8 @@ impl World {
     }
 
     fn clean(&mut self) {
-        let (now_ms, cleaned_to) = (self.now_ms, self.cleaned_to);
+        let now_ms = self.now_ms;
+        let cleaned_to = self.cleaned_to;
         let last_stable_offset = self.last_stable_offset();
         let log = &self.log;
         let cleaner = log.cleaner();
@@ -344,7 +345,8 @@ impl World {
     }
 
     fn check(&mut self) {
-        let (seed, high_watermark) = (self.seed, self.high_watermark);
+        let seed = self.seed;
+        let high_watermark = self.high_watermark;
         let last_stable = self.last_stable_offset();
         let undecided = self.transactions.iter().filter(|it| {
             let is_decided = it.end.is_some_and(|(marker, _)| marker < high_watermark);

@@ -46,7 +46,8 @@ impl AwsIdentity {
                 .get_credential()
                 .await
                 .map_err(|it| describe(&it))?;
-            let (id, secret) = (found.key_id.clone(), found.secret_key.clone());
+            let id = found.key_id.clone();
+            let secret = found.secret_key.clone();
             return Ok(AwsKeys {
                 id,
                 secret,

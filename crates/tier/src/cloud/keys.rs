@@ -101,7 +101,8 @@ fn value_in(text: &str, name: &str) -> Option<String> {
     let profiles = || lines.iter().filter_map(|it| profile_of(it));
     let default = profiles().find(|it| it.eq_ignore_ascii_case("default"));
     let wanted = default.or_else(|| profiles().next());
-    let (mut profile, mut found) = (None, None);
+    let mut profile = None;
+    let mut found = None;
     for line in &lines {
         if let Some(next) = profile_of(line) {
             profile = Some(next);

@@ -209,7 +209,8 @@ impl Store for CloudStore {
         limited(bytes.len() as u64, async move {
             let mounted = self.in_folder(|it| it.check_mounted());
             mounted.await.transpose()?;
-            let (client, path) = (self.renewed_client().await, self.path(key));
+            let client = self.renewed_client().await;
+            let path = self.path(key);
             let created = client
                 .put_opts(&path, bytes.into(), PutMode::Create.into())
                 .await;
@@ -246,7 +247,8 @@ impl Store for CloudStore {
         limited(
             range.as_ref().map_or(whole, |it| it.end - it.start),
             async move {
-                let (client, path) = (self.renewed_client().await, self.path(key));
+                let client = self.renewed_client().await;
+                let path = self.path(key);
                 let options = GetOptions::new().with_range(range.clone());
                 let end = range.map_or(0, |range| range.end);
                 let read = match client.get_opts(&path, options).await {

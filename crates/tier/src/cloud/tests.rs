@@ -37,10 +37,8 @@ async fn a_folder_behaves_like_a_bucket() {
         Ok(true)
     );
 
-    let (mut upload, part) = (
-        store.upload("a/b/c".to_owned()),
-        Bytes::from(vec![7; PART_BYTES / 2]),
-    );
+    let mut upload = store.upload("a/b/c".to_owned());
+    let part = Bytes::from(vec![7; PART_BYTES / 2]);
     for _ in 0..5 {
         upload.write(part.clone()).await.unwrap();
     }
@@ -75,10 +73,8 @@ fn answering(
     tempfile::TempDir,
 ) {
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (endpoint, folder) = (
-        format!("http://{}", server.local_addr().unwrap()),
-        tempfile::tempdir().unwrap(),
-    );
+    let endpoint = format!("http://{}", server.local_addr().unwrap());
+    let folder = tempfile::tempdir().unwrap();
     let serving = std::thread::spawn(move || {
         let (mut stream, _) = server.accept().unwrap();
         let head: std::io::Result<String> = BufReader::new(&stream)

@@ -40,7 +40,8 @@ pub fn index(pointer: &Pointer, index: &Arc<SegmentIndex>, block: &Bytes) -> Arc
         if own.is_empty() {
             continue;
         }
-        let (aborted, producer_id) = (&mut Arc::make_mut(&mut index).aborted, range.producer_id);
+        let aborted = &mut Arc::make_mut(&mut index).aborted;
+        let producer_id = range.producer_id;
         // A consumer uses up one entry for each abort marker, so none may occur twice.
         aborted.retain(|it| {
             let is_apart = it.last_offset < range.first || range.last < it.first_offset;
@@ -82,13 +83,15 @@ fn is_cut(pointer: &Pointer, header: &BatchHeader) -> bool {
 
 /// `None` if the batch is unreadable, and so has no effect.
 fn rewritten(batch: &RecordBatch) -> Option<RecordBatch> {
-    let (header, records) = (batch.header(), BatchRecords::read(batch).ok()?);
+    let header = batch.header();
+    let records = BatchRecords::read(batch).ok()?;
     let abort = EndTransactionMarker {
         outcome: Outcome::Abort,
         coordinator_epoch: 0,
     }
     .key();
-    let (mut rewriter, mut is_empty) = (BatchRewriter::new(header), true);
+    let mut rewriter = BatchRewriter::new(header);
+    let mut is_empty = true;
     for record in &records {
         let mut record = record.ok()?;
         if header.attributes.is_control() {

@@ -92,7 +92,8 @@ pub fn cut(window: &Window<'_>, scans: &Scans) -> Cut {
 
 /// The transactions that some partition lacks.
 fn partial(window: &Window<'_>, scans: &Scans, notes: &mut Notes) -> Aborted {
-    let (mut checked, mut partial) = (BTreeSet::new(), Aborted::new());
+    let mut checked = BTreeSet::new();
+    let mut partial = Aborted::new();
     for commit in scans.values().flat_map(|it| &it.commits) {
         let id = commit.id;
         // The time of the upload guards against a coordinator whose clock was ahead.
@@ -134,7 +135,9 @@ fn end_of(window: &Window<'_>, scan: &Scan, aborted: &mut Aborted) -> RestoredEn
     // The first aborted marker for each key.
     let mut undone = BTreeMap::new();
     for commit in &scan.commits {
-        let (producer_id, first, last) = (commit.id.0, commit.part.first, commit.marker);
+        let producer_id = commit.id.0;
+        let first = commit.part.first;
+        let last = commit.marker;
         let (ranges, continues) = producers.entry(producer_id).or_default();
         let keys = commit.part.offsets.iter().map(|it| &it.0);
         if ranges.len() == RANGES_MAX || keys.clone().any(|it| undone.contains_key(it)) {

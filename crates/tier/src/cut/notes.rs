@@ -77,7 +77,8 @@ impl Notes {
         ends: &Ends,
         aborted: &BTreeSet<TransactionId>,
     ) -> Vec<String> {
-        let (image, gap) = (window.image, self.add_producers(window, scans, ends));
+        let image = window.image;
+        let gap = self.add_producers(window, scans, ends);
         for (folder, scan) in scans {
             for (group, last_ms) in &scan.groups {
                 let is_unchecked = !window.has_reports() && window.since_ms <= *last_ms;

@@ -44,7 +44,8 @@ impl Participants {
             partition,
         } in partitions
         {
-            let (bits, byte) = (topics.entry(topic_id).or_default(), partition as usize / 8);
+            let bits = topics.entry(topic_id).or_default();
+            let byte = partition as usize / 8;
             bits.resize(bits.len().max(byte + 1), 0);
             bits[byte] |= 1 << (partition % 8);
         }
@@ -78,7 +79,8 @@ impl Participants {
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = Folder> {
         self.topics.iter().flat_map(|topic| {
-            let (topic_id, bytes) = (topic.topic_id, topic.partitions.iter());
+            let topic_id = topic.topic_id;
+            let bytes = topic.partitions.iter();
             let bits = bytes.flat_map(|byte| (0..8).map(move |bit| byte & (1 << bit) != 0));
             let set = (0..).zip(bits).filter(|it| it.1);
             set.map(move |(partition, _)| Folder {

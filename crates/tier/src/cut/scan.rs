@@ -164,7 +164,8 @@ impl Scan {
     }
 
     fn take(&mut self, window: &Window<'_>, batch: &RecordBatch, upload_ms: i64) {
-        let (header, mut offsets) = (batch.header(), Vec::new());
+        let header = batch.header();
+        let mut offsets = Vec::new();
         let is_marker = header.attributes.is_control();
         if self.has_offsets
             && !is_marker
@@ -210,14 +211,16 @@ impl Scan {
         header: &BatchHeader,
         offsets: Vec<(OffsetKey, i64)>,
     ) {
-        let (epoch, position) = (header.partition_leader_epoch, header.base_offset);
+        let epoch = header.partition_leader_epoch;
+        let position = header.base_offset;
         for (key, offset) in offsets {
             let plain = self.plain.entry(key).or_default();
             plain.position = position;
             if window.is_premature(&self.pointer.progress, epoch, header.max_timestamp) {
                 self.premature_from.get_or_insert(position);
             } else {
-                (self.premature_from, plain.offset) = (None, offset);
+                self.premature_from = None;
+                plain.offset = offset;
             }
         }
     }
@@ -225,7 +228,8 @@ impl Scan {
 
 /// `None` unless the marker commits.
 fn commit_of(marker: &RecordBatch, part: Part) -> Option<Commit> {
-    let (header, records) = (marker.header(), BatchRecords::read(marker).ok()?);
+    let header = marker.header();
+    let records = BatchRecords::read(marker).ok()?;
     let record = records.iter().next()?.ok()?;
     let participants = Participants::of(&record);
     let decided_ms = participants

@@ -114,7 +114,9 @@ impl History {
     fn image(&self) -> MetadataImage {
         let mut records = Vec::new();
         for (log, name) in TOPICS.into_iter().enumerate() {
-            let (name, topic_id, replicas) = (name.to_owned(), folder(log).topic_id, vec![1]);
+            let name = name.to_owned();
+            let topic_id = folder(log).topic_id;
+            let replicas = vec![1];
             records.push(TopicRecord { name, topic_id }.into());
             records.push(
                 PartitionRecord {
@@ -203,7 +205,8 @@ impl History {
     /// The steps that `read_committed` shows in each log.
     fn visible(&self) -> [Vec<i64>; 3] {
         [A, B, OFFSETS].map(|log| {
-            let (mut visible, mut open) = (Vec::new(), None);
+            let mut visible = Vec::new();
+            let mut open = None;
             for batch in Batches::new(self.restored(log).1).map(Result::unwrap) {
                 batch.verify_crc().unwrap();
                 let attributes = batch.header().attributes;
@@ -291,7 +294,8 @@ fn deleted_records_abort_nothing_with_a_wrong_clock() {
         ..History::default()
     };
     history.transaction(7, &[A, B]);
-    (history.starts[B], history.now_ms) = (2, 5000);
+    history.starts[B] = 2;
+    history.now_ms = 5000;
     assert_eq!(history.visible()[A], [1]);
     assert!(history.cut().notes[0].contains("nothing shows"));
 }
@@ -314,7 +318,8 @@ fn a_deleted_marker_aborts_nothing_while_the_next_transaction_is_open() {
     for epoch in [0, 1] {
         let mut history = History::default();
         history.transaction(7, &[A, B]);
-        (history.starts[B], history.now_ms) = (2, 5000);
+        history.starts[B] = 2;
+        history.now_ms = 5000;
         history.write(B, BatchBuilder::new().producer(7, epoch, 0).transactional());
         assert_eq!(history.visible()[A], [1]);
     }

@@ -43,11 +43,10 @@ impl<'a> Window<'a> {
     /// The window for a checkpoint with this metadata.
     pub fn new(checkpoint: &Checkpoint, image: &'a MetadataImage) -> Self {
         let bucket = image.tier.bucket().cloned().unwrap_or_default();
-        let (now_ms, reports) = (checkpoint.now_ms(), bucket.reports.iter());
-        let (ahead, own) = (
-            reports.map(|it| it.clock_ahead_ms),
-            checkpoint.created_ms - now_ms,
-        );
+        let now_ms = checkpoint.now_ms();
+        let reports = bucket.reports.iter();
+        let ahead = reports.map(|it| it.clock_ahead_ms);
+        let own = checkpoint.created_ms - now_ms;
         let ahead_ms = ahead.fold((own, own), |(least, most), it| {
             (least.min(it), most.max(it))
         });
@@ -84,7 +83,8 @@ impl<'a> Window<'a> {
             .iter()
             .filter(|it| &*it.name != TRANSACTIONS_TOPIC);
         topics.flat_map(|topic| {
-            let (topic_id, indexes) = (topic.id, 0..topic.partitions.len() as i32);
+            let topic_id = topic.id;
+            let indexes = 0..topic.partitions.len() as i32;
             indexes.map(move |partition| {
                 (
                     &**topic,

@@ -210,8 +210,8 @@ fn add_tails(image: &mut MetadataImage, topic_id: Uuid, endings: &[Ending]) {
             }
             raise_start(&mut pointer, it.start);
             // No later record exists, so a marker that the backup lacks was deleted.
-            (pointer.progress.state, pointer.progress.complete_ms) =
-                (Progress::BEHIND, FOR_EVER_MS);
+            pointer.progress.state = Progress::BEHIND;
+            pointer.progress.complete_ms = FOR_EVER_MS;
             apply(image, pointer);
         }
         for tail in &ending.tails {
@@ -223,7 +223,8 @@ fn add_tails(image: &mut MetadataImage, topic_id: Uuid, endings: &[Ending]) {
                     .backup_end();
                 it.topic_id == topic_id && own.contains(&it.partition) && end < it.end
             });
-            let (number, object) = (image.tier.next_tail(), tail.object.clone());
+            let number = image.tier.next_tail();
+            let object = tail.object.clone();
             apply(
                 image,
                 TailRecord {

@@ -98,10 +98,12 @@ impl BlockBuilder {
     /// Appends batches.
     pub fn add(&mut self, batches: &[RecordBatch]) {
         for batch in batches {
-            let (block, header) = (&mut self.block, batch.header());
+            let block = &mut self.block;
+            let header = batch.header();
             self.bytes.extend_from_slice(&header.encode());
             self.bytes.extend_from_slice(batch.body());
-            (block.end, block.last_epoch) = (header.next_offset(), header.partition_leader_epoch);
+            block.end = header.next_offset();
+            block.last_epoch = header.partition_leader_epoch;
             block.max_timestamp = block.max_timestamp.max(header.max_timestamp);
         }
     }
@@ -109,7 +111,8 @@ impl BlockBuilder {
     /// The block and its bytes. `None` if there are no batches.
     pub fn finish(self) -> Option<(Block, Bytes)> {
         let Self { mut block, bytes } = self;
-        (block.len, block.checksum) = (bytes.len() as i32, checksum(&bytes));
+        block.len = bytes.len() as i32;
+        block.checksum = checksum(&bytes);
         (!bytes.is_empty()).then(|| (block, bytes.freeze()))
     }
 }

@@ -137,7 +137,8 @@ fn a_checkpoint_keeps_its_bytes_and_its_metadata() {
         key: "k".to_owned(),
         value: "v".to_owned(),
     }];
-    let (cluster_id, metadata) = ("c".to_owned(), "m".into());
+    let cluster_id = "c".to_owned();
+    let metadata = "m".into();
     check(
         &Checkpoint {
             clock_ms: 0,

@@ -65,7 +65,8 @@ impl Draft {
 
     /// Changes the [purge point](Self::purge_point).
     pub const fn set_purge_point(&mut self, point: PurgePoint) {
-        (self.manifest.purge_offset, self.manifest.purge_id) = (point.offset, point.id);
+        self.manifest.purge_offset = point.offset;
+        self.manifest.purge_id = point.id;
     }
 
     /// Adds objects, in the order of their offsets.

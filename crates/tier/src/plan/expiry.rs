@@ -112,10 +112,8 @@ pub fn change(
     // The segments below the local start are evicted, not expired.
     let of_log = Some(local.expired_end).filter(|it| local.start < *it);
     let start = walk.map(Walk::start).max(of_log).unwrap_or(0);
-    let (start, bytes) = (
-        start.max(pointer.start).min(committed),
-        walk.map(|it| it.bytes),
-    );
+    let start = start.max(pointer.start).min(committed);
+    let bytes = walk.map(|it| it.bytes);
     let is_new = pointer.start < start || bytes.is_some_and(|it| 0 <= it && it != pointer.bytes);
     is_new.then_some(Change::RaiseStart(StartPermit(start), bytes))
 }

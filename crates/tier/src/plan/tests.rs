@@ -130,14 +130,12 @@ fn a_backup_is_forgotten_only_for_a_config_and_after_the_replicas_have_it() {
 
 #[test]
 fn a_damaged_log_neither_replaces_nor_drops_its_copy() {
-    let (led, damaged) = (
-        led(copy(), Uploads::All),
-        Log {
-            lacks_start: true,
-            purged_to: 120,
-            ..log()
-        },
-    );
+    let led = led(copy(), Uploads::All);
+    let damaged = Log {
+        lacks_start: true,
+        purged_to: 120,
+        ..log()
+    };
     assert_eq!(upload::due(&led, &damaged, &backlog()), None);
     assert_eq!(upload::drop_unfit_copy(&led, &damaged, 160), None);
     assert_eq!(upload::drop_unfit_copy(&led, &log(), 50), None);

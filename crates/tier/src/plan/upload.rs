@@ -113,8 +113,10 @@ pub struct Upkeep {
 
 /// The change that needs no store.
 pub fn change(led: &Leadership, upkeep: Upkeep) -> Option<Change> {
-    let (pointer, start) = (&*led.pointer, upkeep.decided_start);
-    let (has_tails, is_backed_up) = (!pointer.tails.is_empty(), led.uploads == Uploads::All);
+    let pointer = &*led.pointer;
+    let start = upkeep.decided_start;
+    let has_tails = !pointer.tails.is_empty();
+    let is_backed_up = led.uploads == Uploads::All;
     let has_copy = !pointer.rules_log_start() && 0 < pointer.backup_end();
     let permit = ForgetPermit(());
     if led.is_held {
@@ -197,7 +199,8 @@ fn is_compacted_since(led: &Leadership, log: &Log) -> bool {
 
 /// The upload that is due.
 pub fn due(led: &Leadership, log: &Log, backlog: &Backlog) -> Option<Due> {
-    let (pointer, stable) = (&*led.pointer, log.stable);
+    let pointer = &*led.pointer;
+    let stable = log.stable;
     let is_copy = !pointer.rules_log_start();
     // A new leader does not know yet that all these records are committed.
     if stable < pointer.end.max(log.purged_to)

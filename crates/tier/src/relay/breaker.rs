@@ -22,7 +22,8 @@ impl Breaker {
         if has_worked {
             self.failures = 0;
         } else if self.failed_at <= Some(time.start) {
-            (self.failures, self.failed_at) = (self.failures.saturating_add(1), Some(time.end));
+            self.failures = self.failures.saturating_add(1);
+            self.failed_at = Some(time.end);
         }
         if FAILURES_MAX <= self.failures {
             self.open_until = Some(time.end + pause);
@@ -41,8 +42,9 @@ mod tests {
 
     #[test]
     fn one_stall_of_many_uploads_begins_no_pause() {
-        let (mut breaker, now, second) =
-            (Breaker::default(), Instant::now(), Duration::from_secs(1));
+        let mut breaker = Breaker::default();
+        let now = Instant::now();
+        let second = Duration::from_secs(1);
         for began in (0..8).map(|it| now + it * second / 4) {
             breaker.note(false, began..began + second, 30 * second);
         }
@@ -51,8 +53,9 @@ mod tests {
 
     #[test]
     fn three_failures_in_a_row_begin_a_pause_and_one_more_the_next() {
-        let (mut breaker, now, pause) =
-            (Breaker::default(), Instant::now(), Duration::from_secs(30));
+        let mut breaker = Breaker::default();
+        let now = Instant::now();
+        let pause = Duration::from_secs(30);
         for has_worked in [false, false, true, false, false] {
             breaker.note(has_worked, now..now, pause);
             assert_eq!(breaker.open_until(now), None);

@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn only_overdue_objects_stop_the_uploads() {
-        let (mut garbage, now) = (Garbage::default(), Instant::now());
+        let mut garbage = Garbage::default();
+        let now = Instant::now();
         let due = now + Duration::from_secs(10);
         for number in 0..OVERDUE_MAX {
             garbage.add(Uuid::from_u128(number as u128), due);

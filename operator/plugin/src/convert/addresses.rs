@@ -86,7 +86,8 @@ fn is_fixed(settings: &Value) -> bool {
 
 /// The settings of each broker, in the order of `brokers`.
 fn overrides(from: &Field<'_>, brokers: &[Broker<'_>]) -> Vec<Value> {
-    let (mut overrides, mut spare) = (vec![None; brokers.len()], Vec::new());
+    let mut overrides = vec![None; brokers.len()];
+    let mut spare = Vec::new();
     for item in from.items() {
         let id = item.get("broker").required().count();
         let Some(at) = brokers.iter().position(|it| Some(it.old_id) == id) else {
@@ -157,7 +158,8 @@ fn host_template(
 
 /// Our routes have the host that their broker advertises.
 fn one_host<'a>(parent: &Field<'a>, of_route: &str, advertised: &str) -> Field<'a> {
-    let (one, other) = (parent.get(of_route), parent.get(advertised));
+    let one = parent.get(of_route);
+    let other = parent.get(advertised);
     if host(&one)
         .zip(host(&other))
         .is_some_and(|(one, other)| one != other)

@@ -19,7 +19,8 @@ const ECDSA: &str = "TLS_ECDHE_ECDSA_WITH_";
 
 /// Adds the ECDSA form of each RSA suite. The RSA suites stay, for a listener's own certificate.
 pub(super) fn adapt(from: &Field<'_>, config: &mut Value) {
-    let (mut suites, protocols) = (list(&config[KEY]), list(&config["ssl.enabled.protocols"]));
+    let mut suites = list(&config[KEY]);
+    let protocols = list(&config["ssl.enabled.protocols"]);
     if suites.is_empty() {
         return;
     }

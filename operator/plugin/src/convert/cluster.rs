@@ -57,12 +57,12 @@ pub(super) fn convert(
     target: Target<'_>,
     copies: &mut Copies,
 ) -> Value {
-    let (root, pools) = (source.root(), pools::read(source, node_pools));
-    let (from, kafka) = (root.get("spec"), root.at("spec.kafka"));
-    let (brokers, template) = (
-        pools::brokers(source.name(), &pools),
-        kafka.get("template").harmless(),
-    );
+    let root = source.root();
+    let pools = pools::read(source, node_pools);
+    let from = root.get("spec");
+    let kafka = root.at("spec.kafka");
+    let brokers = pools::brokers(source.name(), &pools);
+    let template = kafka.get("template").harmless();
     let mut spec = nodes(&Pods {
         old_cluster: source.name(),
         new_cluster: target.name,
@@ -110,7 +110,9 @@ pub(super) fn convert(
 
 /// The fields of the main pool, and `pools`.
 fn nodes(pods: &Pods<'_>) -> Value {
-    let (mut spec, mut others, empty) = (json!({}), Vec::new(), json!({}));
+    let mut spec = json!({});
+    let mut others = Vec::new();
+    let empty = json!({});
     for (position, pool) in pods.pools.iter().enumerate() {
         let storage = storage::convert(&pool.storage());
         let mut fields = json!({ "replicas": pool.replicas, "storage": storage });

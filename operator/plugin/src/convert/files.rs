@@ -55,7 +55,8 @@ impl Reader {
         let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
         entries.sort_by_key(fs::DirEntry::file_name);
         for entry in entries {
-            let (path, name) = (entry.path(), entry.file_name());
+            let path = entry.path();
+            let name = entry.file_name();
             let extension = path.extension().unwrap_or_default();
             let is_manifest = ["yaml", "yml", "json"]
                 .iter()

@@ -52,11 +52,13 @@ pub(super) fn read(
     let of_kafka = kafka.and_then(|it| it["metadata"]["namespace"].as_str());
     let of_kafka = of_kafka.filter(|it| !it.is_empty());
     let namespace = of_kafka.map(str::to_owned).or_else(|| kubectl.namespace());
-    let (mut sources, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut sources = Vec::new();
+    let mut seen = BTreeSet::new();
     for document in documents {
         let owner = cluster_of(&document).map(str::to_owned);
         let source = Source::new(document);
-        let (kind, name) = (source.kind(), source.name());
+        let kind = source.kind();
+        let name = source.name();
         match owner {
             Some(owner) if owner != cluster => {
                 crate::output::error(&format!(

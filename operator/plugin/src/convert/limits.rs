@@ -42,7 +42,9 @@ impl Usage {
     /// Estimates from the punctuation. The parser stores the events of a whole document before it
     /// yields a node, and is slow within deep brackets.
     fn scan(&self, text: &str) -> anyhow::Result<()> {
-        let (mut nodes, mut depth, mut suspicious) = (self.nodes, 0_usize, 2 * DEPTH_MAX);
+        let mut nodes = self.nodes;
+        let mut depth = 0_usize;
+        let mut suspicious = 2 * DEPTH_MAX;
         let mut previous = b' ';
         for (at, byte) in text.bytes().enumerate() {
             match (previous, byte) {

@@ -123,7 +123,9 @@ fn certificate(from: &Field<'_>, port: usize, copies: &mut Copies) -> Option<Str
     }
     let [secret, chain, key] =
         ["secretName", "certificate", "key"].map(|it| from.get(it).required().text());
-    let (secret, chain, key) = (secret?, chain?, key?);
+    let secret = secret?;
+    let chain = chain?;
+    let key = key?;
     from.note("the certificate must cover the hosts of the new cluster");
     if chain == "tls.crt" && key == "tls.key" {
         return Some(secret);

@@ -105,7 +105,8 @@ pub(super) fn is_name(text: &str) -> bool {
 
 /// Reads all but `spec`, and returns the labels and annotations that stay.
 pub(super) fn of_resource(source: &Source) -> Value {
-    let (root, mut kept) = (source.root(), json!({}));
+    let root = source.root();
+    let mut kept = json!({});
     let metadata = root.get("metadata");
     for field in ["apiVersion", "kind", "status"]
         .map(|it| root.get(it))

@@ -96,7 +96,8 @@ fn convert(sources: &[Source], target: Target<'_>, copies: &mut Copies) -> Vec<V
     let of_kind = |kind: &'static str| sources.iter().filter(move |it| it.kind() == kind);
     let pools: Vec<_> = of_kind("KafkaNodePool").collect();
     let kafka = of_kind("Kafka").next();
-    let (mut resources, mut owners) = (Vec::new(), BTreeMap::new());
+    let mut resources = Vec::new();
+    let mut owners = BTreeMap::new();
     for source in sources {
         applied::check(source, kafka, target.namespace);
         let root = source.root();

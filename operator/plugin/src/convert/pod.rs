@@ -25,7 +25,8 @@ pub(super) struct Pods<'a> {
 impl Pods<'_> {
     /// The field `pod` of a pool.
     pub(super) fn convert(&self, pool: &Pool<'_>) -> Value {
-        let (from, mut pod) = (pool.template("pod"), own_metadata(pool));
+        let from = pool.template("pod");
+        let mut pod = own_metadata(pool);
         let same = [
             "nodeSelector",
             "priorityClassName",
@@ -113,7 +114,8 @@ impl Pods<'_> {
     }
 
     fn old_labels(&self, pool: &Pool<'_>) -> Value {
-        let (cluster, component) = (self.old_cluster, pool.component);
+        let cluster = self.old_cluster;
+        let component = pool.component;
         let mut pod = json!({ "labels": pool.template("pod").at("metadata.labels").take() });
         metadata::merge(&mut pod, &own_metadata(pool));
         let mut labels = json!({

@@ -170,7 +170,8 @@ pub(super) fn is_inherited(label: &str) -> bool {
 /// The pools with nodes. The first one becomes the main pool.
 pub(super) fn read<'a>(source: &'a Source, resources: &[&'a Source]) -> Vec<Pool<'a>> {
     let root = source.root();
-    let (kafka, zookeeper) = (root.at("spec.kafka").required(), root.at("spec.zookeeper"));
+    let kafka = root.at("spec.kafka").required();
+    let zookeeper = root.at("spec.zookeeper");
     let is_enabled = |key| root.at("metadata.annotations").get(key).take() == "enabled";
     let mut pools = Vec::new();
     if zookeeper.is_set() && !is_enabled("strimzi.io/node-pools") {
@@ -249,7 +250,8 @@ pub(super) fn brokers<'a>(cluster: &str, pools: &'a [Pool<'a>]) -> Vec<Broker<'a
         .map(|(at, it)| (at, it, it.preferred_ids()))
         .collect();
     order.sort_by_key(|(_, pool, preferred)| (preferred.is_empty(), pool.name));
-    let (mut taken, mut brokers) = (BTreeSet::new(), Vec::new());
+    let mut taken = BTreeSet::new();
+    let mut brokers = Vec::new();
     for (position, pool, preferred) in order {
         let free = preferred
             .into_iter()

@@ -155,15 +155,14 @@ pub(super) fn certificates(
     listeners: &mut [Value],
     copies: &mut Copies,
 ) -> Value {
-    let (of_cluster, of_clients) = (spec.get("clusterCa"), spec.get("clientsCa"));
+    let of_cluster = spec.get("clusterCa");
+    let of_clients = spec.get("clientsCa");
     let mut certificates = lifetimes([&of_cluster, &of_clients]);
     for listener in listeners {
         if listener["tls"] == true && listener["certificateSecret"].is_null() {
             let name = format!("{cluster}-odradek-cluster-ca");
-            let (public, private) = (
-                format!("{cluster}-cluster-ca-cert"),
-                format!("{cluster}-cluster-ca"),
-            );
+            let public = format!("{cluster}-cluster-ca-cert");
+            let private = format!("{cluster}-cluster-ca");
             copies.add(
                 spec,
                 &name,

@@ -255,7 +255,8 @@ impl<'a> Field<'a> {
     }
 
     fn report(&self, verdict: Verdict, reason: &str) {
-        let (source, path) = (self.source, self.path.trim_start_matches('.'));
+        let source = self.source;
+        let path = self.path.trim_start_matches('.');
         let place = format!("{}/{} {path}", source.kind(), source.name());
         source.findings.borrow_mut().insert(Finding {
             verdict,

@@ -31,8 +31,10 @@ pub(super) fn convert(
     target: Target<'_>,
     owners: &mut BTreeMap<String, String>,
 ) -> Option<Value> {
-    let (root, mut spec) = (source.root(), json!({ "cluster": target.name }));
-    let (from, name) = (root.get("spec"), root.at("spec.topicName").text());
+    let root = source.root();
+    let mut spec = json!({ "cluster": target.name });
+    let from = root.get("spec");
+    let name = root.at("spec.topicName").text();
     let topic = name.as_deref().unwrap_or_else(|| source.name());
     if is_internal(source) {
         root.discard("an internal topic of Kafka or Strimzi");

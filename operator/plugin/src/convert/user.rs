@@ -29,7 +29,8 @@ pub(super) fn convert(
     target: Target<'_>,
     copies: &mut Copies,
 ) -> Value {
-    let (from, name) = (source.root().get("spec"), source.name());
+    let from = source.root().get("spec");
+    let name = source.name();
     let prefix = kafka.and_then(|it| {
         it.root()
             .at("spec.entityOperator.userOperator.secretPrefix")
@@ -157,7 +158,8 @@ fn acl(rule: &Field<'_>, is_open: bool) -> Option<Value> {
 }
 
 fn operations(rule: &Field<'_>, denies: bool) -> Vec<Value> {
-    let (single, mut fields) = (rule.get("operation"), rule.get("operations").items());
+    let single = rule.get("operation");
+    let mut fields = rule.get("operations").items();
     if single.is_set() != fields.is_empty() {
         rule.refuse("set either operations or operation");
     }

@@ -53,7 +53,8 @@ impl Partition {
 
 /// Reads `kafka-topics.sh --describe`.
 pub(super) fn partitions(printed: &str) -> Vec<Partition> {
-    let (mut min_isr, mut is_pinned) = (1, false);
+    let mut min_isr = 1;
+    let mut is_pinned = false;
     let partition = |line: &str| {
         let field = |name: &str| {
             let mut fields = line.split('\t');

@@ -20,7 +20,8 @@ const NAMES_MAX: usize = 3;
 
 /// The operator's view: the state, its cause, and every condition that needs attention.
 pub(super) fn cluster(cluster: &Cluster) -> Vec<String> {
-    let (state, status) = (cluster.state(), &cluster.status);
+    let state = cluster.state();
+    let status = &cluster.status;
     let verdict = match state {
         State::Unseen => "waits for the operator",
         _ if cluster.spec.paused => "is paused",
@@ -28,7 +29,8 @@ pub(super) fn cluster(cluster: &Cluster) -> Vec<String> {
         State::Changing(_) => "is not ready yet",
         State::Ready(_) => "is ready",
     };
-    let (name, namespace) = (cluster.name(), &cluster.metadata.namespace);
+    let name = cluster.name();
+    let namespace = &cluster.metadata.namespace;
     let mut lines = vec![format!(
         "KafkaCluster {namespace}/{name} {verdict}: {}",
         state.explained()
@@ -47,12 +49,16 @@ pub(super) fn cluster(cluster: &Cluster) -> Vec<String> {
         lines.push("Note: no broker is restarted while spec.rollout.paused is true".to_owned());
     }
     lines.extend(status.moves.iter().map(|it| {
-        let (done, total, left) = (it.done, it.total, size(it.bytes_left));
+        let done = it.done;
+        let total = it.total;
+        let left = size(it.bytes_left);
         format!("Moves: {done} of {total} partitions are done, and {left} are left")
     }));
     let failover = status.last_failover.iter();
     lines.extend(failover.map(|it| {
-        let (pod, time, reason) = (&it.pod, &it.time, &it.reason);
+        let pod = &it.pod;
+        let time = &it.time;
+        let reason = &it.reason;
         format!("Last failover: {pod} at {time} ({reason})")
     }));
     let servers = status.bootstrap_servers.iter();
@@ -73,11 +79,9 @@ fn pool(pool: &Pool) -> String {
         0 => String::new(),
         count => format!(", {count} leaving"),
     };
-    let (name, ready, all) = (
-        &pool.name,
-        pool.ready_replicas,
-        counted(pool.nodes.len(), kind),
-    );
+    let name = &pool.name;
+    let ready = pool.ready_replicas;
+    let all = counted(pool.nodes.len(), kind);
     format!("Pool {name}: {ready} of {all} ready{leaving}")
 }
 
@@ -87,7 +91,8 @@ pub(super) fn brokers(brokers: &[Broker], snapshot: Option<&Snapshot>) -> Vec<St
         return vec!["The cluster has no brokers yet.".to_owned()];
     }
     let row = |broker: &Broker| {
-        let (pod, known) = (broker.pod.as_ref(), snapshot.zip(broker.id));
+        let pod = broker.pod.as_ref();
+        let known = snapshot.zip(broker.id);
         let known = known.filter(|_| !broker.is_controller_only);
         let count = |test: fn(&Partition, i32) -> bool| {
             let (snapshot, id) = known?;
@@ -160,7 +165,8 @@ pub(super) fn partitions(snapshot: &Snapshot, brokers: &[Broker]) -> Vec<String>
             names.push("...");
         }
         if 0 < count {
-            let (trouble, names) = (trouble.text(), names.join(", "));
+            let trouble = trouble.text();
+            let names = names.join(", ");
             lines.push(format!("{trouble}: {count} of {all} ({names})"));
         }
     }
@@ -257,7 +263,9 @@ pub(super) fn members(members: &[Resource<Reference>]) -> Vec<String> {
             State::Stalled(_) => "needs a person",
             _ => "is not ready",
         };
-        let (kind, name, why) = (&it.kind, it.name(), it.state().explained());
+        let kind = &it.kind;
+        let name = it.name();
+        let why = it.state().explained();
         format!("{kind} {name} {verdict}: {why}")
     });
     lines.chain(more(unready.len())).collect()

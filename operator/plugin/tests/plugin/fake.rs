@@ -102,7 +102,8 @@ pub(crate) fn cluster(holding: &str, reason: &str) -> Value {
 /// The ConfigMap and the pods. `change` gets each pod with its broker's id, and removes it by
 /// making it null. The order of the names is not that of the ids.
 pub(crate) fn pods(change: impl Fn(usize, &mut Value)) -> Value {
-    let (mut items, mut files) = (Vec::new(), json!({}));
+    let mut items = Vec::new();
+    let mut files = json!({});
     for (id, name) in ["demo-z", "demo-y", "demo-x"].into_iter().enumerate() {
         files[format!("{name}.properties")] = format!("broker.rack=z{id}\nnode.id={id}\n").into();
         let since = "2020-01-01T00:00:00Z";

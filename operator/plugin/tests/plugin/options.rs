@@ -19,7 +19,8 @@ fn every_call_of_kubectl_gets_the_options_of_the_user() {
 
 #[test]
 fn only_the_only_cluster_needs_no_name() {
-    let (fake, demo) = (Fake::new(), cluster("Ready", "AllBrokersReady"));
+    let fake = Fake::new();
+    let demo = cluster("Ready", "AllBrokersReady");
     fake.answer("clusters", &json!({ "items": [] }));
     fake.run("restart").fails_with("has no KafkaCluster");
     let mut other = demo.clone();

@@ -6,7 +6,8 @@ const TIME: &str = "2026-03-01T10:00:00Z";
 
 /// The cluster with the controllers 100 and 101. The second one has no pod.
 fn with_controllers(change: impl Fn(usize, &mut Value)) -> Fake {
-    let (fake, mut demo) = (Fake::new(), cluster("Ready", "AllBrokersReady"));
+    let fake = Fake::new();
+    let mut demo = cluster("Ready", "AllBrokersReady");
     let brokers = [0, 1, 2].map(|id| json!({ "id": id, "leaving": id == 2 }));
     let controllers = [100, 101].map(|id| json!({ "id": id, "controllerOnly": true }));
     demo["spec"]["restartAt"] = TIME.into();

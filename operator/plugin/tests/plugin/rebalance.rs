@@ -108,7 +108,8 @@ fn no_leader_moves_to_a_broker_that_has_just_started() {
 
 #[test]
 fn only_moves_that_are_not_the_operators_are_cancelled() {
-    let (fake, mut scaling) = (Fake::new(), cluster("Reconciling", "MovingPartitions"));
+    let fake = Fake::new();
+    let mut scaling = cluster("Reconciling", "MovingPartitions");
     fake.answer("rebalance", "orders-0: the move was cancelled\n");
     let run = fake.run("rebalance demo --cancel");
     run.succeeds_with("was cancelled");

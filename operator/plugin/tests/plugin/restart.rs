@@ -36,7 +36,8 @@ fn a_paused_cluster_gets_no_restart_that_would_begin_much_later() {
         (json!({ "paused": true }), "spec.paused"),
         (json!({ "rollout": { "paused": true } }), "rollout.paused"),
     ] {
-        let (fake, mut paused) = (Fake::new(), cluster("Ready", "Paused"));
+        let fake = Fake::new();
+        let mut paused = cluster("Ready", "Paused");
         paused["spec"] = spec;
         fake.answer("cluster", &paused);
         fake.run("restart demo").fails_with(field);

@@ -95,7 +95,8 @@ fn each_kind_of_trouble_has_a_sentence_and_replicas_show_their_lag() {
 
 #[test]
 fn a_cluster_without_a_running_broker_says_what_it_waits_for() {
-    let (fake, mut stalled) = (Fake::new(), cluster("Stalled", "BrokersCannotStart"));
+    let fake = Fake::new();
+    let mut stalled = cluster("Stalled", "BrokersCannotStart");
     let conditions = stalled["status"]["conditions"].as_array_mut().unwrap();
     conditions.extend([
         json!({ "type": "Spread", "status": "False", "reason": "Shared", "message": "one node" }),
@@ -112,7 +113,8 @@ fn a_cluster_without_a_running_broker_says_what_it_waits_for() {
     fake.answer("pods", &pods(break_all));
     let member = |name: &str, spec: Value| {
         let mut topic = cluster("Stalled", "Conflict");
-        (topic["kind"], topic["spec"]) = ("KafkaTopic".into(), spec);
+        topic["kind"] = "KafkaTopic".into();
+        topic["spec"] = spec;
         topic["metadata"]["name"] = name.into();
         topic
     };
@@ -154,7 +156,8 @@ fn another_pod_is_asked_if_one_hangs_or_fails() {
 
 #[test]
 fn an_old_status_is_not_taken_for_the_truth() {
-    let (fake, mut changed) = (Fake::new(), cluster("Ready", "AllBrokersReady"));
+    let fake = Fake::new();
+    let mut changed = cluster("Ready", "AllBrokersReady");
     changed["metadata"]["generation"] = 5.into();
     fake.answer("cluster", &changed);
     let run = fake.run("status demo");
@@ -167,7 +170,8 @@ fn an_old_status_is_not_taken_for_the_truth() {
 
 #[test]
 fn mirrors_show_their_lag_and_a_missing_crd_is_no_error() {
-    let (fake, mut mirror) = (Fake::new(), cluster("Reconciling", "Copying"));
+    let fake = Fake::new();
+    let mut mirror = cluster("Reconciling", "Copying");
     mirror["spec"] = json!({ "cluster": "demo" });
     mirror["status"]["lag"] = json!(42);
     mirror["status"]["checkedAt"] = json!("noon");

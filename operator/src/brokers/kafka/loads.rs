@@ -35,7 +35,8 @@ impl Loads for KafkaBrokers {
         partitions: BTreeSet<TopicPartition>,
     ) -> Result<(), Error> {
         let cancelled = partitions.into_iter().map(|at| (at, Reassignment::Cancel));
-        let (admin, cancelled) = (self.admin(bootstrap)?, cancelled.collect());
+        let admin = self.admin(bootstrap)?;
+        let cancelled = cancelled.collect();
         let outcomes = admin.alter_reassignments(&cancelled).await;
         let mut errors = outcomes.into_values().filter_map(Result::err);
         let error = errors.find(|it| it.code() != Some(ErrorCode::NoReassignmentInProgress));

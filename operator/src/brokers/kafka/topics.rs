@@ -105,17 +105,21 @@ pub(crate) async fn carry_out(
     admin: &Admin,
     steps: BTreeMap<String, Step>,
 ) -> BTreeMap<String, Error> {
-    let (mut new, mut growing, mut changes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut growing = Vec::new();
+    let mut changes = Vec::new();
     let mut moves = BTreeMap::new();
     for (name, step) in steps {
-        let (topic, weight) = (name.clone(), weight(&name, &step));
+        let topic = name.clone();
+        let weight = weight(&name, &step);
         match step {
             Step::Create {
                 assignments,
                 config,
             } => {
                 let mut item = NewTopic::new(topic);
-                (item.assignments, item.configs) = (assignments, config);
+                item.assignments = assignments;
+                item.configs = config;
                 new.push(Part { name, weight, item });
             }
             Step::Grow { total, assignments } => {
@@ -200,7 +204,8 @@ async fn send<T, R, F: Future<Output = Outcomes<R>>>(
     items: Vec<Part<T>>,
     request: impl Fn(Vec<T>) -> F,
 ) -> BTreeMap<String, Error> {
-    let (mut errors, mut failure) = (BTreeMap::new(), None);
+    let mut errors = BTreeMap::new();
+    let mut failure = None;
     for batch in batches(items) {
         let (names, items): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|it| (it.name, it.item)).unzip();

@@ -65,7 +65,8 @@ impl Additions {
         spec: &KafkaClusterSpec,
         network: &Network,
     ) -> Result<(Self, Vec<Warning>), String> {
-        let (none, services) = (PodAdditions::default(), spec.services.as_ref());
+        let none = PodAdditions::default();
+        let services = spec.services.as_ref();
         let pod = spec.pod.as_ref().map_or(&none, |pod| &pod.additions);
         let additions = Self {
             claims: UserMetadata::read("spec.volumeClaims", spec.volume_claims.as_ref())?,
@@ -185,7 +186,8 @@ impl Additions {
         let own_ports = [ADMIN_PORT, network.controller_port(), REPLICATION_PORT].map(i32::from);
         let listeners = network.listeners.iter().map(|it| network.pod_port(it));
         let own_ports: BTreeSet<i32> = listeners.chain(own_ports).collect();
-        let (mut names, mut warnings) = (BTreeSet::from([BROKER_CONTAINER]), Vec::new());
+        let mut names = BTreeSet::from([BROKER_CONTAINER]);
+        let mut warnings = Vec::new();
         for (field, containers) in [
             ("containers", &self.containers),
             ("initContainers", &self.init_containers),

@@ -19,6 +19,7 @@ pub fn lists(resource: &KafkaCluster, item: &str) -> bool {
 
 /// The command that sets the annotation.
 pub fn command(names: &Names, list: &str) -> String {
-    let (namespace, cluster) = (names.namespace(), names.cluster());
+    let namespace = names.namespace();
+    let cluster = names.cluster();
     format!("kubectl -n {namespace} annotate --overwrite kafkacluster {cluster} {DISCARD}={list}")
 }

@@ -86,7 +86,8 @@ impl<'a> Endpoint<'a> {
 
     /// The host, if the specification names it.
     pub fn specified_host(self) -> Option<String> {
-        let (listener, id) = (self.listener, self.any_broker);
+        let listener = self.listener;
+        let id = self.any_broker;
         let own = listener
             .broker(id)
             .and_then(|it| it.advertised_host.as_ref());

@@ -83,7 +83,8 @@ impl IdRange {
 
     /// The index of an id's StatefulSet in this range, and the ordinal of its pod.
     pub(super) fn place(&self, id: usize) -> (usize, usize) {
-        let (offset, sets) = (id % IDS, self.first_ids().len());
+        let offset = id % IDS;
+        let sets = self.first_ids().len();
         (offset % sets, offset / sets)
     }
 

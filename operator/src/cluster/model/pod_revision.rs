@@ -158,7 +158,8 @@ impl Startup {
             config.insert(FLUSH_MESSAGES.to_owned(), Scalar::Number(1));
         }
         let pools = Pools::of(spec);
-        let (brokers, others) = (pools.brokers(), pools.all().filter(|it| it.name != MAIN));
+        let brokers = pools.brokers();
+        let others = pools.all().filter(|it| it.name != MAIN);
         Self {
             pools: others
                 .map(|it| (it.name.clone(), PoolSettings::of(it)))
@@ -299,7 +300,8 @@ impl Startup {
     /// Compares only the pools that both describe, so a pool comes and goes without a restart.
     fn has_other_pods_than(&self, other: &Self) -> bool {
         let main = |it: &Self| it.pool.is_none().then(|| it.main_settings());
-        let (own, others) = (main(self), main(other));
+        let own = main(self);
+        let others = main(other);
         let pools = self.pools.iter();
         let shared = pools.filter_map(|(name, it)| Some((it, other.pools.get(name)?)));
         let mut shared = shared.chain(own.as_ref().zip(others.as_ref()));
@@ -368,7 +370,8 @@ impl Startup {
 
     /// Takes over the CAs that come from Secrets.
     pub fn keep_authorities_of(&mut self, running: &Self) {
-        let (own, other) = (&mut self.specified, &running.specified);
+        let own = &mut self.specified;
+        let other = &running.specified;
         own.bucket_authorities.clone_from(&other.bucket_authorities);
         own.network
             .provider_authorities

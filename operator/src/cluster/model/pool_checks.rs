@@ -66,7 +66,8 @@ pub(crate) fn against(pools: &Pools, layout: &Layout) -> Result<(), String> {
         }
     }
     for range in layout.ranges() {
-        let (name, pool) = (&range.pool, pools.get(&range.pool));
+        let name = &range.pool;
+        let pool = pools.get(&range.pool);
         if pool.is_some_and(|it| it.roles.is_broker() == range.controller_only) {
             return Err(format!(
                 "the pool {name} has volumes, and cannot gain or lose the role broker: restore its \

@@ -24,7 +24,8 @@ pub(super) fn resources(path: &str, resources: &Resources) -> Result<Vec<Warning
         ("limits", &resources.limits),
     ] {
         for (name, amount) in amounts {
-            let (field, text) = (format!("{path}.{part}.{name}"), amount.to_string());
+            let field = format!("{path}.{part}.{name}");
+            let text = amount.to_string();
             warnings.extend(match name.as_str() {
                 "cpu" => cores(&field, &text)?,
                 "memory" | "ephemeral-storage" => bytes(&field, &text)?,
@@ -70,7 +71,8 @@ pub(super) fn bytes(field: &str, text: &str) -> Result<Option<Warning>, String> 
     let amount = parse(field, text, meant.as_deref().unwrap_or(example))?;
     let meant = meant.filter(|meant| meant != text);
     Ok((1..BYTES_MIN).contains(&amount).then(|| {
-        let (bytes, meant) = (amount / 1000, meant.as_deref().unwrap_or(example));
+        let bytes = amount / 1000;
+        let meant = meant.as_deref().unwrap_or(example);
         let message = format!("{field} is {text}, which is {bytes} bytes: you may mean {meant}");
         Warning::new(SUSPICIOUS, message)
     }))
@@ -79,7 +81,8 @@ pub(super) fn bytes(field: &str, text: &str) -> Result<Option<Warning>, String> 
 /// The spelling that a person probably means with `2GB`, `2 gi` or `512m`.
 fn meant_bytes(text: &str) -> Option<String> {
     let unit = text.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
-    let (number, unit) = (text.strip_suffix(unit)?, unit.trim().to_ascii_uppercase());
+    let number = text.strip_suffix(unit)?;
+    let unit = unit.trim().to_ascii_uppercase();
     let prefix = unit.trim_end_matches('B').trim_end_matches('I');
     let meant = format!("{number}{prefix}i");
     thousandths(&json!(meant)).map(|_| meant)

@@ -56,7 +56,8 @@ pub struct Roster {
 impl Roster {
     /// The nodes that `pools` ask for, and the `kept` ones.
     pub fn new(names: &Names, layout: Layout, pools: &Pools, kept: &BTreeSet<usize>) -> Self {
-        let (mut nodes, mut sets) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut sets = Vec::new();
         for range in layout.ranges() {
             let roles = match pools.get(&range.pool).map(|it| it.roles) {
                 _ if range.controller_only => Roles::Controller,

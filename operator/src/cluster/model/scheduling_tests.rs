@@ -48,7 +48,8 @@ fn each_operator_of_a_node_affinity_counts() {
 
 #[test]
 fn a_node_must_meet_all_rules_of_one_term() {
-    let (yes, no) = (rule("pool", "Exists", &[]), rule("gpu", "Exists", &[]));
+    let yes = rule("pool", "Exists", &[]);
+    let no = rule("gpu", "Exists", &[]);
     let name = |operator| rule("metadata.name", operator, &["node1"]);
     for (terms, is_met) in [
         (json!([{ "matchExpressions": [yes, no] }]), false),

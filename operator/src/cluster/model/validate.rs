@@ -123,7 +123,8 @@ pub fn validate(
         )));
     }
     let startup = Startup::wanted(spec, &environment.image);
-    let (mut pool_additions, mut warnings) = (BTreeMap::new(), Vec::new());
+    let mut pool_additions = BTreeMap::new();
+    let mut warnings = Vec::new();
     for pool in pools.all() {
         let checked = check_pool(pool, spec, startup.network());
         let (additions, of_pool) = checked.map_err(|it| invalid(it).in_pool(pool))?;

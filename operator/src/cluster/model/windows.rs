@@ -128,7 +128,8 @@ impl Days {
 
     fn of_week(text: &str) -> Result<Self, String> {
         if let Some((weekday, week)) = text.split_once('#') {
-            let (weekday, week) = (WEEKDAY.value(weekday)?, WEEK.value(week)?);
+            let weekday = WEEKDAY.value(weekday)?;
+            let week = WEEK.value(week)?;
             return Ok(Self::Nth { weekday, week });
         }
         Ok(match text.strip_suffix('L') {
@@ -139,7 +140,8 @@ impl Days {
     }
 
     fn contains(&self, date: Date) -> bool {
-        let (day, last) = (i16::from(date.day()), i16::from(date.days_in_month()));
+        let day = i16::from(date.day());
+        let last = i16::from(date.days_in_month());
         let day_of_week = i16::from(date.weekday().to_sunday_one_offset());
         match self {
             Self::OfMonth(days) => days.contains(&day),

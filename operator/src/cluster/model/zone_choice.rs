@@ -70,7 +70,8 @@ impl<'a> Survey<'a> {
 
     /// The choice after the last node.
     pub fn choose(&self) -> Choice {
-        let (mut zones, later) = (self.with(Fit::Now), self.with(Fit::Later));
+        let mut zones = self.with(Fit::Now);
+        let later = self.with(Fit::Later);
         if ZONES_ENOUGH <= zones.len() {
             return Choice::new(zones, None);
         }

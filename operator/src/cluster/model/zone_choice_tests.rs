@@ -89,7 +89,8 @@ fn the_affinity_and_the_class_exclude_zones() {
 
 #[test]
 fn a_pool_without_nodes_gets_only_zones_that_somebody_has_listed() {
-    let (others, any) = (["a", "b", "c"].map(node), StorageClass::default());
+    let others = ["a", "b", "c"].map(node);
+    let any = StorageClass::default();
     let pool = json!({ "key": "pool", "operator": "Exists" });
     let pod = requiring(&json!([pool]));
     let unlisted = choose(&pod, &any, &others);

@@ -40,7 +40,8 @@ pub struct Waiting {
 impl Waiting {
     /// A broker that runs and gives no answer.
     pub(crate) fn silent(pod: &BrokerPod, since: Timestamp, error: &kube::Error) -> Self {
-        let (name, cause) = (&pod.name, root_cause(error));
+        let name = &pod.name;
+        let cause = root_cause(error);
         let address = admin_address(pod).unwrap_or_default();
         let message = format!("{name} does not answer the operator at {address}: {cause}");
         Self { since, message }

@@ -51,7 +51,8 @@ impl<'a, B: Brokers> Orders<'a, B> {
         cluster: &ValidCluster,
         observed: &'a Observed,
     ) -> Self {
-        let (roster, layout) = (&cluster.roster, cluster.roster.layout());
+        let roster = &cluster.roster;
+        let layout = cluster.roster.layout();
         let ready = || observed.pods.iter().filter(|pod| pod.ready);
         let serving = ready().filter_map(|pod| {
             let id = layout.broker_of(&cluster.names, &pod.name)?;

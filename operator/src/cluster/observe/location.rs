@@ -51,7 +51,8 @@ impl Location {
 
     /// The location after the cluster with these names has adopted the volumes.
     pub(crate) fn adopted(&self, names: &Names, observed: &Observed) -> Self {
-        let (service, mut former_hosts) = (names.any_broker(), self.former_hosts.clone());
+        let service = names.any_broker();
+        let mut former_hosts = self.former_hosts.clone();
         // The config also has the brokers whose PVCs were not restored.
         former_hosts.extend(advertised(names, observed).map(str::to_owned));
         for claim in &observed.claims {

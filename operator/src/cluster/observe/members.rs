@@ -26,7 +26,8 @@ pub(super) async fn read(
     sets: Vec<&Value>,
 ) -> kube::Result<(Vec<DynamicObject>, Vec<ForeignPod>)> {
     let labelled = ListParams::default().labels(&names.selector_text());
-    let (mut brokers, mut foreign) = (Vec::new(), Vec::new());
+    let mut brokers = Vec::new();
+    let mut foreign = Vec::new();
     for pod in api.list(&labelled).await? {
         let name = pod.name_any();
         if names.is_pod(&name) && (!names.is_of_pool(&name) || mounts_config(&pod, names)) {

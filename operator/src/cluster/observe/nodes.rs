@@ -34,7 +34,8 @@ pub enum ZoneNodes {
 
 /// Whether this zone has a node that takes pods with these settings.
 pub async fn zone_nodes(client: &Client, pod: &PodSettings, zone: &str) -> ZoneNodes {
-    let (demands, mut best) = (Demands::new(pod), Fit::Never);
+    let demands = Demands::new(pod);
+    let mut best = Fit::Never;
     let is_usable = |node: &Node| {
         best = best.max(demands.fit(node));
         best == Fit::Now
@@ -59,10 +60,8 @@ pub async fn find(
     if 63 < value.len() || !value.chars().all(is_plain) {
         return Ok(None);
     }
-    let (labelled, mut found) = (
-        ListParams::default().labels(&format!("{key}={value}")),
-        None,
-    );
+    let labelled = ListParams::default().labels(&format!("{key}={value}"));
+    let mut found = None;
     pages::visit(client, NODES, labelled, |node: Node| {
         if node.label(key) == Some(value) && is_wanted(&node) {
             found = Some(node);

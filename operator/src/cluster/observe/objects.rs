@@ -297,7 +297,8 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
             .insert(set.name_any(), document(Kind::StatefulSet, set));
     }
     let listed = observe_claims(client, names).await?;
-    (observed.claims, observed.deleted_claims) = (listed.claims, listed.deleted_claims);
+    observed.claims = listed.claims;
+    observed.deleted_claims = listed.deleted_claims;
     observed.sets.retain(|name, set| {
         let is_marked = set["spec"]["serviceName"] == names.brokers();
         names.is_set(name) && (is_marked || !names.is_of_pool(name))
@@ -331,7 +332,8 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     if running.any(|pod| known().all(|claim| claim.pod != pod.name)) {
         let all = claims(client, names).list(&ListParams::default()).await?;
         let listed = with_claims(names, all.items);
-        (observed.claims, observed.deleted_claims) = (listed.claims, listed.deleted_claims);
+        observed.claims = listed.claims;
+        observed.deleted_claims = listed.deleted_claims;
     }
     observed.claims.extend(ephemeral);
     if observed.pods.iter().all(|pod| pod.terminating) {

@@ -56,7 +56,8 @@ pub(super) async fn soak<B: Brokers>(
     restart: &Restart<'_, B>,
     canary: &Broker<'_>,
 ) -> Result<String, WriteError> {
-    let (name, seconds) = (&canary.name, input.resource.spec.rollout.canary_seconds);
+    let name = &canary.name;
+    let seconds = input.resource.spec.rollout.canary_seconds;
     let address = canary.pod.and_then(admin_address).unwrap_or_default();
     let holdups = input.context.brokers.holdups(&address).await;
     let awaited = match holdups.unwrap_or_default().stalls.iter().flatten().next() {

@@ -40,7 +40,8 @@ pub(crate) async fn reconfigure<B: Brokers>(
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> Result<(), Error> {
-    let (bootstrap, startup) = (cluster.names.bootstrap_host(), startup(cluster, observed));
+    let bootstrap = cluster.names.bootstrap_host();
+    let startup = startup(cluster, observed);
     let mut changed =
         set_defaults(&context.brokers, &bootstrap, resource, &startup, observed).await?;
     let mut outcome = Ok(());

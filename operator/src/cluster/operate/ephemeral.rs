@@ -43,7 +43,8 @@ pub(super) async fn revive_partitions<B: Brokers>(input: &StageInput<'_, B>) -> 
         cluster,
         observed,
     } = *input;
-    let (mut serving, mut emptied) = (BTreeSet::new(), BTreeSet::new());
+    let mut serving = BTreeSet::new();
+    let mut emptied = BTreeSet::new();
     for pod in observed
         .pods
         .iter()

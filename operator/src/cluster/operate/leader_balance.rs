@@ -30,7 +30,8 @@ pub(super) const BALANCE_LEADERS: &str = "kafka.odradek.io/balance-leaders";
 
 /// Takes the next step, if a claim asks for it and all brokers serve.
 pub(super) async fn balance<B: Brokers>(input: &StageInput<'_, B>) -> Result<Report, WriteError> {
-    let (context, observed) = (input.context, input.observed);
+    let context = input.context;
+    let observed = input.observed;
     let marked = observed.claims.iter();
     let marked: Vec<_> = marked
         .filter(|it| it.annotations.contains_key(BALANCE_LEADERS))
@@ -78,7 +79,8 @@ pub(super) async fn balance<B: Brokers>(input: &StageInput<'_, B>) -> Result<Rep
 /// Reorders or elects one batch. Returns `true` if nothing was left to do.
 async fn step<B: Brokers>(input: &StageInput<'_, B>) -> Result<bool, Obstacle> {
     let unanswered = |it: Error| Obstacle::temporary("BrokersUnreachable", it.to_string());
-    let (brokers, bootstrap) = (&input.context.brokers, input.cluster.names.bootstrap_host());
+    let brokers = &input.context.brokers;
+    let bootstrap = input.cluster.names.bootstrap_host();
     let existing = brokers.read(&bootstrap, &[]).await.map_err(unanswered)?;
     let staying = input.cluster.roster.staying_brokers();
     let mut existing = existing.with_brokers(&staying);

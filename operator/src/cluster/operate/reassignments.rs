@@ -98,7 +98,8 @@ pub(crate) fn outlook(
                 leader_racks: existing.leader_racks(name),
             })
     });
-    let (hosts, partitions): (Vec<_>, Vec<_>) = (hosts.collect(), partitions.collect());
+    let hosts: Vec<_> = hosts.collect();
+    let partitions: Vec<_> = partitions.collect();
     let planned = plan_within(&hosts, &partitions, Goal::Even, space)?
         .into_iter()
         .map(|it| {

@@ -38,7 +38,8 @@ async fn one<B: Brokers>(
     id: usize,
     claim: &Claim,
 ) -> Result<Report, WriteError> {
-    let (name, context) = (&claim.pod, input.context);
+    let name = &claim.pod;
+    let context = input.context;
     let orders = Orders::new(context, input.cluster, input.observed);
     let activity = |message| Activity::silent("ReplacingVolume", message);
     let report = |message| Report::from(activity(message));

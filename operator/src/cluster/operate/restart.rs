@@ -283,14 +283,16 @@ impl<'a, B: Brokers> Restart<'a, B> {
             };
         }
         let address = admin_address(asked).unwrap_or_default();
-        let (name, brokers) = (&leaving.name, &self.context.brokers);
+        let name = &leaving.name;
+        let brokers = &self.context.brokers;
         match brokers.restart_safety(&address, leaving.id).await {
             Ok(safety) => Objections {
                 awaited: awaited(&safety).map(|it| format!("{name} waits for {it}")),
                 never_safe: safety.never_safe,
             },
             Err(error) => {
-                let (asked, cause) = (&asked.name, root_cause(&error));
+                let asked = &asked.name;
+                let cause = root_cause(&error);
                 Objections {
                     awaited: Some(format!(
                         "cannot ask {asked} whether {name} can restart safely: {cause}"
@@ -331,7 +333,8 @@ impl<'a, B: Brokers> Restart<'a, B> {
         let waiting = format!("waiting until {name} is ready");
         let source = match timeout(EVICTION_MAX, api.evict(name, &parameters)).await {
             Ok(Ok(_)) => {
-                let (cluster, namespace) = (names.cluster(), names.namespace());
+                let cluster = names.cluster();
+                let namespace = names.namespace();
                 tracing::info!(cluster, namespace, "restart {name}");
                 let note = format!("restarting {name} for a new configuration");
                 tell(&self.context.recorder, &resource, "RestartingBroker", &note).await;

@@ -83,7 +83,8 @@ impl<'a> Round<'a> {
         // Brokers come first, because a canary should have clients.
         nodes.sort_by_key(|it| (!it.roles.is_broker(), &it.set));
         let brokers = nodes.into_iter().map(|node| {
-            let (id, name) = (node.id, node.pod.clone());
+            let id = node.id;
+            let name = node.pod.clone();
             let pod = observed.pods.iter().find(|pod| pod.name == name);
             Broker {
                 id,

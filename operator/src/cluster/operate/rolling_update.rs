@@ -144,7 +144,8 @@ impl<B: Brokers> Roll<'_, B> {
 
     /// Checks the next pod, drains the broker and evicts its pod, as far as that is possible now.
     async fn replace(&self, broker: &Broker<'_>) -> Result<RestartState, WriteError> {
-        let (input, name) = (self.input, &broker.name);
+        let input = self.input;
+        let name = &broker.name;
         let scope = if broker.is_ready() {
             Scope::Everything
         } else {

@@ -134,7 +134,8 @@ pub(crate) async fn hold<B: Brokers>(
         .iter()
         .filter(|it| !it.stays && present.contains(&it.id))
     {
-        let (id, pod) = (node.id, &node.pod);
+        let id = node.id;
+        let pod = &node.pod;
         let keeps_pod = |claim: &Claim| claim.has_volume && claim.task != Some(Task::Left);
         if observed.claim(pod).is_some_and(keeps_pod) {
             continue;
@@ -214,7 +215,8 @@ impl<B: Brokers> Scaling<'_, B> {
                 && self.has_registered_once(pod).await
                 && self.orders.is_unregistered(node.id).await.unwrap_or(false)
             {
-                let (name, uid) = (pod.name.clone(), pod.uid.clone());
+                let name = pod.name.clone();
+                let uid = pod.uid.clone();
                 let message = format!("{name} restarts to join the cluster again");
                 apply(
                     &self.context.client,
@@ -275,10 +277,8 @@ impl<B: Brokers> Scaling<'_, B> {
     }
 
     fn removal(&self, state: &str) -> Activity {
-        let (all, staying) = (
-            self.cluster.roster.brokers().count(),
-            self.cluster.pools.brokers(),
-        );
+        let all = self.cluster.roster.brokers().count();
+        let staying = self.cluster.pools.brokers();
         Activity::silent(
             REMOVING,
             format!("scaling from {all} to {staying} brokers: {state}"),
@@ -523,7 +523,8 @@ impl<B: Brokers> Scaling<'_, B> {
 
     /// Ends a task that has moved replicas, and asks for even leaders.
     async fn finish(&self, member: Member<'_>, next: Option<Task>) -> Result<bool, WriteError> {
-        let (client, names) = (&self.context.client, &self.cluster.names);
+        let client = &self.context.client;
+        let names = &self.cluster.names;
         let annotations = json!({ TASK: next, BALANCE_LEADERS: "true" });
         annotate(client, names, member.claim, &annotations).await
     }

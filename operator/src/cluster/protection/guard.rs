@@ -105,7 +105,8 @@ pub(crate) async fn guard<B>(
     let (observed, (deleted, mut volumes, is_outage)) = read.await.map_err(ReconcileError::read)?;
     let regarding = deleted.reference(names);
     // All PVs are retained first, because a reservation can fail with a conflict.
-    let (mut to_reserve, mut late) = (Vec::new(), Vec::new());
+    let mut to_reserve = Vec::new();
+    let mut late = Vec::new();
     for volume in &mut volumes {
         let was_retained = volume.is_retained;
         let (wanted, reserves) = decide(volume, &deleted, &observed, is_outage);

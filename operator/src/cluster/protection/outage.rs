@@ -33,10 +33,8 @@ pub(super) async fn read(
 
 /// Counts voters and brokers apart, because neither role has the data of the other.
 pub(super) fn is_outage(names: &Names, observed: &Observed, pods: &[BrokerPod]) -> bool {
-    let (layout, voters) = (
-        observed.layout().unwrap_or_default(),
-        votes::stored(names, observed),
-    );
+    let layout = observed.layout().unwrap_or_default();
+    let voters = votes::stored(names, observed);
     let is_broker = |claim: &Claim| claim.range().is_none_or(|it| !it.controller_only);
     let is_voter = |claim: &Claim| {
         let id = layout.broker_of(names, &claim.pod);

@@ -110,8 +110,10 @@ async fn carry_out<B>(
     steps: Vec<Step>,
     observed: &mut Observed,
 ) -> Result<Option<Warning>, WriteError> {
-    let (client, names) = (&context.client, backups.names);
-    let (mut restored, mut writes) = (Vec::new(), Vec::new());
+    let client = &context.client;
+    let names = backups.names;
+    let mut restored = Vec::new();
+    let mut writes = Vec::new();
     for step in steps {
         match step {
             Step::BackUp(write) => writes.push(write),

@@ -147,7 +147,8 @@ impl<B: Brokers> Stage<'_, B> {
 
     /// Gives PVs their reclaim policy back when their brokers serve again.
     async fn end_outage(&self, volumes: &mut [(State<'_>, Volume)]) -> Result<(), ReconcileError> {
-        let (client, names) = (&self.context.client, self.names);
+        let client = &self.context.client;
+        let names = self.names;
         for (state, volume) in volumes {
             // The pods are read again, because the PV may be retained for a newer outage.
             if volume.is_retained_for_outage()
@@ -159,7 +160,8 @@ impl<B: Brokers> Stage<'_, B> {
                     .map_err(ReconcileError::read)?
             {
                 let mut wanted = volume.clone();
-                (wanted.is_retained, wanted.retained_for) = (false, None);
+                wanted.is_retained = false;
+                wanted.retained_for = None;
                 volume.update(client, names, wanted).await?;
             }
         }
@@ -196,7 +198,9 @@ impl<B: Brokers> Stage<'_, B> {
     }
 
     async fn recover(&self, volumes: &[(State<'_>, Volume)]) -> Result<Protection, WriteError> {
-        let (mut rebinding, mut terminating, mut deleted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut rebinding = Vec::new();
+        let mut terminating = Vec::new();
+        let mut deleted = Vec::new();
         for (state, volume) in volumes {
             match state {
                 State::InUse(_) | State::Terminating(_) if volume.is_terminating => {
@@ -211,7 +215,8 @@ impl<B: Brokers> Stage<'_, B> {
         if self.observed.claims.iter().any(|it| it.has_volume) {
             rebinding.extend(advice::passed_over(self.names, &self.awaited(volumes)));
         }
-        let (is_rebinding, mut obstacles) = (!rebinding.is_empty(), rebinding);
+        let is_rebinding = !rebinding.is_empty();
+        let mut obstacles = rebinding;
         obstacles.extend(advice::deleted_volumes(&deleted));
         let running = terminating.iter().filter_map(|it| self.pod(&it.pod));
         if let Some(next) = running.min_by_key(|it| it.ready) {
@@ -239,7 +244,8 @@ impl<B: Brokers> Stage<'_, B> {
 
     /// Removes a PVC that got a new volume before the old one was reserved, and then its pod.
     async fn rebind(&self, volume: &Volume) -> Result<Obstacle, WriteError> {
-        let (client, names) = (&self.context.client, self.names);
+        let client = &self.context.client;
+        let names = self.names;
         let stalled = |remedy| Ok(advice::cannot_rebind(names, volume, remedy));
         let pod = self.pod(&volume.pod);
         if let Some(claim) = self.observed.claim(&volume.pod).filter(|it| it.has_volume) {
@@ -271,7 +277,8 @@ impl<B: Brokers> Stage<'_, B> {
                 .iter()
                 .any(|it| it.pod == pod.name)
         {
-            let (name, uid) = (pod.name.clone(), pod.uid.clone());
+            let name = pod.name.clone();
+            let uid = pod.uid.clone();
             apply(client, names, &[Write::ReplacePod { name, uid }]).await?;
         }
         Ok(advice::rebinding(volume))
@@ -319,7 +326,8 @@ impl<B: Brokers> Stage<'_, B> {
 
     /// Whether at least half of the nodes confirm that others have the data of this one.
     async fn is_replicated(&self, pod: &str) -> bool {
-        let (replicas, answers) = (self.observed.replicas().max(1), self.ask_others(pod).await);
+        let replicas = self.observed.replicas().max(1);
+        let answers = self.ask_others(pod).await;
         let voters = votes::stored(self.names, self.observed);
         // Brokers stay ready without a quorum, so they cannot vouch for a controller's volume.
         let others = self
@@ -352,7 +360,8 @@ impl<B: Brokers> Stage<'_, B> {
     }
 
     async fn may_stop(&self, pod: &str) -> bool {
-        let (replicas, answers) = (self.observed.replicas(), self.ask_others(pod).await);
+        let replicas = self.observed.replicas();
+        let answers = self.ask_others(pod).await;
         replicas <= answers.len() + 1
             && (votes::stored(self.names, self.observed).len() < 3
                 || answers.iter().all(|it| !it.too_few_voters))
@@ -368,7 +377,8 @@ impl<B: Brokers> Stage<'_, B> {
             .iter()
             .filter(|it| it.ready && it.name != pod);
         let answers = others.map(|other| async move {
-            let (address, broker) = (admin_address(other)?, self.broker(pod)?);
+            let address = admin_address(other)?;
+            let broker = self.broker(pod)?;
             self.context
                 .brokers
                 .restart_safety(&address, broker)

@@ -59,7 +59,8 @@ pub(super) fn last_ranges(
         .as_ref()
         .filter(|it| it.cluster_id.is_some());
     let shown = started.map(|it| Layout::of_status(it).ranges().to_vec());
-    let (mut ranges, pools) = (shown.unwrap_or_default(), Pools::of(&resource.spec));
+    let mut ranges = shown.unwrap_or_default();
+    let pools = Pools::of(&resource.spec);
     ranges.retain(|it| pools.get(&it.pool).is_some());
     let endangered = volumes
         .iter()
@@ -177,12 +178,14 @@ pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaClust
                     .as_ref()
                     .is_some_and(|it| *it != claim.uid);
             if retains_in_advance(resource) {
-                (wanted.is_retained, wanted.retained_for) = (true, None);
+                wanted.is_retained = true;
+                wanted.retained_for = None;
                 wanted.is_retained_in_advance = true;
             } else if volume.is_terminating {
                 wanted.retain(&claim.uid);
             } else if is_rebound && resource.spec.deletion_policy == DeletionPolicy::Delete {
-                (wanted.is_retained, wanted.retained_for) = (false, None);
+                wanted.is_retained = false;
+                wanted.retained_for = None;
             }
         }
         State::Terminating(claim) => {
@@ -259,7 +262,8 @@ mod tests {
             ("c", "", Some(Task::Release), false),
             ("next", "", None, false),
         ] {
-            let ((volume, claim), resource) = (pair(), resource(id, discarded));
+            let (volume, claim) = pair();
+            let resource = resource(id, discarded);
             let observed = Observed {
                 deleted_claims: vec![Claim { task, ..claim }],
                 ..Observed::default()
@@ -271,7 +275,8 @@ mod tests {
 
     #[test]
     fn an_outdated_read_of_a_pvc_neither_ends_the_retention_nor_unbinds_the_next_pvc() {
-        let ((mut volume, old), resource) = (pair(), resource("c", ""));
+        let (mut volume, old) = pair();
+        let resource = resource("c", "");
         let observed = Observed::default();
         volume.retain(&old.uid);
         assert!(protected(&volume, State::InUse(&old), &resource).is_retained);

@@ -58,7 +58,8 @@ pub(super) struct Volume {
 
 impl Volume {
     fn parse(names: &Names, object: &DynamicObject) -> Option<Self> {
-        let (spec, annotations) = (&object.data["spec"], object.annotations());
+        let spec = &object.data["spec"];
+        let annotations = object.annotations();
         let claim = &spec["claimRef"];
         let pod = claim["name"].as_str()?.strip_prefix("data-")?;
         let has_label =
@@ -109,7 +110,8 @@ impl Volume {
 
     pub(super) fn retain(&mut self, claim_uid: &str) {
         if !self.is_retained || self.is_retained_for_outage() {
-            (self.is_retained, self.retained_for) = (true, Some(claim_uid.to_owned()));
+            self.is_retained = true;
+            self.retained_for = Some(claim_uid.to_owned());
         }
     }
 

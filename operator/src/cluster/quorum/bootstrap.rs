@@ -72,7 +72,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
     /// and the reasons why brokers cannot join.
     pub(crate) async fn all(&self) -> Result<(Option<Waiting>, Vec<Obstacle>), WriteError> {
         let layout = self.observed.layout().unwrap_or_default();
-        let (mut waiting, mut obstacles) = (None, Vec::new());
+        let mut waiting = None;
+        let mut obstacles = Vec::new();
         let starting = self.observed.pods.iter().filter(|pod| !pod.is_standalone());
         for pod in starting.filter(|pod| !pod.ready && !pod.terminating && !pod.is_on_silent_node())
         {
@@ -165,7 +166,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
     /// voters can replace its lost disk.
     async fn add_controller(&self, newcomer: &Newcomer<'_>) -> Result<(), NotTold> {
         let ValidCluster { roster, voters, .. } = self.cluster;
-        let (name, had_vote) = (&newcomer.pod.name, voters.may_vote(newcomer.id));
+        let name = &newcomer.pod.name;
+        let had_vote = voters.may_vote(newcomer.id);
         let nodes = voters.present().iter().filter_map(|id| roster.get(*id));
         let ready = nodes.filter(|it| is_ready(self.observed, it)).count();
         // Unconfirmed voters include future ones, so only a quorum without a leader proves a loss.
@@ -217,7 +219,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
     async fn tell(&self, newcomer: &Newcomer<'_>, quorum: &Quorum) -> kube::Result<()> {
         let told = self.context.brokers.bootstrap(&newcomer.address, quorum);
         told.await?;
-        let (pod, cluster_id) = (&newcomer.pod.name, &quorum.cluster_id);
+        let pod = &newcomer.pod.name;
+        let cluster_id = &quorum.cluster_id;
         tracing::info!(pod, cluster_id, "sent the cluster id to a new broker");
         Ok(())
     }
@@ -238,7 +241,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
 
     /// Lets a broker join that has to copy its replicas again.
     async fn rebuild(&self, newcomer: &Newcomer<'_>, quorum: &Quorum) -> Result<(), NotTold> {
-        let (name, names) = (&newcomer.pod.name, &self.cluster.names);
+        let name = &newcomer.pod.name;
+        let names = &self.cluster.names;
         let Some(claim) = self.observed.claim(name) else {
             return Ok(());
         };
@@ -294,7 +298,8 @@ impl<B: Brokers> Bootstrap<'_, B> {
                     ),
                 },
                 Err(error) => {
-                    let (pod, cause) = (&pod.name, root_cause(&error));
+                    let pod = &pod.name;
+                    let cause = root_cause(&error);
                     let message = format!(
                         "cannot ask {pod} whether {name} had the only copy of any records: {cause}"
                     );

@@ -98,7 +98,8 @@ async fn restart_without_role<B: Brokers>(
             && membership.is_broker_only
             && membership.quorum.is_none()
         {
-            let (name, uid) = (pod.name.clone(), pod.uid.clone());
+            let name = pod.name.clone();
+            let uid = pod.uid.clone();
             apply(
                 &context.client,
                 &cluster.names,
@@ -126,10 +127,12 @@ async fn decide<B: Brokers>(
     }
     let names = &cluster.names;
     let mut voters = Vec::new();
-    let (roster, port) = (&cluster.roster, wanted.network().controller_port());
+    let roster = &cluster.roster;
+    let port = wanted.network().controller_port();
     let initial = Voters::of_new(roster);
     for node in initial.iter().filter_map(|id| roster.get(id)) {
-        let (id, name) = (node.id, node.pod.as_str());
+        let id = node.id;
+        let name = node.pod.as_str();
         // A terminating pod may belong to an earlier cluster of this name.
         let is_member = |pod: &&BrokerPod| pod.name == name && !pod.terminating;
         let pod = observed.pods.iter().find(is_member);

@@ -62,7 +62,8 @@ pub(super) fn refusal(error: &Error, wait: &'static str) -> Obstacle {
 }
 
 async fn change<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, Error> {
-    let (roster, voters) = (&input.cluster.roster, &input.cluster.voters);
+    let roster = &input.cluster.roster;
+    let voters = &input.cluster.voters;
     let missing: Vec<_> = voters.missing(roster).collect();
     for node in &missing {
         if add(input, node).await? {
@@ -89,7 +90,8 @@ async fn add<B: Brokers>(input: &StageInput<'_, B>, node: &Node) -> Result<bool,
         observed,
         ..
     } = *input;
-    let (names, brokers) = (&cluster.names, &context.brokers);
+    let names = &cluster.names;
+    let brokers = &context.brokers;
     // A controller-only node is ready when it has caught up. A new broker needs its vote for that.
     if !node.roles.is_broker() && !is_ready(observed, node) {
         return Ok(false);
@@ -121,7 +123,8 @@ async fn remove_surplus<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, E
         observed,
         ..
     } = *input;
-    let (roster, voters) = (&cluster.roster, &cluster.voters);
+    let roster = &cluster.roster;
+    let voters = &cluster.voters;
     let surplus: Vec<_> = voters.surplus(roster).collect();
     let Some(first) = surplus.first().copied() else {
         return Ok(Step::Settled);
@@ -216,7 +219,8 @@ mod tests {
     #[test]
     fn a_refused_change_waits_unless_only_a_person_can_help() {
         let passes = |code| {
-            let (what, message) = ("add a voter".to_owned(), None);
+            let what = "add a voter".to_owned();
+            let message = None;
             refusal(
                 &Error::Refused {
                     what,

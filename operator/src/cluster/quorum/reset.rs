@@ -61,9 +61,11 @@ pub(super) async fn step<B: Brokers>(
 
 /// Whether the voters that have their data are no majority. `None` unless all voters answer.
 async fn is_lost<B: Brokers>(input: &StageInput<'_, B>) -> Option<bool> {
-    let (brokers, voters) = (&input.context.brokers, input.cluster.voters.present());
+    let brokers = &input.context.brokers;
+    let voters = input.cluster.voters.present();
     let quorum = input.observed.quorum()?;
-    let (mut empty, mut survivors) = (Vec::new(), Vec::new());
+    let mut empty = Vec::new();
+    let mut survivors = Vec::new();
     for id in voters {
         let name = &input.cluster.roster.get(*id)?.pod;
         let mut pods = input.observed.pods.iter();

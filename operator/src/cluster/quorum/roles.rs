@@ -32,7 +32,8 @@ async fn with_wrong_role<B: Brokers>(input: &StageInput<'_, B>, node: &Node) -> 
         observed,
         ..
     } = *input;
-    let (roster, voters) = (&cluster.roster, &cluster.voters);
+    let roster = &cluster.roster;
+    let voters = &cluster.voters;
     let pod = observed.pods.iter().find(|it| it.name == node.pod)?;
     let needs_role = starts_as_controller(&cluster.names, observed, &node.pod)?;
     let is_due = if pod.ready {

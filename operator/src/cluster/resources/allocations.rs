@@ -18,7 +18,8 @@ const NODE_PORTS: &str = "allocateLoadBalancerNodePorts";
 /// Gives a wanted Service the immutable values of the existing one, so that other changes still
 /// apply. Returns an obstacle if the specification asks for other values.
 pub(super) fn keep(service: &mut Manifest, existing: &Value) -> Option<Obstacle> {
-    let (wanted, present) = (&mut service.document["spec"], &existing["spec"]);
+    let wanted = &mut service.document["spec"];
+    let present = &existing["spec"];
     let mut refused = None;
     let keeps_balancer = wanted["type"] == "LoadBalancer" && present["type"] == "LoadBalancer";
     if keeps_balancer && wanted[CLASS] != present[CLASS] {
@@ -47,7 +48,8 @@ pub(super) fn keep(service: &mut Manifest, existing: &Value) -> Option<Obstacle>
 
 /// The patch that releases the node ports of a load balancer, or that undoes this.
 pub(super) fn node_ports(service: &Manifest, existing: &Value) -> Option<Write> {
-    let (wanted, present) = (&service.document["spec"], &existing["spec"]);
+    let wanted = &service.document["spec"];
+    let present = &existing["spec"];
     let was_specified = annotation(existing, SPECIFIED).is_some_and(|it| it.contains(NODE_PORTS));
     let releases = wanted[NODE_PORTS] == false && present[NODE_PORTS] == true;
     let returns = wanted[NODE_PORTS].is_null() && was_specified;

@@ -79,7 +79,8 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
         Write::CopyClusterId { uid, cluster_id } => {
             let data = json!({ CLUSTER_ID: encode(cluster_id) });
             let patch = Patch::Merge(json!({ "metadata": { "uid": uid }, "data": data }));
-            let (api, name) = (api(client, names, Kind::Secret), names.brokers());
+            let api = api(client, names, Kind::Secret);
+            let name = names.brokers();
             let result = api.patch(&name, &manager(), &patch).await;
             (format!("write Secret {name}"), result.map(|_| ()))
         }

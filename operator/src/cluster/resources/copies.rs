@@ -47,7 +47,8 @@ enum Step {
 }
 
 fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step {
-    let (location, here) = (Location::of(names, observed), names.any_broker());
+    let location = Location::of(names, observed);
+    let here = names.any_broker();
     if location.service == here {
         let mut noted = observed.claims.iter().filter_map(Location::noted);
         return Step::Proceed(noted.any(|it| it == location).then_some(location));
@@ -95,7 +96,8 @@ fn is_confirmed(names: &Names, cluster: &KafkaCluster) -> bool {
 }
 
 fn remedy(names: &Names, cluster: &KafkaCluster) -> String {
-    let (namespace, name) = (names.namespace(), names.cluster());
+    let namespace = names.namespace();
+    let name = names.cluster();
     let command = format!(
         "kubectl -n {namespace} annotate --overwrite kafkacluster {name} {ADOPT}={namespace}"
     );
@@ -143,7 +145,8 @@ pub(crate) async fn hold(
         Step::Adopt(location) => {
             stop(client, names, observed).await?;
             let is_stopped = observed.sets.is_empty() && observed.pods.is_empty();
-            let (kind, name) = (Kind::ConfigMap, names.brokers());
+            let kind = Kind::ConfigMap;
+            let name = names.brokers();
             if is_stopped
                 && note(client, names, observed, &location).await?
                 && let Some(uid) = observed.objects.get(&(kind, name.clone())).map(uid_of)

@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn a_budget_gets_its_own_limit_in_place_of_the_other() {
-        let (kind, wanted) = (Kind::PodDisruptionBudget, json!({ "maxUnavailable": 1 }));
+        let kind = Kind::PodDisruptionBudget;
+        let wanted = json!({ "maxUnavailable": 1 });
         assert_eq!(spec_patch(kind, &wanted, &wanted), None);
         assert_eq!(
             spec_patch(kind, &wanted, &json!({ "minAvailable": 0 })),

@@ -22,7 +22,8 @@ use crate::cluster::{
 
 /// Compares the specification with the StatefulSets and volumes, including retained ones.
 pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
-    let (pools, layout) = (&cluster.pools, observed.layout().unwrap_or_default());
+    let pools = &cluster.pools;
+    let layout = observed.layout().unwrap_or_default();
     let of_sets = observed
         .sets
         .iter()

@@ -111,7 +111,8 @@ impl OptionalObjects {
         needed: &[(OptionalApi, String)],
         noted: &str,
     ) -> kube::Result<(Self, Vec<Obstacle>)> {
-        let (mut found, mut obstacles) = (Self::default(), Vec::new());
+        let mut found = Self::default();
+        let mut obstacles = Vec::new();
         for optional in OptionalApi::ALL {
             let is_needed = needed.iter().any(|(it, _)| *it == optional);
             let is_noted = noted.split(',').any(|it| it == optional.text());

@@ -85,7 +85,8 @@ async fn of_new_cluster<B>(
 ) -> kube::Result<Placement> {
     let mut pools: Vec<&Pool> = cluster.pools.used().collect();
     pools.sort_by_key(|it| !it.roles.is_broker());
-    let (mut placement, mut has_chosen) = (Placement::default(), false);
+    let mut placement = Placement::default();
+    let mut has_chosen = false;
     for pool in pools {
         let name = pool.storage.class.as_deref();
         let lookup = if pool.storage.ephemeral {
@@ -101,7 +102,8 @@ async fn of_new_cluster<B>(
             let survey = Survey::new(Demands::new(&pool.pod), class, (context.now)());
             let choice = nodes::choose_zones(&context.client, survey).await?;
             placement.warnings.extend(guess(&choice));
-            (placement.zones, has_chosen) = (choice.zones, true);
+            placement.zones = choice.zones;
+            has_chosen = true;
         }
         let zones = pool.zones.as_ref().unwrap_or(&placement.zones);
         if let Some(obstacle) = class.objection(zones) {

@@ -166,7 +166,8 @@ async fn store(
 ) -> Result<(), WriteError> {
     let text = recreation.map(|it| json!(it).to_string());
     let patch = Patch::Merge(json!({ "metadata": { "annotations": { RECREATION: text } } }));
-    let (api, name) = (api(client, names, Kind::Secret), names.brokers());
+    let api = api(client, names, Kind::Secret);
+    let name = names.brokers();
     let written = api.patch(&name, &manager(), &patch).await.map(drop);
     written.map_err(failed(format!("write Secret {name}")))
 }

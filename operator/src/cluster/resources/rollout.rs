@@ -79,7 +79,8 @@ fn crash(pod: &BrokerPod, target: &Startup) -> Option<String> {
     if pod.is_on_silent_node() || end.reason.ends_with("Unknown") {
         return None;
     }
-    let (name, reason) = (&pod.name, &end.reason);
+    let name = &pod.name;
+    let reason = &end.reason;
     let last_words = pod
         .stuck
         .as_ref()

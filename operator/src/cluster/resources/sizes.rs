@@ -59,7 +59,8 @@ impl<'a> Volume<'a> {
 
     /// The request that the claim needs for this size, unless it has that request.
     fn next_request(self, wanted: Size<'_>) -> Option<String> {
-        let (request, capacity) = (self.request.amount, self.capacity.amount);
+        let request = self.request.amount;
+        let capacity = self.capacity.amount;
         let has_failed = self.claim.capacity.has_failed();
         if capacity < wanted.amount {
             let must_change = request < wanted.amount || has_failed && wanted.amount < request;

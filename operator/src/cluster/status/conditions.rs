@@ -205,13 +205,15 @@ fn progress(
     reasons: &[Obstacle],
     overdue: Option<&Obstacle>,
 ) -> Progress {
-    let (replicas, activity) = (outcome.replicas, outcome.main_activity());
+    let replicas = outcome.replicas;
+    let activity = outcome.main_activity();
     let serving = all_serve(pods, replicas);
     let summary = match activity {
         Some(activity) => activity.message.clone(),
         None => tally(pods, replicas, "are ready"),
     };
-    let (mut obstacle, cause) = (first_obstacle(&outcome.obstacles), first_obstacle(reasons));
+    let mut obstacle = first_obstacle(&outcome.obstacles);
+    let cause = first_obstacle(reasons);
     // A stage that waits for a pod does not know why the pod is late.
     if let (Some(wait), Some(cause)) = (&mut obstacle, &cause)
         && wait.passes
@@ -243,7 +245,8 @@ fn progress(
 }
 
 fn blocked(obstacle: &Obstacle, serving: bool) -> Progress {
-    let (reason, message) = (obstacle.reason, obstacle.message.clone());
+    let reason = obstacle.reason;
+    let message = obstacle.message.clone();
     if obstacle.passes {
         return Progress::Underway { reason, message };
     }

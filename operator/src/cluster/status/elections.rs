@@ -49,7 +49,9 @@ fn describe(partitions: &[Leaderless]) -> Option<String> {
     let first = partitions
         .iter()
         .min_by_key(|it| !it.election.needs_person)?;
-    let (topic, index, election) = (&first.topic, first.partition, &first.election);
+    let topic = &first.topic;
+    let index = first.partition;
+    let election = &first.election;
     let mut parts = vec![format!("{topic}-{index} has no leader: {}", election.cause)];
     let choices = election.choices.iter();
     parts.extend(choices.map(|it| format!("Broker {} as the leader {}", it.broker, it.summary)));

@@ -288,10 +288,8 @@ mod tests {
     #[test]
     fn every_limited_wait_stalls_at_its_deadline_and_names_its_remedy() {
         for limit in LIMITS {
-            let (obstacles, end) = (
-                [Obstacle::temporary(limit.reason, "why")],
-                limit.minutes * 60,
-            );
+            let obstacles = [Obstacle::temporary(limit.reason, "why")];
+            let end = limit.minutes * 60;
             let waits = judge(&[], &obstacles, at(0)).waits;
             let early = judge(&waits, &obstacles, at(end - 1));
             assert_eq!((&early.waits, early.overdue), (&waits, None));

@@ -155,7 +155,8 @@ fn source(report: &RestoreReport) -> String {
 /// The progress in tenths, so that a restore causes few writes of the status. It is known only if
 /// all brokers report on the restore.
 fn progress(input: &RestoreInput<'_>, report: &RestoreReport) -> String {
-    let (source, all) = (source(report), report.partitions.max(0) as usize);
+    let source = source(report);
+    let all = report.partitions.max(0) as usize;
     let reporting = reports(input.answers).filter(|(_, it)| it.restore.is_some());
     let left: Vec<usize> = reporting.map(|(_, it)| it.partitions_restoring).collect();
     if left.len() < input.pods {

@@ -197,14 +197,16 @@ async fn of_zone<B>(
     pod: &BrokerPod,
 ) -> Option<Obstacle> {
     let stuck = pod.stuck.as_ref().filter(|it| it.reason == UNSCHEDULABLE)?;
-    let (name, zone) = (&pod.name, pod.zone.as_ref()?);
+    let name = &pod.name;
+    let zone = pod.zone.as_ref()?;
     let pool = pool_of(input, pod);
     let lack = match zone_nodes(&context.client, &pool.pod, zone).await {
         ZoneNodes::None => "has no node that fits spec.pod",
         ZoneNodes::Unavailable => "has only nodes that are cordoned or not ready",
         ZoneNodes::Usable | ZoneNodes::Unknown => return None,
     };
-    let (lack, said) = (pool.localize(lack), &stuck.message);
+    let lack = pool.localize(lack);
+    let said = &stuck.message;
     let message = format!("{name} cannot be scheduled: its zone {zone} {lack}: {said}");
     Some(Obstacle::temporary("ZoneWithoutNodes", message))
 }

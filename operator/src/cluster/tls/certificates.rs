@@ -46,7 +46,8 @@ impl PrivateCertificates {
         if let Some(obstacle) = found.find_map(|it| belongs_elsewhere(input.origin, it)) {
             return Err(obstacle);
         }
-        let ([authority_secret, _, brokers_secret], renewal) = (existing, input.renewal);
+        let [authority_secret, _, brokers_secret] = existing;
+        let renewal = input.renewal;
         let failed = |error| cannot_issue(input.names, &error);
         let is_corrupt = authority_secret.is_some_and(|it| stored_authority(it).is_none());
         let last = input.remembered.and_then(|it| it.stored_authority.as_ref());

@@ -46,10 +46,8 @@ pub(super) fn plan(
     findings: &mut Findings,
 ) -> Option<ListenersCertificate> {
     let name = input.names.listeners_certificate();
-    let (hosts, specified) = (
-        input.hosts(&name),
-        &input.spec.certificates.authority_secret,
-    );
+    let hosts = input.hosts(&name);
+    let specified = &input.spec.certificates.authority_secret;
     let rotation = Rotation {
         renewal: input.renewal,
         private,

@@ -57,7 +57,9 @@ pub async fn prepare<B>(
     names: &Names,
     observed: &mut Observed,
 ) -> Result<Security, ReconcileError> {
-    let (client, spec, origin) = (&context.client, &cluster.spec, origin(cluster, names));
+    let client = &context.client;
+    let spec = &cluster.spec;
+    let origin = origin(cluster, names);
     let brokers = BrokerIds::new(names, spec, observed);
     let running = migration::networks(observed);
     let network = observe_network(client, names, spec, &running, &brokers, observed).await;
@@ -257,7 +259,8 @@ async fn observe_network(
         }
     }
     let public = observed.objects.get(&(Kind::ConfigMap, names.authority()));
-    let (kind, name) = (Kind::Secret, names.previous_authority());
+    let kind = Kind::Secret;
+    let name = names.previous_authority();
     if public
         .and_then(|it| annotation(it, REPLACED))
         .is_some_and(|it| !it.is_empty())

@@ -146,7 +146,8 @@ fn last_in_use(input: &TlsInput<'_>, is_generated: bool) -> Option<String> {
 }
 
 fn warning(input: &TlsInput<'_>, old: &str, new: &str, is_saved: bool) -> Warning {
-    let (secret, cluster) = (input.names.authority(), input.names.cluster());
+    let secret = input.names.authority();
+    let cluster = input.names.cluster();
     let kubectl = format!("kubectl -n {}", input.names.namespace());
     let source = if is_saved {
         format!("{kubectl} get secret {}", input.names.previous_authority())

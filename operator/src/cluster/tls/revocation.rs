@@ -43,7 +43,9 @@ pub(super) fn plan(
     authority: &Authority,
     findings: &mut Findings,
 ) -> Result<Entries, rcgen::Error> {
-    let (names, renewal, mut entries) = (input.names, &input.renewal, Entries::default());
+    let names = input.names;
+    let renewal = &input.renewal;
+    let mut entries = Entries::default();
     let secret = input.object(Kind::Secret, &names.authority());
     let keys = [SIGNERS, KEY].map(|name| entry(secret?, name));
     let is_used = input.networks().any(|it| it.revocation);

@@ -97,10 +97,8 @@ pub(super) fn foreign_authorities(input: &TlsInput<'_>, listener: &Listener) -> 
 pub(super) fn client_bundles(input: &TlsInput<'_>, own: &str) -> BTreeMap<String, String> {
     let stored = input.object(Kind::Secret, &input.names.certificate());
     let bundle = |listener: &Listener| {
-        let (name, authority) = (
-            client_bundle(listener)?,
-            listener.client_authority.as_ref()?,
-        );
+        let name = client_bundle(listener)?;
+        let authority = listener.client_authority.as_ref()?;
         let pem = match read(input, listener, "clientAuthority", &authority.certificates) {
             Ok(foreign) => format!("{}\n{own}", foreign.trim_end()),
             Err(_) => entry(stored?, &name)?,
@@ -116,7 +114,8 @@ pub(super) fn client_bundles(input: &TlsInput<'_>, own: &str) -> BTreeMap<String
 
 /// The authorities of the identity providers, by the name of their listener.
 pub(super) fn providers(input: &TlsInput<'_>, findings: &mut Findings) -> BTreeMap<String, String> {
-    let (mut found, mut bytes) = (BTreeMap::new(), 0);
+    let mut found = BTreeMap::new();
+    let mut bytes = 0;
     for listener in &input.wanted.listeners {
         let Some(authority) = of_provider(listener) else {
             continue;

@@ -74,10 +74,8 @@ pub(super) fn plan(
     size: &str,
     volumes: &[Volume<'_>],
 ) -> (Vec<Write>, Vec<Warning>) {
-    let (limit, percent) = (
-        bytes(&settings.limit).unwrap_or(0),
-        settings.threshold_percent,
-    );
+    let limit = bytes(&settings.limit).unwrap_or(0);
+    let percent = settings.threshold_percent;
     let sound = || volumes.iter().filter(|it| !it.claim.capacity.has_failed());
     let mut target = sound().map(|it| it.request).max().unwrap_or(0);
     let mut warnings = Vec::new();

@@ -96,7 +96,9 @@ async fn fixed_class(client: &Client, classes: BTreeSet<&str>) -> Option<String>
 
 /// Sends every request, and returns the first failure.
 async fn request<B>(input: &StageInput<'_, B>, writes: Vec<Write>) -> Option<String> {
-    let (context, mut granted, mut failure) = (input.context, Vec::new(), None);
+    let context = input.context;
+    let mut granted = Vec::new();
+    let mut failure = None;
     for write in writes {
         let written = apply(
             &context.client,

@@ -12,7 +12,8 @@ use crate::{
 };
 
 pub(super) async fn warning<B: Brokers>(input: &StageInput<'_, B>) -> Option<Warning> {
-    let (cluster, brokers) = (input.cluster, &input.context.brokers);
+    let cluster = input.cluster;
+    let brokers = &input.context.brokers;
     let startup = startup(cluster, input.observed);
     let wanted = offsets_replicas(startup.config(), cluster.roster.brokers().count());
     if wanted == 1 {

@@ -43,9 +43,11 @@ fn as_move(planned: &PlannedMove) -> Move<'_> {
 
 impl Progress {
     pub(super) fn new(plan: &[PlannedMove], existing: &Existing) -> Self {
-        let (mut progress, mut foreign) = (Self::default(), existing.moving.clone());
+        let mut progress = Self::default();
+        let mut foreign = existing.moving.clone();
         for planned in plan {
-            let (at, topic) = (partition_of(planned), existing.topics.get(&planned.topic));
+            let at = partition_of(planned);
+            let topic = existing.topics.get(&planned.topic);
             match topic.and_then(|it| it.partitions.get(&planned.partition)) {
                 Some(it) if it.replicas == planned.to => {
                     if foreign.remove(&at) {

@@ -37,7 +37,8 @@ pub(super) fn judge(mut cluster: Cluster, settings: &AutoRebalance) -> Verdict {
     for partition in &mut cluster.partitions {
         partition.is_movable &= !settings.excludes(&partition.topic);
     }
-    let (gain_min, defaults) = (settings.min_gain_percent.unsigned_abs(), Options::default());
+    let gain_min = settings.min_gain_percent.unsigned_abs();
+    let defaults = Options::default();
     let options = Options {
         tolerance_percent: defaults.tolerance_percent.min(gain_min),
         traffic_min: u64::from(settings.min_traffic_kibps.unsigned_abs()) << 10,
@@ -131,7 +132,8 @@ impl Resource {
 
     /// `None` if no broker is busy, or the moves raise the highest utilization.
     fn gain(self, cluster: &Cluster, moves: &[Move<'_>], options: Options) -> Option<Gain> {
-        let (mut busiest, mut after) = (None, 0);
+        let mut busiest = None;
+        let mut after = 0;
         for change in cluster.preview(moves) {
             let broker = cluster.brokers.iter().find(|it| it.id == change.id)?;
             if !broker.is_open {

@@ -194,7 +194,8 @@ impl<B: Brokers> Pass<'_, B> {
             let owned = |(topic, owner): (&str, &str)| (topic.to_owned(), owner.to_owned());
             self.topic_owners = owners.namespaces().map(owned).collect();
         }
-        let (bootstrap, with_acls) = (self.names.bootstrap_host(), self.access.has_authorizer);
+        let bootstrap = self.names.bootstrap_host();
+        let with_acls = self.access.has_authorizer;
         self.existing = self.context.brokers.accounts(&bootstrap, with_acls).await?;
         Ok(())
     }
@@ -204,9 +205,11 @@ impl<B: Brokers> Pass<'_, B> {
         ledger: &mut Ledger,
         users: &'a [Arc<KafkaUser>],
     ) -> Vec<Work<'a>> {
-        let (mut claims, mut decided) = (Vec::new(), Vec::new());
+        let mut claims = Vec::new();
+        let mut decided = Vec::new();
         for user in users.iter().map(Arc::as_ref) {
-            let (account, tenant) = (account_name(user), self.tenant(user));
+            let account = account_name(user);
+            let tenant = self.tenant(user);
             let check_tenant = |()| tenant.iter().try_for_each(|it| it.check_name(&account));
             match names::check(user).and_then(check_tenant) {
                 Ok(()) => claims.push(Claim {
@@ -237,10 +240,8 @@ impl<B: Brokers> Pass<'_, B> {
         document: Value,
         existing: Option<Value>,
     ) -> Result<(), UserError> {
-        let (object, origin) = (
-            format!("{} {name}", kind.text()),
-            origin(self.cluster, &self.names),
-        );
+        let object = format!("{} {name}", kind.text());
+        let origin = origin(self.cluster, &self.names);
         match existing
             .as_ref()
             .and_then(|it| belongs_elsewhere(&origin, it))
@@ -282,7 +283,8 @@ impl<B: Brokers> Pass<'_, B> {
         for (account, _, existing) in ledger.accounts(&self.existing) {
             let needed = match owners.get_mut(account) {
                 Some(work) => {
-                    let (wanted, tenant) = (self.wanted(work), self.tenant(work.user));
+                    let wanted = self.wanted(work);
+                    let tenant = self.tenant(work.user);
                     plan::changes(&existing, &wanted, work.new_password(&existing), |acl| {
                         tenant.as_ref().is_none_or(|it| it.may_have(acl))
                     })
@@ -307,7 +309,8 @@ impl<B: Brokers> Pass<'_, B> {
                 changes.insert(account.clone(), needed);
             }
         }
-        let (brokers, bootstrap) = (&self.context.brokers, self.names.bootstrap_host());
+        let brokers = &self.context.brokers;
+        let bootstrap = self.names.bootstrap_host();
         let mut failures = brokers.change_accounts(&bootstrap, changes).await?;
         for (account, work) in owners {
             match failures.remove(&account) {
@@ -335,7 +338,8 @@ impl<B: Brokers> Pass<'_, B> {
 
     /// Writes the statuses, and brings the next reconciliation forward where a user needs it.
     async fn report(&self, works: Vec<Work<'_>>, result: &mut Reconciled) {
-        let (cluster, has_authorizer) = (self.cluster, self.access.has_authorizer);
+        let cluster = self.cluster;
+        let has_authorizer = self.access.has_authorizer;
         let mut writes = Vec::new();
         for work in works {
             let user = work.user;
@@ -390,7 +394,8 @@ impl Work<'_> {
     /// The password, unless the brokers have it already. Brokers do not show passwords, so the
     /// status remembers which version of the Secret they got.
     fn new_password(&self, existing: &Account) -> Option<Secret> {
-        let (stored, status) = (self.stored.as_ref()?, self.user.status.as_ref());
+        let stored = self.stored.as_ref()?;
+        let status = self.user.status.as_ref();
         let is_sent = status.is_some_and(|it| it.secret_version == stored.version);
         let is_known = is_sent && existing.has_password;
         stored.password.clone().filter(|_| !is_known)

@@ -45,7 +45,8 @@ impl<B: Brokers> Pass<'_, B> {
         spared: &BTreeMap<String, Spared>,
         holders: &Holders,
     ) {
-        let (cluster, now) = (self.cluster, (self.context.now)());
+        let cluster = self.cluster;
+        let now = (self.context.now)();
         let Some(register) = &mut self.register else {
             return;
         };
@@ -58,10 +59,8 @@ impl<B: Brokers> Pass<'_, B> {
                     .is_some_and(|it| *it != Spared::Placeholder);
                 return stays.then(|| old.clone());
             };
-            let (new, before) = (
-                owner(user),
-                holders.predecessor(&old.account, user, cluster),
-            );
+            let new = owner(user);
+            let before = holders.predecessor(&old.account, user, cluster);
             (new == *old || before.is_some_and(|it| it.uid == old.uid)).then_some(new)
         });
     }

@@ -76,7 +76,8 @@ impl<B: Brokers> Pass<'_, B> {
                 (draft.map_err(|error| work.fail(error)).ok(), inputs)
             });
         }
-        let (mut reads, mut drafts) = (stream::iter(reads).buffered(CONCURRENCY), Vec::new());
+        let mut reads = stream::iter(reads).buffered(CONCURRENCY);
+        let mut drafts = Vec::new();
         while let Some((draft, inputs)) = reads.next().await {
             drafts.push(draft);
             all.merge(inputs);
@@ -94,7 +95,8 @@ impl<B: Brokers> Pass<'_, B> {
             let Some(draft) = slot.as_ref() else {
                 continue;
             };
-            let (owner, mut fits) = (owner(work.user), true);
+            let owner = owner(work.user);
+            let mut fits = true;
             if let Some(old) = &draft.old {
                 fits &= register.reserve(old, &owner, home);
                 register.confirm(old);
@@ -110,13 +112,15 @@ impl<B: Brokers> Pass<'_, B> {
     }
 
     async fn commit(&mut self, works: &mut [Work<'_>], drafts: Drafts) {
-        let (context, mut writes) = (self.context, Vec::new());
+        let context = self.context;
+        let mut writes = Vec::new();
         for (work, draft) in works.iter_mut().zip(drafts) {
             let Some(mut draft) = draft else {
                 continue;
             };
             writes.push(async move {
-                let (store, new) = (Store::new(&context.client, work.user), draft.new.take());
+                let store = Store::new(&context.client, work.user);
+                let new = draft.new.take();
                 match Box::pin(store.commit(draft)).await {
                     Ok(stored) => work.stored = Some(stored),
                     Err(error) => work.fail(error),

@@ -58,7 +58,8 @@ impl<B: Brokers> Pass<'_, B> {
         let definition = Definition::read::<KafkaUser>(client).await;
         let definition = definition.map_err(failed("CRD of KafkaUser"))?;
         holders.check(&definition, users.departures);
-        let (claimed, mut spared) = (claimed(works), BTreeMap::new());
+        let claimed = claimed(works);
+        let mut spared = BTreeMap::new();
         // The ledger forgets a user that has only a certificate.
         let owners = self.register.iter().flat_map(Register::owners);
         let owners = owners.map(|it| (&it.account, it.namespace.as_str(), Account::default()));

@@ -73,7 +73,8 @@ async fn operated<T>(world: &World, story: impl Future<Output = T>) -> T {
     let mut context = operator(&world.server, &world.brokers);
     context.new_token = || "another token".to_owned();
     let context = Arc::new(context);
-    let (scope, election) = (Scope::Cluster, election(&world.server, "one"));
+    let scope = Scope::Cluster;
+    let election = election(&world.server, "one");
     let lead = async {
         loop {
             election.win().await;
@@ -162,7 +163,8 @@ struct Cell<'a> {
 impl Cell<'_> {
     /// All words that the page could truthfully use now.
     fn outcomes(&self) -> BTreeSet<String> {
-        let (before, now) = (self.before, objects::all(&self.world.server));
+        let before = self.before;
+        let now = objects::all(&self.world.server);
         let kept = |kind: &str| {
             let mut all = before
                 .iter()
@@ -252,10 +254,8 @@ async fn walk(accident: Accident) {
 async fn walk_with_pool(role: &str, replicas: usize) {
     use Accident::{Deleted, Edited, Restored, Terminating};
     let pools = json!([{ "name": "p", "roles": [role], "replicas": replicas }]);
-    let (cluster, rows) = (
-        objects::cluster_with(&pools).await,
-        objects::rows_of_pool("p"),
-    );
+    let cluster = objects::cluster_with(&pools).await;
+    let rows = objects::rows_of_pool("p");
     let mut wrong = Vec::new();
     for accident in [Deleted, Terminating, Edited, Restored] {
         let cells = wrong_cells(accident, &cluster, &rows).await;
@@ -269,7 +269,8 @@ async fn wrong_cells(
     (base, backup): &(World, Objects),
     rows: &BTreeMap<String, (String, Value)>,
 ) -> Vec<String> {
-    let (mut left, mut wrong) = (table(), Vec::new());
+    let mut left = table();
+    let mut wrong = Vec::new();
     left.retain(|row| rows.contains_key(&row[0]));
     while !left.is_empty() {
         let world = &objects::fork(base);
@@ -277,7 +278,8 @@ async fn wrong_cells(
             // By then the operator has seen the topics and the users.
             sleep(10 * STEP).await;
             while let Some(row) = left.pop() {
-                let ((object, edit), expected) = (&rows[&row[0]], &row[accident as usize]);
+                let (object, edit) = &rows[&row[0]];
+                let expected = &row[accident as usize];
                 let is_provoked = objects::provoke(world, object);
                 if is_provoked {
                     sleep(QUIET).await;
@@ -294,7 +296,8 @@ async fn wrong_cells(
                 if world.server.get(CLUSTER).is_some() {
                     world.server.patch(CLUSTER, json!({}));
                 }
-                let (damaged, began) = (world.server.get(path), Instant::now());
+                let damaged = world.server.get(path);
+                let began = Instant::now();
                 let cell = Cell {
                     world,
                     path,

@@ -124,10 +124,12 @@ pub(super) fn put(server: &ApiServer, path: &str, mut object: Value) {
 }
 
 fn listeners(port: u16) -> Value {
-    let (mut gateway, mut ingress) = (listener("tlsRoute"), listener("ingress"));
+    let mut gateway = listener("tlsRoute");
+    let mut ingress = listener("ingress");
     gateway["port"] = json!(port);
     gateway["certificateIssuer"] = json!({ "name": format!("issuer-{port}") });
-    (ingress["name"], ingress["port"]) = (json!("in"), json!(port + 1));
+    ingress["name"] = json!("in");
+    ingress["port"] = json!(port + 1);
     ingress["authentication"] = json!("scram");
     ingress["bootstrapHost"] = json!(format!("in{port}.example.com"));
     ingress["advertisedHost"] = json!("in{broker}.example.com");
@@ -144,8 +146,10 @@ pub(super) async fn cluster() -> (World, Objects) {
 
 /// The same with these `spec.pools`.
 pub(super) async fn cluster_with(pools: &Value) -> (World, Objects) {
-    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
-    let (world, company) = (World { server, brokers }, Company::new());
+    let server = ApiServer::default();
+    let brokers = MemoryBrokers::new(3);
+    let world = World { server, brokers };
+    let company = Company::new();
     let server = &world.server;
     for path in [
         EVENT,
@@ -206,7 +210,8 @@ pub(super) async fn cluster_with(pools: &Value) -> (World, Objects) {
 
 /// The same cluster with a future of its own, which is cheaper than a new one.
 pub(super) fn fork(world: &World) -> World {
-    let (old, brokers) = (&world.brokers, MemoryBrokers::new(3));
+    let old = &world.brokers;
+    let brokers = MemoryBrokers::new(3);
     brokers.existing.lock().clone_from(&old.existing.lock());
     brokers.accounts.lock().clone_from(&old.accounts.lock());
     brokers.voters.lock().clone_from(&old.voters.lock());

@@ -95,7 +95,8 @@ impl ApiServer {
         let number = |name| parameter(query, name).and_then(|it| it.parse().ok());
         let since: u64 = number("resourceVersion").unwrap_or(0);
         let end = Instant::now() + Duration::from_secs(number("timeoutSeconds").unwrap_or(290));
-        let (prefix, news) = (format!("{path}/"), state.news.subscribe());
+        let prefix = format!("{path}/");
+        let news = state.news.subscribe();
         let begin = (self.clone(), since, news);
         let lines = stream::unfold(begin, move |(server, since, mut news)| {
             let prefix = prefix.clone();
@@ -186,7 +187,8 @@ impl State {
         // and PVs itself.
         let selector = parameter(query, "labelSelector")
             .filter(|_| !path.ends_with("/nodes") && !path.ends_with("/persistentvolumes"));
-        let (prefix, is_namespaced) = (format!("{path}/"), path.contains("/namespaces/"));
+        let prefix = format!("{path}/");
+        let is_namespaced = path.contains("/namespaces/");
         let items = self.objects.iter().filter(|(path, object)| {
             let is_ours = || object["metadata"]["labels"]["kafka.odradek.io/cluster"] == "demo";
             let is_member = if is_namespaced {

@@ -24,7 +24,8 @@ pub(crate) async fn abort(client: &Client) -> anyhow::Result<()> {
 
 pub(crate) async fn offsets(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
-    let (producer, consumer) = (transactional(client)?, client.consumer()?);
+    let producer = transactional(client)?;
+    let consumer = client.consumer()?;
     if is_new_protocol() {
         // The offsets of a member carry its epoch, which the coordinator checks.
         client.produce_values(1).await?;

@@ -163,7 +163,8 @@ impl Cluster {
     /// Starts one more broker, which does not vote, and waits until it is ready. Returns its id.
     pub fn add(&mut self) -> anyhow::Result<i32> {
         let last = self.nodes.last().context("there is no broker yet")?;
-        let (id, port) = (last.id + 1, last.port + PORTS_PER_NODE);
+        let id = last.id + 1;
+        let port = last.port + PORTS_PER_NODE;
         let node = Node::new(id, false, port, &self.folder)?;
         self.format(&node)?;
         self.nodes.push(node);
@@ -286,7 +287,8 @@ impl Cluster {
     /// Waits until a started node is ready for clients.
     pub fn wait_until_ready(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node(id)?;
-        let (server, log) = (self.server(node), node.log());
+        let server = self.server(node);
+        let log = node.log();
         server.wait_until_ready(self.node_mut(id)?.running()?, &log, START_LIMIT)
     }
 
@@ -361,7 +363,8 @@ impl Cluster {
             tool.args(["--bootstrap-server", &servers.join(",")]);
             anyhow::Ok(tool)
         };
-        let (data, properties) = (self.data(id)?, self.node(id)?.properties());
+        let data = self.data(id)?;
+        let properties = self.node(id)?.properties();
         let identity = fs::read_to_string(data.join("meta.properties"))?;
         let mut lines = identity.lines();
         let lost = lines.find_map(|line| line.strip_prefix("directory.id="));

@@ -54,7 +54,9 @@ pub fn is_own() -> bool {
 
 /// Drops every packet that the broker sends to these ports, until [`mend`].
 pub(super) fn cut(broker: i32, ports: &RangeInclusive<u16>) -> anyhow::Result<()> {
-    let (group, first, last) = (group(broker), ports.start(), ports.end());
+    let group = group(broker);
+    let first = ports.start();
+    let last = ports.end();
     nft(&format!(
         "add rule ip cuts sent meta skgid {group} tcp dport {first}-{last} meta mark set 1"
     ))

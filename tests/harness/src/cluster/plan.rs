@@ -98,7 +98,8 @@ impl Plan {
 
     /// The same for a voter of a static quorum, which gets its other settings from `setup`.
     pub fn launch_static(&self, node: i32, setup: Setup) -> Broker {
-        let (voters, port) = (self.static_voters(HOST), self.port(node));
+        let voters = self.static_voters(HOST);
+        let port = self.port(node);
         let properties = format!(
             "node.id={node}\ncontroller.quorum.voters={voters}\n\
              listeners=PLAINTEXT://{HOST}:9092,CONTROLLER://{HOST}:{port}\n"

@@ -61,7 +61,8 @@ async fn the_controller_and_a_dead_voter_hand_their_votes_to_observers() {
     assert_eq!(voters(asked).await, [1, 2, 3]);
     let controller = admin_of(asked).describe_quorum().await.unwrap().leader_id;
     let controller = controller.unwrap();
-    let (dead, stays) = (controller % 3 + 1, (controller + 1) % 3 + 1);
+    let dead = controller % 3 + 1;
+    let stays = (controller + 1) % 3 + 1;
 
     let (_, warning) = tool(&asked.bootstrap(), &format!("broker remove {controller}"));
     assert_eq!(warning.find("Warning"), None, "{warning}");
@@ -131,7 +132,8 @@ async fn a_throttled_move_needs_no_broker_that_hangs_or_is_dead() {
     );
 
     cluster.broker_mut(3).start_again();
-    let (admin, resource) = (cluster.admin(), ConfigResource::Broker(3));
+    let admin = cluster.admin();
+    let resource = ConfigResource::Broker(3);
     let resources = std::slice::from_ref(&resource);
     let mut described = admin
         .describe_configs(resources, ConfigDetail::default())

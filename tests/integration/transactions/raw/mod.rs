@@ -69,7 +69,8 @@ impl Producer {
             (!answer.error_code.retriable()).then_some(answer)
         });
         assert_eq!(answer.error_code, ErrorCode::None);
-        (self.id, self.epoch) = (answer.producer_id, answer.producer_epoch);
+        self.id = answer.producer_id;
+        self.epoch = answer.producer_epoch;
     }
 
     fn init(&mut self, transaction_timeout_ms: i32) -> InitProducerIdResponse {
@@ -464,7 +465,8 @@ async fn the_admin_port_counts_open_transactions_and_shows_the_age_of_the_oldest
     let mut young = Producer::begin(&broker, "q");
     let page = |path| http::get(broker.admin_port(), path).unwrap().1;
     let gauge = |name: &str| -> u64 {
-        let (metrics, prefix) = (page("/metrics"), format!("odradek_transactions_{name} "));
+        let metrics = page("/metrics");
+        let prefix = format!("odradek_transactions_{name} ");
         let value = metrics.lines().find_map(|line| line.strip_prefix(&prefix));
         value.unwrap().parse().unwrap()
     };

@@ -43,7 +43,8 @@ impl Client for Administrator {
             .position(|topic| topic.standing == Standing::Absent)
         {
             self.asked = Some(Asked::Creation(index));
-            let (name, is_flushed) = (topics[index].name, topics[index].is_flushed);
+            let name = topics[index].name;
+            let is_flushed = topics[index].is_flushed;
             // A new segment would sync the records of the previous one.
             let configs = if is_flushed {
                 [&[("flush.messages", "1")], world.tiered_keys()].concat()

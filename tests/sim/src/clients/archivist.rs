@@ -92,7 +92,8 @@ fn create(topic: &str, world: &World) -> Bytes {
 }
 
 fn change(topic: &str, world: &mut World) -> Bytes {
-    let (name, timeout_ms) = (topic.to_owned(), 1000);
+    let name = topic.to_owned();
+    let timeout_ms = 1000;
     match world.random.u32(..100) {
         0 if topic == SCRATCH => {
             let topic_names = vec![name];

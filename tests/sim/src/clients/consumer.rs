@@ -83,7 +83,8 @@ impl Consumer {
         if world.is_healing || world.random.u32(..4) == 0 {
             own.owned.clone_from(&own.assigned);
         }
-        let (member_epoch, owned) = (own.epoch, own.owned.iter().copied().collect::<Vec<_>>());
+        let member_epoch = own.epoch;
+        let owned = own.owned.iter().copied().collect::<Vec<_>>();
         let owned = owned.chunk_by(|one, other| one.topic == other.topic);
         let owned = owned.map(|places| TopicPartitions {
             topic_id: topic_id(places[0], world),
@@ -174,8 +175,8 @@ impl Consumer {
         let response = decode::<ConsumerGroupHeartbeatRequest>(answer, HEARTBEAT_VERSION)?;
         let assigned = response.assignment.map(|assignment| {
             let is_assigned = |place: &Place| {
-                let (id, mut topics) =
-                    (topic_id(*place, world), assignment.topic_partitions.iter());
+                let id = topic_id(*place, world);
+                let mut topics = assignment.topic_partitions.iter();
                 topics.any(|it| it.topic_id == id && it.partitions.contains(&place.partition))
             };
             world
@@ -190,7 +191,8 @@ impl Consumer {
             ErrorCode::None => {
                 own.assigned = assigned.ok_or("a full heartbeat gets no assignment")?;
                 own.owned.extend(&own.assigned);
-                (own.epoch, own.until_ms) = (response.member_epoch, sent_ms + SESSION_MS);
+                own.epoch = response.member_epoch;
+                own.until_ms = sent_ms + SESSION_MS;
                 for _ in 0..world.group.check_owner(self.number, world.now_ms)? {
                     world.count(Event::HandOver);
                 }

@@ -70,7 +70,8 @@ impl Gambler {
     }
 
     fn produce(&self, now_ms: u64) -> Bytes {
-        let (timestamp, value) = (EPOCH_MS + now_ms as i64, now_ms.to_be_bytes());
+        let timestamp = EPOCH_MS + now_ms as i64;
+        let value = now_ms.to_be_bytes();
         let batch = BatchBuilder::new().record(timestamp, None, Some(&value));
         let request = ProduceRequest {
             acks: -1,

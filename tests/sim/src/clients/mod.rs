@@ -177,7 +177,8 @@ impl World {
 
     /// The losses that the newest metadata reports.
     pub(crate) fn reports(&self) -> Reports<'_> {
-        let (image, losable) = (&*self.metadata, self.losable);
+        let image = &*self.metadata;
+        let losable = self.losable;
         Reports { image, losable }
     }
 

@@ -136,7 +136,8 @@ impl Client for Surveyor {
             return Ok(());
         }
         if !asked.expected.contains(&offset) {
-            let (id, topic) = (world.asked + 1, world.metadata.topic(asked.topic));
+            let id = world.asked + 1;
+            let topic = world.metadata.topic(asked.topic);
             let state = topic.and_then(|it| it.partition(asked.partition));
             return Err(format!(
                 "broker {id} returns offset {offset} of epoch {epoch} for {asked:?}; {state:?}"

@@ -153,7 +153,8 @@ impl Worker {
         sent_ms: u64,
         world: &mut World,
     ) -> Result<(), String> {
-        let (mut batches, mut is_damaged) = (Vec::new(), false);
+        let mut batches = Vec::new();
+        let mut is_damaged = false;
         if let Records::Inline(records) = &data.records {
             let sound = world.damage.sound_part(world.asked, records);
             is_damaged = sound.len() < records.len();
@@ -217,7 +218,8 @@ impl Client for Worker {
             self.destination = Some(leader);
             return None;
         }
-        let (topic_id, sent_ms) = (world.metadata.topic(topic)?.id, world.now_ms);
+        let topic_id = world.metadata.topic(topic)?.id;
+        let sent_ms = world.now_ms;
         if !self.verdicts.is_empty() && world.random.u32(..3) == 0 {
             self.asked = Some(Asked::Acknowledge);
             return Some(self.acknowledge(topic_id, world));

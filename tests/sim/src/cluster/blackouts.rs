@@ -55,7 +55,9 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
 
 fn disturb(cluster: &mut Cluster) -> Result<(), String> {
     let random = &mut cluster.world.random;
-    let (mut next_ms, mut off_ms, has_other_faults) = (random.u64(1000..5000), 0, random.bool());
+    let mut next_ms = random.u64(1000..5000);
+    let mut off_ms = 0;
+    let has_other_faults = random.bool();
     while cluster.world.now_ms < TROUBLE_MS {
         let Cluster {
             world,

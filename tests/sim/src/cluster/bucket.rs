@@ -94,7 +94,8 @@ impl Bucket {
         world: &mut World,
         trace: &mut Trace,
     ) -> Result<(), String> {
-        let (now_ms, objects) = (world.now_ms, self.cloud.objects());
+        let now_ms = world.now_ms;
+        let objects = self.cloud.objects();
         self.serve(world, trace);
         if now_ms == self.disaster_ms {
             self.remains = Some(objects.copy());
@@ -119,7 +120,9 @@ impl Bucket {
     }
 
     fn check(&mut self, hosts: &[Host], checks: &Checks, world: &mut World) -> Result<(), String> {
-        let (now_ms, objects, image) = (world.now_ms, self.cloud.objects(), checks.newest_image());
+        let now_ms = world.now_ms;
+        let objects = self.cloud.objects();
+        let image = checks.newest_image();
         self.age.note(now_ms, checks.committed_ends());
         let brokers = hosts.iter().filter_map(Host::broker);
         let mut replicas = brokers.flat_map(SimulatedBroker::partitions);

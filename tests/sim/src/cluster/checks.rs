@@ -236,7 +236,8 @@ impl Checks {
         for (id, end) in ends_min {
             let log = logs.get(id).ok_or(format!("{id:?} is missing"))?;
             if log.offsets.end < *end {
-                let (name, found) = (&log.name, log.offsets.end);
+                let name = &log.name;
+                let found = log.offsets.end;
                 return Err(format!(
                     "{name} ends at {found}, but the stated loss allows {end}"
                 ));
@@ -292,7 +293,8 @@ impl Checks {
         for topic in newest.topics.iter() {
             for (index, partition) in topic.partitions.iter().enumerate() {
                 if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
-                    let (name, index) = (&topic.name, index as i32);
+                    let name = &topic.name;
+                    let index = index as i32;
                     let all = hosts
                         .iter()
                         .filter_map(Host::broker)

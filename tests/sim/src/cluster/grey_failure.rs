@@ -83,7 +83,8 @@ impl GreyFailure {
                 let topic = world.metadata.topic(world.history.name(*place));
                 (place, topic.and_then(|it| it.partition(place.partition)))
             });
-            let (name, stuck): (_, Vec<_>) = (self.name(), stuck.collect());
+            let name = self.name();
+            let stuck: Vec<_> = stuck.collect();
             return Err(format!(
                 "{until_ms} ms after {name}, no record can be written to {stuck:?}"
             ));

@@ -155,10 +155,8 @@ impl Cluster {
         mut random: fastrand::Rng,
     ) -> Self {
         let id = [CLUSTER_ID, SECOND_CLUSTER_ID][network.index(0).min(1)];
-        let (nodes, first_voter) = (
-            brokers + controllers,
-            if controllers == 0 { 0 } else { brokers },
-        );
+        let nodes = brokers + controllers;
+        let first_voter = if controllers == 0 { 0 } else { brokers };
         let settings = Settings::draw(&mut random, has_bucket, first_voter);
         let bucket = has_bucket.then(|| Bucket::new(random.fork()));
         let names: Vec<_> = (0..nodes)
@@ -184,7 +182,8 @@ impl Cluster {
         peers.extend(archivist.map(|it| Peer::of_any("archivist", it)));
         let accidents = Accidents::new(kinds, &mut random);
         let mut world = World::new(random, History::new(false), REPLICATION_FACTOR);
-        (world.host_names, world.has_bucket) = (names, has_bucket);
+        world.host_names = names;
+        world.has_bucket = has_bucket;
         world.first_voter = first_voter;
         Self {
             is_grey_failure_due: world.random.u32(..3) == 0,
@@ -245,7 +244,9 @@ impl Cluster {
         for _ in 0..self.world.unclean.check_end(&self.hosts)? {
             self.world.count(Event::UncleanLoss);
         }
-        let (checks, world, trace) = (&self.checks, &mut self.world, &mut self.trace);
+        let checks = &self.checks;
+        let world = &mut self.world;
+        let trace = &mut self.trace;
         self.bucket
             .iter_mut()
             .try_for_each(|it| it.check_restores(checks, world, trace))
@@ -324,7 +325,9 @@ impl Cluster {
         self.serve_clients()?;
         self.checks
             .look(&self.hosts, &self.network, &mut self.world)?;
-        let (checks, world, trace) = (&self.checks, &mut self.world, &mut self.trace);
+        let checks = &self.checks;
+        let world = &mut self.world;
+        let trace = &mut self.trace;
         self.bucket
             .iter_mut()
             .try_for_each(|it| it.tick(&self.hosts, checks, world, trace))
@@ -337,7 +340,8 @@ impl Cluster {
             Stage::Trouble if now_ms < TROUBLE_MS || self.accidents.is_unfinished() => {
                 let (accidents, mut scene) = self.scene();
                 let accident = accidents.go_on(&mut scene)?;
-                let (world, trace) = (&mut self.world, &mut self.trace);
+                let world = &mut self.world;
+                let trace = &mut self.trace;
                 self.trouble
                     .cause(accident, &mut self.hosts, &self.network, world, trace);
             }
@@ -382,7 +386,8 @@ impl Cluster {
             }
             Stage::Reading { until_ms } if until_ms < now_ms => {
                 self.check_end()?;
-                let (unread, unproven) = (&self.world.unread, &self.world.unproven);
+                let unread = &self.world.unread;
+                let unproven = &self.world.unproven;
                 return Err(format!(
                     "the faults have ended, but these partitions and groups cannot be read: \
                      {unread:?}, {unproven:?}"
@@ -405,7 +410,8 @@ impl Cluster {
         // With fewer voters, a blocked port leaves no majority.
         let has_voters = 3 <= self.world.voters && self.world.lost_disk.is_none();
         if std::mem::take(&mut self.is_grey_failure_due) && has_voters {
-            let (world, trace) = (&mut self.world, &mut self.trace);
+            let world = &mut self.world;
+            let trace = &mut self.trace;
             self.stage = Stage::Grey(GreyFailure::inject(
                 &self.hosts,
                 &self.network,

@@ -110,7 +110,8 @@ impl ObjectLoss {
                     let is_evicted =
                         offsets.start.max(evicted.start) < offsets.end.min(evicted.end);
                     if is_evicted && self.lost.contains_key(&key) && !cloud.was_read(host, &key) {
-                        let (topic, index) = (&now.topic, now.partition);
+                        let topic = &now.topic;
+                        let index = now.partition;
                         return Err(format!("{start} has evicted {topic}-{index} without {key}"));
                     }
                 }
@@ -166,10 +167,8 @@ fn missing(
     of: &PartitionOffsets,
 ) -> Vec<(String, Range<i64>)> {
     let pointer = image.tier.pointer_or_new(of.topic_id, of.partition);
-    let (bucket, folder) = (
-        Bucket::new(Arc::new(objects.clone()), 0),
-        folder_of(&pointer),
-    );
+    let bucket = Bucket::new(Arc::new(objects.clone()), 0);
+    let folder = folder_of(&pointer);
     let Ok(named) = at_once(bucket.named(&pointer)) else {
         return vec![(format!("{folder}/"), pointer.start..pointer.end)];
     };

@@ -58,7 +58,8 @@ pub(super) fn run(
 ) -> Result<BTreeMap<PartitionId, RestoredLog>, String> {
     let cloud = Cloud::new(objects, random.fork());
     cloud.spoil_reads();
-    let (mut host, mut served_ms) = (host(&cloud, random.fork()), 0);
+    let mut host = host(&cloud, random.fork());
+    let mut served_ms = 0;
     let crash_ms = began_ms + random.u64(..TROUBLE_MS);
     for now_ms in began_ms..began_ms + 10 * TROUBLE_MS {
         if now_ms == began_ms + TROUBLE_MS {
@@ -97,10 +98,12 @@ fn check(
     objects: &MemoryStore,
     ledger: &Ledger,
 ) -> anyhow::Result<BTreeMap<PartitionId, RestoredLog>> {
-    let (bucket, image) = (Bucket::new(Arc::new(objects.clone()), 0), broker.metadata());
+    let bucket = Bucket::new(Arc::new(objects.clone()), 0);
+    let image = broker.metadata();
     let report = image.tier.bucket().and_then(|it| it.restore.as_ref());
     let report = report.context("the broker serves without a restore")?;
-    let (generation, sequence) = (report.generation, report.checkpoint);
+    let generation = report.generation;
+    let sequence = report.checkpoint;
     let (_, source) = at_once(bucket.checkpoint(CheckpointName {
         generation,
         sequence,
@@ -139,10 +142,8 @@ fn read(
         .metadata()
         .tier
         .pointer_or_new(replica.topic_id, replica.partition);
-    let (mut batches, cold) = (
-        Vec::<RecordBatch>::new(),
-        replica.log_start..replica.local_start,
-    );
+    let mut batches = Vec::<RecordBatch>::new();
+    let cold = replica.log_start..replica.local_start;
     for object in at_once(bucket.named(&pointer))?.objects {
         // After a repair, an object may have more offsets than its entry.
         let cold = cold.start.max(object.start)..cold.end.min(object.end);

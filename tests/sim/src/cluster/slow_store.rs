@@ -54,7 +54,8 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.connect_relay(settings, store.clone());
     cluster.network.calm_down();
     cluster.peers.clear();
-    (cluster.lasting_peers, cluster.patience_ms) = (0, PRODUCE_MS_MAX);
+    cluster.lasting_peers = 0;
+    cluster.patience_ms = PRODUCE_MS_MAX;
     panics::forget();
     let result = go_through(&mut cluster, &store);
     Outcome::new(result, cluster.world, cluster.trace)
@@ -64,10 +65,8 @@ fn go_through(cluster: &mut Cluster, store: &RelayStore) -> Result<(), String> {
     begin_load(cluster)?;
     cluster.network.watch_for(VALUE_PART);
     watch(cluster, HALF_MS)?;
-    let (direct, produced) = (
-        cluster.network.watched_bytes(),
-        cluster.world.produced_bytes,
-    );
+    let direct = cluster.network.watched_bytes();
+    let produced = cluster.world.produced_bytes;
     if produced * DIRECT_PERCENT_MAX <= direct * 100 {
         return Err(format!(
             "{produced} bytes were produced, and {direct} passed between brokers"
@@ -116,7 +115,8 @@ pub(super) fn leader_of(cluster: &Cluster, place: Place) -> Result<usize, String
 fn begin_load(cluster: &mut Cluster) -> Result<(), String> {
     create_topics(cluster)?;
     for place in cluster.world.history.places() {
-        let (topic, index) = (cluster.world.history.name(place), place.partition);
+        let topic = cluster.world.history.name(place);
+        let index = place.partition;
         let leader = leader_of(cluster, place)?;
         let name = format!("producer of {topic}-{index}");
         cluster

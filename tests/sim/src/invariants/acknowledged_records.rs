@@ -33,7 +33,8 @@ pub(crate) fn check_start(
             let is_promised = !power_failed || topic.is_flushed;
             let lost = log.records.range(found.log_end..).next();
             if let Some((offset, known)) = lost.filter(|_| is_promised) {
-                let (end, number) = (found.log_end, known.number);
+                let end = found.log_end;
+                let number = known.number;
                 return Err(format!(
                     "{name}-{partition} ends at {end} and has lost record {number} at {offset}"
                 ));
@@ -54,7 +55,8 @@ pub(crate) fn check_end(history: &History) -> Result<(), String> {
         for (partition, log) in topic.logs.iter().enumerate() {
             let missing = log.records.iter().find(|(_, known)| !known.is_found);
             if let Some((offset, known)) = missing {
-                let (name, number) = (topic.name, known.number);
+                let name = topic.name;
+                let number = known.number;
                 return Err(format!(
                     "{name}-{partition} lacks record {number} at {offset}"
                 ));

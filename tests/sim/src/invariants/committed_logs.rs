@@ -78,9 +78,11 @@ impl CommittedLogs {
             let known = self.batches.get(&PartitionId { topic_id, ..id })?;
             Some(log.after_cut(known.get(&offset)?))
         };
-        let (name, mut next) = (&log.name, log.offsets.start);
+        let name = &log.name;
+        let mut next = log.offsets.start;
         for batch in &log.batches {
-            let (header, first) = (batch.header(), original(batch.header().base_offset));
+            let header = batch.header();
+            let first = original(batch.header().base_offset);
             // A batch is unknown if it was committed while its only replicas were damaged.
             let is_other = first
                 .as_ref()

@@ -24,7 +24,8 @@ pub(crate) fn check(before: &MetadataImage, now: &MetadataImage) -> Result<(), S
             // A partition that lacked replicas before may lack them still.
             let enough = minimum.min(is.replicas.len()).min(was.isr.len());
             if (has_moved || is_configured) && is.isr.len() < enough {
-                let (name, at) = (&topic.name, now.applied_index);
+                let name = &topic.name;
+                let at = now.applied_index;
                 return Err(format!(
                     "an operator action left {name}-{index} with too few in-sync replicas at entry \
                      {at}: {is:?}, before: {was:?}"

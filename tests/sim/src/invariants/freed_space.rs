@@ -6,7 +6,8 @@ use crate::{host::Host, network};
 pub(crate) fn check_end(hosts: &[Host]) -> Result<(), String> {
     for (at, host) in hosts.iter().enumerate() {
         if let Some(file) = host.disk().deleted_but_open().first() {
-            let (name, file) = (network::name(at), file.display());
+            let name = network::name(at);
+            let file = file.display();
             return Err(format!("{name} keeps the deleted file {file} open"));
         }
     }

@@ -88,7 +88,8 @@ impl Lineage {
 
     /// Checks that no record is lost or doubled, and that transactions kept their outcomes.
     pub(crate) fn check_writes(&self) -> Result<(), String> {
-        let (visible, mut stored) = (self.replay()?.visible, BTreeMap::new());
+        let visible = self.replay()?.visible;
+        let mut stored = BTreeMap::new();
         for batch in self.parts.iter().flatten() {
             stored.extend(updates(batch)?);
         }
@@ -115,7 +116,8 @@ impl Lineage {
         if cleanup != Cleanup::Compaction {
             return self.check_batches(copy, cleanup);
         }
-        let (original, mut copied) = (self.replay()?.visible, History::default());
+        let original = self.replay()?.visible;
+        let mut copied = History::default();
         copy.iter().try_for_each(|it| copied.add(it))?;
         let mut shown = copied.visible.iter();
         if let Some((offset, it)) = shown.find(|(at, it)| original.get(at) != Some(it)) {
@@ -123,9 +125,11 @@ impl Lineage {
                 "shows {it:?} at {offset}, which the source has not committed"
             ));
         }
-        let (right, found) = (state(original.iter()), state(copied.visible.iter()));
+        let right = state(original.iter());
+        let found = state(copied.visible.iter());
         for key in right.keys().chain(found.keys()) {
-            let (right, found) = (right.get(key), found.get(key));
+            let right = right.get(key);
+            let found = found.get(key);
             if right != found && !self.harmed_keys.contains(key) {
                 return Err(format!(
                     "shows {found:?} instead of {right:?} for the key {key:?}"
@@ -141,11 +145,13 @@ impl Lineage {
             Cleanup::Never => 0,
             _ => copy.first().map_or(self.end, |it| it.header().base_offset),
         };
-        let (originals, mut copy) = (self.parts.iter().flatten(), copy.iter());
+        let originals = self.parts.iter().flatten();
+        let mut copy = copy.iter();
         for original in originals.filter(|it| first <= it.header().base_offset) {
             let found = copy.next();
             if found.is_none_or(|it| it.to_bytes() != original.to_bytes()) {
-                let (found, original) = (found.map(RecordBatch::header), original.header());
+                let found = found.map(RecordBatch::header);
+                let original = original.header();
                 return Err(format!("has {found:?} instead of {original:?}"));
             }
         }

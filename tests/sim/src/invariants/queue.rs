@@ -100,7 +100,8 @@ impl Queue {
         }
         for (partition, log) in (0..).zip(&history.topics[TOPIC].logs) {
             let is_done = |fate: &Fate| {
-                let ((seen, since_ms), lost) = (fate.deliveries, self.lost_fetches.iter());
+                let (seen, since_ms) = fate.deliveries;
+                let lost = self.lost_fetches.iter();
                 let unseen = lost.filter(|it| it.0 == partition && since_ms <= it.1);
                 fate.may_be_finished || DELIVERIES_MAX <= seen + unseen.count() as i16
             };

@@ -17,7 +17,8 @@ pub(crate) fn check(image: &MetadataImage) -> Result<(), String> {
                 }
                 _ => continue,
             };
-            let (name, at) = (&topic.name, image.applied_index);
+            let name = &topic.name;
+            let at = image.applied_index;
             return Err(format!("{name}-{index} {problem}, as of entry {at}"));
         }
     }

@@ -94,7 +94,8 @@ impl SameState {
     /// Forgets the batches that a mirror's first copy has dropped, because it may begin again above
     /// its end. A complete copy must have no gap.
     pub(crate) fn follow_first_copy(&mut self, replica: &PartitionOffsets, image: &MetadataImage) {
-        let (id, mirrors) = (PartitionId::of(replica), &image.mirrors);
+        let id = PartitionId::of(replica);
+        let mirrors = &image.mirrors;
         let facts = mirrors.partition(id.topic_id(), id.partition);
         if mirrors.state(id.topic_id()).is_mirrored()
             && facts.is_none_or(|it| !it.is_complete)
@@ -119,7 +120,9 @@ impl SameState {
         let Some(history) = self.histories.get(&id) else {
             return Ok(());
         };
-        let (name, end, mut restored) = (&log.name, log.offsets.end, History::default());
+        let name = &log.name;
+        let end = log.offsets.end;
+        let mut restored = History::default();
         log.batches.iter().try_for_each(|it| restored.add(it))?;
         let offsets = log.offsets.start.max(history.start).min(end)..end;
         let mut original = History::default();
@@ -144,7 +147,8 @@ impl SameState {
                 .is_some_and(|it| it.1.as_ref() == Some(value))
         };
         for key in found.keys().chain(right.keys()) {
-            let (found, right) = (found.get(key), right.get(key));
+            let found = found.get(key);
+            let right = right.get(key);
             if found != right && !(changes_later(key) && found.is_none_or(is_original)) {
                 return Err(format!(
                     "{name} shows {found:?} instead of {right:?} for the key {key:?}"
@@ -224,7 +228,8 @@ impl History {
         replica: &PartitionOffsets,
         world: &mut World,
     ) -> Result<(), String> {
-        let (from, stable) = (replica.local_start.max(self.start), replica.last_stable);
+        let from = replica.local_start.max(self.start);
+        let stable = replica.last_stable;
         // A transaction whose first records are deleted may still hold consumers at the log start.
         let first_open = |from: i64, ended: &BTreeSet<i64>| {
             let open = self.open.iter().filter(|(id, _)| !ended.contains(id));
@@ -235,7 +240,8 @@ impl History {
         let uncommitted = read(broker, replica, self.end, replica.log_end)?;
         let headers = uncommitted.iter().map(RecordBatch::header);
         let markers = headers.filter(|it| it.attributes.is_control());
-        let (ended, none) = (markers.map(|it| it.producer_id).collect(), BTreeSet::new());
+        let ended = markers.map(|it| it.producer_id).collect();
+        let none = BTreeSet::new();
         let earliest = self.begins.values().copied().min().unwrap_or(self.end);
         let latest = first_open(from, &ended);
         // The history lacks the transactions that began below its start.
@@ -261,7 +267,8 @@ impl History {
         let right = state(self.visible.range(from..to));
         let mut keys = found.keys().chain(right.keys());
         if let Some(key) = keys.find(|key| found.get(*key) != right.get(*key)) {
-            let (found, right) = (found.get(key), right.get(key));
+            let found = found.get(key);
+            let right = right.get(key);
             return Err(format!(
                 "shows {found:?} instead of {right:?} for the key {key:?}, in {from}..{to}"
             ));

@@ -38,10 +38,8 @@ impl TieredRecords {
         newest: &MetadataImage,
         world: &mut World,
     ) -> Result<(), String> {
-        let (topic, name) = (
-            &*replica.topic,
-            format!("{}-{}", replica.topic, replica.partition),
-        );
+        let topic = &*replica.topic;
+        let name = format!("{}-{}", replica.topic, replica.partition);
         let end = self.note_end(replica);
         let is_tiered = newest
             .configs

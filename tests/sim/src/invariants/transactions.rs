@@ -118,10 +118,8 @@ impl Ledger {
             let visible_in = &transaction.visible_in;
             let is_committed = !visible_in.is_empty() || transaction.commit == Commit::Acknowledged;
             for partition in (0..PARTITIONS).filter(|it| is_committed && !visible_in.contains(it)) {
-                let (written, reports) = (
-                    transaction.written.get(&partition),
-                    reports.of_protocol(transaction.is_newer),
-                );
+                let written = transaction.written.get(&partition);
+                let reports = reports.of_protocol(transaction.is_newer);
                 if !written.is_some_and(|it| reports.cover(TOPIC, partition, *it)) {
                     let state = reports
                         .image

@@ -53,7 +53,8 @@ impl UncleanElections {
                 continue;
             };
             for (index, (was, is)) in (0..).zip(earlier.partitions.iter().zip(&topic.partitions)) {
-                let (old, new) = (was.recovery(), is.recovery());
+                let old = was.recovery();
+                let new = is.recovery();
                 let overrules = new.overruled.iter().any(|id| !old.overruled.contains(id));
                 // The other replicas may be overruled already, by an earlier election.
                 let known = [&was.isr, &was.elr, &old.last_known_elr];
@@ -126,7 +127,8 @@ impl UncleanElections {
 
 /// The batches of a partition. Fails unless all replicas have the same, and have committed them.
 fn common_log(hosts: &[Host], index: i32) -> Result<BTreeSet<Batch>, String> {
-    let (mut logs, mut replicas) = (BTreeSet::new(), Vec::new());
+    let mut logs = BTreeSet::new();
+    let mut replicas = Vec::new();
     for broker in hosts.iter().filter_map(Host::broker) {
         let mut all = broker.partitions().into_iter();
         if let Some(replica) = all.find(|it| (&*it.topic, it.partition) == (TOPIC, index)) {

@@ -100,7 +100,8 @@ async fn record(cluster: &Properties, arguments: &Arguments) -> anyhow::Result<H
         is_drained: AtomicBool::new(false),
     });
     run.configure_group().await?;
-    let (mut workers, mut random) = (JoinSet::new(), fastrand::Rng::with_seed(arguments.seed));
+    let mut workers = JoinSet::new();
+    let mut random = fastrand::Rng::with_seed(arguments.seed);
     for _ in 0..WORKERS {
         workers.spawn(worker::work(Arc::clone(&run), random.fork()));
     }
@@ -194,7 +195,8 @@ impl Run {
     async fn answer_input(&self) -> anyhow::Result<()> {
         let mut input = BufReader::new(tokio::io::stdin()).lines();
         while input.next_line().await?.is_some() {
-            let (since_ms, deadline) = (now_ms(), Instant::now() + PATIENCE);
+            let since_ms = now_ms();
+            let deadline = Instant::now() + PATIENCE;
             while let Some(stuck) = (0..self.partitions).find(|it| !self.has_moved(*it, since_ms)) {
                 ensure!(Instant::now() < deadline, "partition {stuck} is stuck");
                 sleep(LOOK_INTERVAL).await;
@@ -224,7 +226,8 @@ impl Run {
 
     /// Waits until the stored start offsets of the group are the ends of the partitions.
     async fn wait_until_drained(&self) -> anyhow::Result<()> {
-        let (ends, deadline) = (self.ends(&self.topic).await?, Instant::now() + PATIENCE);
+        let ends = self.ends(&self.topic).await?;
+        let deadline = Instant::now() + PATIENCE;
         loop {
             let found = self.admin.share_group_offsets(GROUP).await?;
             let start = |partition| found.get(partition).and_then(|it| it.start_offset);
@@ -245,7 +248,8 @@ impl Run {
         let properties = cluster.clone().with("auto.offset.reset", "earliest");
         let mut consumer = Consumer::new(ConsumerConfig::from_properties(properties)?);
         consumer.assign(&ends.keys().cloned().collect::<Vec<_>>())?;
-        let (mut left, deadline) = (ends.values().sum::<i64>(), Instant::now() + PATIENCE);
+        let mut left = ends.values().sum::<i64>();
+        let deadline = Instant::now() + PATIENCE;
         while 0 < left {
             ensure!(Instant::now() < deadline, "{left} dead letters do not come");
             for letter in consumer.poll(LOOK_INTERVAL).await? {

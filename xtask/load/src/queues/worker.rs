@@ -67,7 +67,8 @@ async fn poll(
         .iter()
         .filter_map(|it| poison(*it))
         .find(|it| *it != Verdict::Release);
-    let (mut judged, mut sizes) = (Vec::new(), BTreeMap::<_, usize>::new());
+    let mut judged = Vec::new();
+    let mut sizes = BTreeMap::<_, usize>::new();
     for (it, value) in records.iter().zip(values) {
         let verdict = failure
             .or_else(|| poison(value))

@@ -57,7 +57,8 @@ pub(super) fn read_with_positions(
     let everything = consumer(broker, "read_uncommitted")?;
     let deadline = Instant::now() + LIMIT;
     let partitions = loop {
-        let (stable, all) = (ends(&committed, topic), ends(&everything, topic));
+        let stable = ends(&committed, topic);
+        let all = ends(&everything, topic);
         if let (Ok(stable), Ok(all)) = (&stable, &all)
             && stable == all
         {

@@ -53,7 +53,8 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     println!("building the broker and the client");
     let broker = workspace::build_release("odradek-broker")?;
     remove_from_page_cache(&broker)?;
-    let (load, weed) = (Load(workspace::build_load()?), s3::weed()?);
+    let load = Load(workspace::build_load()?);
+    let weed = s3::weed()?;
     let folder = workspace::target_folder("bench")?.join("bucket");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
@@ -95,7 +96,8 @@ fn measure(setup: &Setup, arguments: &Arguments, report: &mut Report) -> anyhow:
         let fill = |(size, bytes)| Ok((size, Subject::fill(setup, size, bytes, is_tiered)?));
         sizes.into_iter().map(fill).collect()
     };
-    let (mut tiered, mut plain) = (fill(true)?, fill(false)?);
+    let mut tiered = fill(true)?;
+    let mut plain = fill(false)?;
     for (size, subject) in &tiered {
         report.add(Figure::WriteMemory, *size, subject.memory_mb()?);
     }

@@ -87,7 +87,8 @@ impl<'a> Subject<'a> {
         is_tiered: bool,
     ) -> anyhow::Result<Self> {
         let name = format!("{size:?}-{}", if is_tiered { "tiered" } else { "plain" });
-        let (name, Setup { load, server, .. }) = (name.to_lowercase(), setup);
+        let name = name.to_lowercase();
+        let Setup { load, server, .. } = setup;
         println!("writing {} MB to the cluster {name}", history_bytes / MB);
         let mut settings: Vec<_> = SETTINGS.iter().map(|&it| it.to_owned()).collect();
         if is_tiered {
@@ -129,7 +130,8 @@ impl<'a> Subject<'a> {
 
     /// The seconds from the start of the second broker with an empty disk until it is in sync.
     pub(super) fn replace_broker(&mut self) -> anyhow::Result<f64> {
-        let (cluster, load) = (&mut self.cluster, &self.setup.load.0);
+        let cluster = &mut self.cluster;
+        let load = &self.setup.load.0;
         let partitions = Layout::heal(load, cluster)?.partitions.len();
         let wait_for_lagging = |cluster: &mut Cluster, count: usize| {
             let what = format!("{count} partitions lack a replica");
@@ -208,7 +210,8 @@ impl<'a> Subject<'a> {
 
     /// Replaces the cluster by two restored brokers. Also returns the seconds until they are ready.
     pub(super) fn restore(self) -> anyhow::Result<(Self, f64)> {
-        let (id, setup) = (tiering::destroy(self.cluster)?, self.setup);
+        let id = tiering::destroy(self.cluster)?;
+        let setup = self.setup;
         rustix::fs::sync();
         let folder = setup.folder.join(&self.name);
         let cluster = site(setup, &folder, 2, &self.settings)?.restore(&id)?;

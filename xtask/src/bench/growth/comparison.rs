@@ -24,7 +24,8 @@ struct Grown {
 }
 
 pub(super) fn run(scenario: &Scenario, program: &Path, port: u16) -> anyhow::Result<Vec<Row>> {
-    let (usual, large) = (scenario.usual_size, scenario.usual_size * FACTOR);
+    let usual = scenario.usual_size;
+    let large = scenario.usual_size * FACTOR;
     let mut both = [
         Grown::build_up(scenario, Subject::start(program, port)?, usual)?,
         Grown::build_up(scenario, Subject::start(program, port + 2)?, large)?,
@@ -64,7 +65,8 @@ impl Grown {
         if let Some(coordinator) = scenario.coordinator {
             broker.connect()?.find_coordinator(coordinator)?;
         }
-        let (before, before_mb) = (broker.thread_times()?, broker.memory_mb()?);
+        let before = broker.thread_times()?;
+        let before_mb = broker.memory_mb()?;
         let probes = (scenario.build_up)(&broker, size)?;
         let size = size as f64;
         Ok(Self {
@@ -77,7 +79,8 @@ impl Grown {
 
     /// Runs one round of a probe, and returns the broker's processor time for one call.
     fn call_us(&mut self, probe: usize, round: i64) -> anyhow::Result<f64> {
-        let (probe, mut client) = (&mut self.probes[probe], self.broker.connect()?);
+        let probe = &mut self.probes[probe];
+        let mut client = self.broker.connect()?;
         let calls = probe.calls_per_round;
         let before = self.broker.thread_times()?;
         for number in round * calls..(round + 1) * calls {

@@ -72,10 +72,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         !(arguments.save && is_debug),
         "--save needs an optimised broker"
     );
-    let (program, mut table) = (
-        workspace::build_release("odradek-broker")?,
-        Table::default(),
-    );
+    let program = workspace::build_release("odradek-broker")?;
+    let mut table = Table::default();
     println!("{HEAD}");
     memory(&program, arguments.port, &mut table).context("measure the memory")?;
     let subject = with_console(&program, arguments.port)?;
@@ -83,7 +81,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     lists(&subject, arguments.size, &mut table).context("measure the lists")?;
     subject.check_log()?;
     if arguments.save {
-        let (page, machine, rows) = (workspace::read(PAGE)?, machine()?, table.0.join("\n"));
+        let page = workspace::read(PAGE)?;
+        let machine = machine()?;
+        let rows = table.0.join("\n");
         let part = format!("Measured on {machine}.\n\n{HEAD}\n{rows}\n");
         let page = markdown::with_part(&page, BEGIN, &part);
         let page = page.with_context(|| format!("find the marks in {PAGE}"))?;
@@ -109,7 +109,8 @@ fn memory(program: &Path, first_port: u16, table: &mut Table) -> anyhow::Result<
         pairs.push((with_console(program, port)?, without));
     }
     sleep(FIRST_SAMPLE);
-    let (mut own, mut resident) = (Vec::new(), Vec::new());
+    let mut own = Vec::new();
+    let mut resident = Vec::new();
     for (with, without) in &pairs {
         own.push(with.memory_mb()? - without.memory_mb()?);
         resident.push(with.resident_mb()? - without.resident_mb()?);
@@ -154,12 +155,15 @@ fn lists(subject: &Subject, size: u32, table: &mut Table) -> anyhow::Result<()> 
 }
 
 fn search(subject: &Subject, arguments: &Arguments, table: &mut Table) -> anyhow::Result<()> {
-    let (mut connection, record) = (subject.connect()?, batch(RECORD_BYTES, 0, None));
+    let mut connection = subject.connect()?;
+    let record = batch(RECORD_BYTES, 0, None);
     connection.create_topic("haystack", 1, &[])?;
     for _ in 0..arguments.size * 10 {
         connection.produce("haystack", 0, &record)?;
     }
-    let (mut alone, mut beside, mut speeds) = (Vec::new(), Vec::new(), Vec::new());
+    let mut alone = Vec::new();
+    let mut beside = Vec::new();
+    let mut speeds = Vec::new();
     let port = subject.port();
     for _ in 0..arguments.turns {
         alone.push(p99_us(&mut connection, &record)?);
@@ -185,7 +189,8 @@ fn search(subject: &Subject, arguments: &Arguments, table: &mut Table) -> anyhow
 
 /// Produces for one turn.
 fn p99_us(connection: &mut Connection, record: &[u8]) -> anyhow::Result<f64> {
-    let (end, mut times) = (Instant::now() + TURN, Vec::new());
+    let end = Instant::now() + TURN;
+    let mut times = Vec::new();
     while Instant::now() < end {
         let begin = Instant::now();
         connection.produce(TOPIC, 0, record)?;
@@ -203,7 +208,8 @@ fn search_for_a_turn(port: u16) -> anyhow::Result<f64> {
         let value = metrics.lines().find_map(|it| it.strip_prefix(BYTES_OUT));
         anyhow::Ok(value.unwrap_or_default().parse::<f64>()?)
     };
-    let (before, begin) = (bytes_out()?, Instant::now());
+    let before = bytes_out()?;
+    let begin = Instant::now();
     while begin.elapsed() < TURN {
         get(
             port + 2,
@@ -211,7 +217,8 @@ fn search_for_a_turn(port: u16) -> anyhow::Result<f64> {
             "id=\"progress\"",
         )?;
     }
-    let (seconds, bytes) = (begin.elapsed().as_secs_f64(), bytes_out()? - before);
+    let seconds = begin.elapsed().as_secs_f64();
+    let bytes = bytes_out()? - before;
     ensure!(0.0 < bytes, "the search has read no record");
     Ok(bytes / 1e6 / seconds)
 }

@@ -30,10 +30,13 @@ const PRODUCE_INTERVAL: Duration = Duration::from_millis(1);
 pub(super) fn run(gigabytes: u16, program: &Path, port: u16) -> anyhow::Result<Vec<Row>> {
     let batches = i64::from(gigabytes) * 1000;
     let broker = write_history(Subject::start(program, port)?, batches)?;
-    let (mut producer, mut consumer) = (broker.connect()?, broker.connect()?);
+    let mut producer = broker.connect()?;
+    let mut consumer = broker.connect()?;
     // The first append opens files.
     produce_until(&mut producer, || true)?;
-    let (mut alone, mut disturbed, mut reading) = (Vec::new(), Vec::new(), Duration::ZERO);
+    let mut alone = Vec::new();
+    let mut disturbed = Vec::new();
+    let mut reading = Duration::ZERO;
     for part in 0..PARTS {
         let begin = Instant::now();
         alone.extend(produce_until(&mut producer, || PAUSE < begin.elapsed())?);
@@ -46,10 +49,8 @@ pub(super) fn run(gigabytes: u16, program: &Path, port: u16) -> anyhow::Result<V
         })?;
         reading += begin.elapsed();
     }
-    let (read, all) = (
-        broker.disk_read_bytes()?,
-        batches as u64 * BATCH_BYTES as u64,
-    );
+    let read = broker.disk_read_bytes()?;
+    let all = batches as u64 * BATCH_BYTES as u64;
     ensure!(
         all / 10 * 9 <= read,
         "the history was not cold: {read} of {all} bytes came from the disk"
@@ -67,7 +68,8 @@ pub(super) fn run(gigabytes: u16, program: &Path, port: u16) -> anyhow::Result<V
 
 /// Afterwards neither the broker nor the page cache has anything of the history in memory.
 fn write_history(broker: Subject, batches: i64) -> anyhow::Result<Subject> {
-    let (mut client, batch) = (broker.connect()?, batch(BATCH_BYTES, 0, None));
+    let mut client = broker.connect()?;
+    let batch = batch(BATCH_BYTES, 0, None);
     client.create_topic(HISTORY, 1, &[])?;
     for _ in 0..batches {
         client.produce(HISTORY, 0, &batch)?;
@@ -84,7 +86,8 @@ fn write_history(broker: Subject, batches: i64) -> anyhow::Result<Subject> {
 /// previous response counts this wait too. Otherwise a long stall would count only once.
 fn produce_until(client: &mut Connection, is_done: impl Fn() -> bool) -> anyhow::Result<Vec<f64>> {
     let batch = batch(RECORD_BYTES, 0, None);
-    let (mut latencies, mut due) = (Vec::new(), Instant::now());
+    let mut latencies = Vec::new();
+    let mut due = Instant::now();
     loop {
         client.produce(TOPIC, 0, &batch)?;
         latencies.push(due.elapsed().as_secs_f64() * 1e6);

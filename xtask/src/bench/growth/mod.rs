@@ -97,6 +97,7 @@ fn limit_open_files() -> anyhow::Result<()> {
         OPEN_FILES <= allowed,
         "the run needs {OPEN_FILES} open files, but `ulimit -Hn` is {allowed}"
     );
-    let (current, maximum) = (Some(OPEN_FILES), Some(OPEN_FILES));
+    let current = Some(OPEN_FILES);
+    let maximum = Some(OPEN_FILES);
     Ok(setrlimit(Resource::Nofile, Rlimit { current, maximum })?)
 }

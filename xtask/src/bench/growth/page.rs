@@ -33,7 +33,9 @@ impl Row {
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (heading, figure, [usual, grown]) = (&self.heading, &self.figure, self.values);
+        let heading = &self.heading;
+        let figure = &self.figure;
+        let [usual, grown] = self.values;
         write!(f, "| {heading} | {figure} | {usual:.0} | {grown:.0} | ")?;
         if 0.0 < usual {
             write!(f, "{:.2} |", grown / usual)

@@ -161,7 +161,8 @@ impl Connection {
         let request = request.i32(1).string("range").bytes(&subscription.0);
         let mut response = self.call(request, THROTTLE_BYTES)?;
         let generation = response.i32()?;
-        let (_protocol, leader) = (response.string()?, response.string()?);
+        let _protocol = response.string()?;
+        let leader = response.string()?;
         let member = Fields::default().string(group).i32(generation);
         let Fields(member) = member.string(leader);
         let assignment = Fields::default().i16(0).partition(TOPIC, 0).i32(-1);

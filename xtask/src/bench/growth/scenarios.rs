@@ -113,7 +113,8 @@ fn partitions(broker: &Subject, size: i64) -> anyhow::Result<Vec<Probe>> {
 }
 
 fn connections(broker: &Subject, size: i64) -> anyhow::Result<Vec<Probe>> {
-    let (port, batch) = (broker.port(), batch(RECORD_BYTES, 0, None));
+    let port = broker.port();
+    let batch = batch(RECORD_BYTES, 0, None);
     let open = move || {
         let mut client = Connection::open(port)?;
         client.produce(TOPIC, 0, &batch)?;

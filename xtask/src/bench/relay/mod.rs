@@ -103,7 +103,8 @@ fn compare(subject: &Subject<'_>, title: String, runs: u32) -> anyhow::Result<Co
     println!("{title}: warming up");
     subject.warm_up(DIRECT)?;
     subject.warm_up(BUCKET)?;
-    let (mut direct, mut bucket) = (Vec::new(), Vec::new());
+    let mut direct = Vec::new();
+    let mut bucket = Vec::new();
     for round in 1..=runs {
         for (topic, rounds) in [(DIRECT, &mut direct), (BUCKET, &mut bucket)] {
             println!("{title}: {topic}, round {round}");

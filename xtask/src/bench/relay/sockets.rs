@@ -81,7 +81,8 @@ mod tests {
             0 0 127.0.0.1:4002 127.0.0.1:9092 users:(("client",pid=22,fd=7)) bytes_received:300
             0 0 127.0.0.1:9093 127.0.0.1:4003 users:(("b",pid=1,fd=9)) bytes_received:4000
             0 0 127.0.0.1:4003 127.0.0.1:9093 users:(("b",pid=1,fd=10)) rto:204"#;
-        let (none, some) = (Sockets::parse("", &[]), Sockets::parse(listing, &[1, 2]));
+        let none = Sockets::parse("", &[]);
+        let some = Sockets::parse(listing, &[1, 2]);
         assert_eq!((some.bytes_since(&none), some.bytes_since(&some)), (21, 0));
         assert_eq!((some.closed_since(&none), none.closed_since(&some)), (0, 1));
     }

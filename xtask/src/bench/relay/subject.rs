@@ -104,7 +104,8 @@ impl<'a> Subject<'a> {
             brokers: 3,
             settings: &settings,
         };
-        let (cluster, load) = (site.start_in_racks()?, &setup.load);
+        let cluster = site.start_in_racks()?;
+        let load = &setup.load;
         load.create(&cluster, DIRECT, partitions, &[])?;
         load.create(&cluster, BUCKET, partitions, &["replication.path=bucket"])?;
         load.create(&cluster, BYSTANDER, OTHER_PARTITIONS, &[])?;
@@ -259,9 +260,11 @@ impl<'a> Subject<'a> {
             anyhow::Ok([bytes, done(Request::WriteRelay), done(Request::ReadRelay)])
         };
         let first = Sockets::of(&self.cluster)?;
-        let (before, meter) = (count()?, Meter::begin(&self.cluster)?);
+        let before = count()?;
+        let meter = Meter::begin(&self.cluster)?;
         sleep(self.setup.half);
-        let (after, reading) = (count()?, meter.end(&self.cluster)?);
+        let after = count()?;
+        let reading = meter.end(&self.cluster)?;
         let last = Sockets::of(&self.cluster)?;
         let closed = last.closed_since(&first);
         if 0 < closed {
@@ -283,7 +286,9 @@ impl<'a> Subject<'a> {
     /// Reads the history at full speed, again and again. Returns the MB/s.
     fn backfill(&self, is_over: &AtomicBool) -> anyhow::Result<f64> {
         let reads = || self.setup.store.proxy.done(Request::ReadSegment);
-        let (begin, before, mut bytes) = (Instant::now(), reads(), 0.0_f64);
+        let begin = Instant::now();
+        let before = reads();
+        let mut bytes = 0.0_f64;
         while !is_over.load(Ordering::Relaxed) {
             let report = workspace::output(
                 self.job("history", HISTORY, OTHER_PARTITIONS)

@@ -88,7 +88,8 @@ impl Comparison {
         for listed in &step.listed {
             let key = (listed.whose, listed.stream, listed.reason.clone());
             if !seen.contains(&key) {
-                let (stream, reason) = (listed.stream.name(), &listed.reason);
+                let stream = listed.stream.name();
+                let reason = &listed.reason;
                 self.stale.push(format!(
                     "{}: $ {}: {stream} is listed with \"{reason}\" and does not differ",
                     scenario.name, step.text
@@ -122,7 +123,8 @@ impl Comparison {
             alike.entry(key).or_default().push(it.side.name());
         }
         for ((scenario, command, stream, expected, found), sides) in alike {
-            let (sides, stream) = (sides.join(", "), stream.name());
+            let sides = sides.join(", ");
+            let stream = stream.name();
             lines.push(format!("{scenario}: $ {command}\n  {stream}, {sides}:"));
             lines.extend(excerpt("-", expected, found));
             lines.extend(excerpt("+", found, expected));

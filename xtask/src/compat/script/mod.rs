@@ -58,7 +58,8 @@ impl Side {
     }
 
     fn name(self) -> String {
-        let (tools, broker) = (self.tools.name(), self.broker.name());
+        let tools = self.tools.name();
+        let broker = self.broker.name();
         format!("tools of {tools} on {broker}")
     }
 }

@@ -125,7 +125,8 @@ impl Scrub<'_> {
 
     /// Returns `false` if a part of the log could not be read.
     async fn verify(&self, partition: &Arc<Partition>) -> bool {
-        let (mut offset, end) = (0, partition.high_watermark());
+        let mut offset = 0;
+        let end = partition.high_watermark();
         let mut audit = IndexAudit::default();
         loop {
             offset = offset.max(partition.local_start().0);
@@ -168,7 +169,8 @@ impl Scrub<'_> {
         offset: i64,
         audit: &mut IndexAudit,
     ) -> Option<i64> {
-        let (scrubbed, mut lent) = (Arc::clone(partition), std::mem::take(audit));
+        let scrubbed = Arc::clone(partition);
+        let mut lent = std::mem::take(audit);
         let job = move || {
             let offsets = offset..scrubbed.high_watermark();
             let step = scrubbed
@@ -196,7 +198,8 @@ impl Scrub<'_> {
             }
             Err(_) if partition.is_deleted() => {}
             Err(error) => {
-                let (partition, error) = (partition.identity(), ErrorChain(&error));
+                let partition = partition.identity();
+                let error = ErrorChain(&error);
                 tracing::warn!(%partition, offset, %error, "cannot scrub the log");
             }
         }

@@ -86,7 +86,8 @@ impl Repair<'_> {
     /// Returns their end, if all are intact.
     pub(super) async fn verify(&mut self, peer: BrokerId, first: i64) -> Result<i64, NoCopy> {
         let known = self.partition.state(|it| it.intact_end(peer, first));
-        let (mut offset, mut may_go_back) = (known.unwrap_or(first), known.is_none());
+        let mut offset = known.unwrap_or(first);
+        let mut may_go_back = known.is_none();
         while offset < self.partition.view().log_end_offset() {
             let copies = match self.fetch(peer, offset).await {
                 Err(NoCopy::Deleted(start)) => {
@@ -102,7 +103,8 @@ impl Repair<'_> {
                 continue;
             }
             for batch in &copies.batches {
-                let (base, next) = (batch.header().base_offset, batch.header().next_offset());
+                let base = batch.header().base_offset;
+                let next = batch.header().next_offset();
                 if next <= offset || batch.verify_crc().is_err() || !self.is_gap(offset..base).await
                 {
                     return Err(NoCopy::Damaged);

@@ -83,10 +83,8 @@ pub(super) struct Repair<'a> {
 
 impl Scrub<'_> {
     pub(super) async fn repair_logs(&self) {
-        let (list, turns) = (
-            &self.replicas.services.to_repair,
-            Semaphore::new(ATTEMPTS_MAX),
-        );
+        let list = &self.replicas.services.to_repair;
+        let turns = Semaphore::new(ATTEMPTS_MAX);
         let start = |partition| {
             let repair = Repair {
                 scrub: self,
@@ -113,7 +111,8 @@ impl Repair<'_> {
     async fn run(mut self, turns: &Semaphore) {
         let disk = self.scrub.replicas.logs.dir.health();
         while !self.partition.is_deleted() && disk.offline().is_none() {
-            let (turn, seen) = (turns.acquire().await, self.circumstances());
+            let turn = turns.acquire().await;
+            let seen = self.circumstances();
             self.attempt().await;
             self.verify_leader().await;
             drop(turn);
@@ -168,7 +167,8 @@ impl Repair<'_> {
 
     async fn attempt(&mut self) {
         let partition = Arc::clone(&self.partition);
-        let (marked, missing) = (self.corrupt_from(), self.settle_start().await);
+        let marked = self.corrupt_from();
+        let missing = self.settle_start().await;
         let mut offsets = partition.unrepaired.lock().offsets.clone();
         offsets.extend(marked);
         // By the first offset that another replica must have.
@@ -177,7 +177,8 @@ impl Repair<'_> {
             let Ok(left) = self.mend(offset).await else {
                 return;
             };
-            let (start, is_marked) = (partition.local_start().0, marked == Some(offset));
+            let start = partition.local_start().0;
+            let is_marked = marked == Some(offset);
             let left = match (&missing, left) {
                 (Some(missing), _) if offset <= start => Some((
                     missing.start,
@@ -265,7 +266,8 @@ impl Repair<'_> {
                 left => return Ok(left),
             };
             let problem = finding.to_string();
-            (offset, tried) = (finding.offset(), Some(finding.offset()));
+            offset = finding.offset();
+            tried = Some(offset);
             match finding {
                 Finding::Corrupt(range) => self.patch(range, &problem).await,
                 Finding::Hole(hole) => self.write_off(hole).await,
@@ -339,10 +341,8 @@ impl Repair<'_> {
     /// `first`.
     async fn survey(&mut self, first: i64, problem: &str) -> Remedy {
         let partition = Arc::clone(&self.partition);
-        let (view, mut survey) = (
-            partition.view(),
-            partition.state(|it| it.begin_survey(first)),
-        );
+        let view = partition.view();
+        let mut survey = partition.state(|it| it.begin_survey(first));
         let mut peers = self.peers();
         peers.retain(|id| self.metadata(|it| it.isr.contains(id)) == Some(true));
         for broker in peers {
@@ -380,15 +380,14 @@ impl Repair<'_> {
         &self,
         job: impl FnOnce(&Partition) -> Result<T, LogError> + Send + 'static,
     ) -> Option<T> {
-        let (target, pool) = (
-            Arc::clone(&self.partition),
-            &self.scrub.replicas.services.pool,
-        );
+        let target = Arc::clone(&self.partition);
+        let pool = &self.scrub.replicas.services.pool;
         let done = pool.upkeep(move || job(&target)).await.ok()?;
         if let Err(error) = &done
             && !self.partition.is_deleted()
         {
-            let (partition, error) = (self.partition.identity(), ErrorChain(error));
+            let partition = self.partition.identity();
+            let error = ErrorChain(error);
             tracing::warn!(%partition, %error, "cannot repair the log");
         }
         done.ok()

@@ -88,7 +88,8 @@ impl Event {
             .as_array()
             .into_iter()
             .flatten();
-        let (kind, time_ms) = (found("/unmapped/kind")?, number("/time")?);
+        let kind = found("/unmapped/kind")?;
+        let time_ms = number("/time")?;
         let details = [
             found("/auth_protocol"),
             found("/status_code"),
@@ -130,11 +131,9 @@ impl Event {
             "" => String::new(),
             kind => format!("{}:{}", kind.to_lowercase(), self.resource),
         };
-        let (time, node, count) = (
-            time(self.time_ms),
-            self.node.to_string(),
-            self.count.to_string(),
-        );
+        let time = time(self.time_ms);
+        let node = self.node.to_string();
+        let count = self.count.to_string();
         [
             &time,
             &node,

@@ -95,7 +95,9 @@ impl Search {
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => return refuse("it is UTF-16. Save it as UTF-8"),
             _ => {}
         }
-        let (mut bytes, mut corrupt, before) = (Vec::new(), 0, self.events);
+        let mut bytes = Vec::new();
+        let mut corrupt = 0;
+        let before = self.events;
         while 0 < Read::take(&mut *input, LINE_BYTES_MAX).read_until(b'\n', &mut bytes)? {
             if bytes.len() as u64 == LINE_BYTES_MAX {
                 return refuse("a line is longer than 16 MiB");

@@ -45,7 +45,9 @@ pub(super) async fn run(bucket: &Bucket, limit: usize) -> Result<(), Failure> {
     let mut reads = newest_first
         .map(async |(name, listed)| (*name, listed, summary(bucket, *name).await))
         .buffered(READS_MAX.min(limit));
-    let (mut table, mut seen, mut chosen) = (checkpoint_table(), 0, None);
+    let mut table = checkpoint_table();
+    let mut seen = 0;
+    let mut chosen = None;
     // A restore passes over lost checkpoints, so the list goes on until it has another one.
     while (seen < limit || chosen.is_none())
         && let Some((name, listed, read)) = reads.next().await

@@ -240,7 +240,8 @@ async fn check_end(admin: &Admin, earlier: &TopicRestore, until_ms: i64) -> Resu
 
 /// Shows the progress until the restore is done. `None` if its topic is deleted.
 async fn watch(admin: &Admin, mut restore: TopicRestore) -> Result<Option<TopicRestore>, Error> {
-    let (mut shown, mut misses) = (TopicRestore::default(), 0);
+    let mut shown = TopicRestore::default();
+    let mut misses = 0;
     while misses < MISSES_MAX {
         if progress(&restore) != progress(&shown) {
             say(&progress(&restore));
@@ -271,8 +272,10 @@ async fn watch(admin: &Admin, mut restore: TopicRestore) -> Result<Option<TopicR
 }
 
 pub(super) async fn restore_offsets(options: OffsetOptions) -> Result<bool, Error> {
-    let (admin, groups) = (connect(&options.connection).await?, &options.groups.group);
-    let (topic, time) = (&options.topic, Some(options.time));
+    let admin = connect(&options.connection).await?;
+    let groups = &options.groups.group;
+    let topic = &options.topic;
+    let time = Some(options.time);
     if !options.dry_run {
         let results = admin.restore_group_offsets(topic, time, groups).await?;
         return Ok(report_groups(&results, topic, options.time));
@@ -327,7 +330,8 @@ fn describe(topic: &BackupTopic) -> String {
         offsets,
         ..
     } = topic;
-    let (id, time) = (uuid_text(topic.id), format_time(topic.time_ms));
+    let id = uuid_text(topic.id);
+    let time = format_time(topic.time_ms);
     format!("the topic {name} (id {id}) of {time}: {partitions} partition(s), {offsets} offsets")
 }
 
@@ -336,7 +340,8 @@ fn progress(restore: &TopicRestore) -> String {
         .copied_offsets
         .saturating_mul(100)
         .checked_div(restore.source.offsets);
-    let (done, all) = (restore.done_partitions, restore.source.partitions);
+    let done = restore.done_partitions;
+    let all = restore.source.partitions;
     format!(
         "{} % copied, {done} of {all} partition(s) ready",
         percent.unwrap_or(100)

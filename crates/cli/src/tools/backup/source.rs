@@ -134,7 +134,8 @@ impl Keys {
     /// A mistyped `tier.endpoint` would send the requests to a public cloud, so it is an error.
     fn add_file(&mut self, file: &PropertiesFile) -> Result<(), String> {
         for entry in &file.entries {
-            let (key, place) = (&entry.key, format!("{}:{}", file.name, entry.line));
+            let key = &entry.key;
+            let place = format!("{}:{}", file.name, entry.line);
             if KEYS.contains(&key.as_str()) || providers::is_key(key) {
                 self.set(key, &entry.value, place);
             } else if let Some(meant) = KEYS.iter().find(|it| is_typo(key, it)) {
@@ -192,7 +193,8 @@ impl Keys {
     fn explain(&self, error: &SettingError) -> String {
         let SettingError { key, what, remedy } = error;
         let place = self.0.get(*key).map(|it| format!("{}: ", it.place));
-        let (place, what) = (place.unwrap_or_default(), self.hide(what));
+        let place = place.unwrap_or_default();
+        let what = self.hide(what);
         format!("{place}{key}: {what}; {remedy}")
     }
 

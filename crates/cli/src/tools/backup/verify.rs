@@ -28,7 +28,8 @@ const ATTEMPTS_MAX: usize = 5;
 const SHOWN_MAX: usize = 1000;
 
 pub(super) async fn run(bucket: &Bucket, wanted: Option<i64>, depth: Depth) -> Result<(), Failure> {
-    let (mut sound, mut attempts) = (BTreeSet::new(), 1);
+    let mut sound = BTreeSet::new();
+    let mut attempts = 1;
     loop {
         let name = choose(bucket, wanted).await?;
         let verified = check(bucket, name, depth, &mut sound).await?;

@@ -15,14 +15,16 @@ pub(super) fn completeness(complete_ms: Option<i64>) -> String {
     let Some(ms) = complete_ms else {
         return "The checkpoint does not say up to when it is complete.".to_owned();
     };
-    let (time, age) = (time(ms), age(ms, Timestamp::now()));
+    let time = time(ms);
+    let age = age(ms, Timestamp::now());
     format!("The checkpoint covers all that was committed before {time} ({age} ago).")
 }
 
 /// The two largest units, without a blank. The writer's clock may be ahead, which gives `0s`.
 pub(super) fn age(then_ms: i64, now: Timestamp) -> String {
     let seconds = now.as_millisecond().saturating_sub(then_ms).max(0) / 1000;
-    let (minutes, hours) = (seconds / 60, seconds / 3600);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
     match seconds {
         ..60 => format!("{seconds}s"),
         60..3600 => format!("{minutes}m{}s", seconds % 60),

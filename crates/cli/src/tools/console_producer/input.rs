@@ -129,7 +129,8 @@ mod tests {
     /// The lines are the same for every size of the reads.
     fn check(input: &[u8], expected: &[&[u8]]) {
         for size in 1..=input.len().max(1) {
-            let (mut lines, mut found) = (Lines::new(100), Vec::new());
+            let mut lines = Lines::new(100);
+            let mut found = Vec::new();
             for read in input.chunks(size).chain([&[][..]]) {
                 lines.push(read);
                 while let Some((line, _)) = lines.next_line().unwrap() {

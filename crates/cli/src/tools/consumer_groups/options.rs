@@ -277,7 +277,8 @@ impl Options {
         if self.execute && self.dry_run {
             return Err(Misuse::ExecuteAndDryRun);
         }
-        let (execute, export) = (self.execute, self.export);
+        let execute = self.execute;
+        let export = self.export;
         let target = self.target();
         Ok(Reset {
             groups: self.groups("reset-offsets")?,

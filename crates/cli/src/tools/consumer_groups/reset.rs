@@ -90,7 +90,8 @@ fn warn_of_other_groups(from_file: &Plans, selected: &[String]) {
 /// The groups without members, including groups that do not exist yet. Prints an error for each
 /// other group, because its members would continue from their current positions.
 async fn idle(admin: &Admin, groups: &[String]) -> Result<(Vec<String>, Outcome), Failure> {
-    let (mut idle, mut outcome) = (Vec::new(), Outcome::Done);
+    let mut idle = Vec::new();
+    let mut outcome = Outcome::Done;
     for (group, described) in admin.describe_groups(groups).await {
         let state = match described {
             Ok(described) => described.state,

@@ -111,7 +111,8 @@ impl<'a> Segment<'a> {
         let header = match header {
             Ok(header) => header,
             Err(reason) => {
-                let (end, error) = (position + total, damaged(reason));
+                let end = position + total;
+                let error = damaged(reason);
                 return Ok(Some(Found::Unreadable { end, error }));
             }
         };

@@ -67,7 +67,8 @@ fn parse_with(delimiter: u8, text: &str, only: Option<&str>) -> Result<Plans, Fi
         .has_headers(false)
         .flexible(true)
         .from_reader(text.as_bytes());
-    let (mut plans, mut row) = (Plans::new(), StringRecord::new());
+    let mut plans = Plans::new();
+    let mut row = StringRecord::new();
     loop {
         let start = reader.position().byte() as usize;
         let read = reader.read_record(&mut row);

@@ -64,7 +64,8 @@ impl Existing {
         let mut missing = Vec::new();
         for partition in partitions {
             if let Some(Err(error)) = self.0.get(&*partition.topic) {
-                let (topic, error) = (partition.topic.to_string(), error.clone());
+                let topic = partition.topic.to_string();
+                let error = error.clone();
                 return Err(Failure::ListedTopic { topic, error });
             }
             if !self.has(partition) {

@@ -38,7 +38,8 @@ pub(super) struct Options {
 }
 
 pub(super) async fn run(options: Options) -> Result<(), Failure> {
-    let (admin, patterns) = (admin(&options.connection), patterns::split(&options.topics));
+    let admin = admin(&options.connection);
+    let patterns = patterns::split(&options.topics);
     let selection = Selection::new(&patterns, &[])?;
     let timeout = options.timeout.map_or(Duration::MAX, Duration::from_secs);
     let mut mirrors = match &options.mirror {
@@ -73,7 +74,8 @@ async fn wait(
 ) -> Result<MirrorStatus, Failure> {
     // A wrong address fails here, and is not waited for.
     admin.list_mirrors().await?;
-    let (selection, began) = (Selection::new(patterns, &[])?, Instant::now());
+    let selection = Selection::new(patterns, &[])?;
+    let began = Instant::now();
     // Under load, many topics are seldom in sync at the same moment.
     let mut caught_up = BTreeSet::<Uuid>::new();
     let waits_for = |mirror: &MirrorStatus| {

@@ -111,7 +111,8 @@ impl MirrorOptions {
 
     /// The mirror as the metadata has it. This does not wait for a source that is down.
     async fn stored(&self, admin: &Admin) -> Result<MirrorStatus, Failure> {
-        let (mirrors, name) = (admin.list_mirrors().await?, &self.name);
+        let mirrors = admin.list_mirrors().await?;
+        let name = &self.name;
         let found = mirrors.into_iter().find(|it| it.name == *name);
         found.ok_or_else(|| {
             Failure::Stopped(format!(

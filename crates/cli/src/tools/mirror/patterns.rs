@@ -13,7 +13,8 @@ pub(super) const ALL: &str = ".*";
 /// Splits at the commas that are not part of a regular expression, as in `a{1,3}` or `[,]`.
 pub(super) fn split(values: &[String]) -> Vec<String> {
     let parts = values.iter().flat_map(|value| {
-        let (mut depth, mut is_escaped) = (0_u32, false);
+        let mut depth = 0_u32;
+        let mut is_escaped = false;
         value.split(move |character| {
             match character {
                 _ if is_escaped => is_escaped = false,

@@ -85,7 +85,8 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         mode,
         dry_run,
     } = options;
-    let (admin, name) = (topics.mirror.admin(), &topics.mirror.name);
+    let admin = topics.mirror.admin();
+    let name = &topics.mirror.name;
     if dry_run {
         let mut mirror = admin.describe_mirror(name).await?;
         mirror.topics = topics.of(&mirror)?.into_iter().cloned().collect();
@@ -107,7 +108,8 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         .filter(|_| promotion == Promotion::Forced)
     {
         for problem in &topic.problems {
-            let (name, cause) = (&topic.name, &problem.message);
+            let name = &topic.name;
+            let cause = &problem.message;
             complain(&format!(
                 "Warning: {name} may also lack earlier records: {cause}"
             ));
@@ -118,7 +120,8 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     if topics.no_wait {
         return Ok(());
     }
-    let (began, timeout) = (Instant::now(), Duration::from_secs(topics.timeout));
+    let began = Instant::now();
+    let timeout = Duration::from_secs(topics.timeout);
     let waits_for = |mirror: &MirrorStatus| blockers(mirror, &names, began.elapsed());
     let Some(mirror) = watch::until(&admin, name, timeout, waits_for).await? else {
         return Err(Failure::Stopped(format!(
@@ -165,7 +168,8 @@ fn promotable(mut topics: Vec<&MirrorTopic>) -> Result<Vec<String>, Failure> {
         .iter()
         .find(|it| it.partitions.is_empty() || it.state == MirrorState::Skipped)
     {
-        let (name, reasons) = (&topic.name, report::progress(topic).join("\n"));
+        let name = &topic.name;
+        let reasons = report::progress(topic).join("\n");
         let message = format!(
             "{name} is not copied, so nothing is promoted. For a new topic, first run `odradek \
              mirror describe --wait`.\n{reasons}"
@@ -210,7 +214,8 @@ fn blockers(
 }
 
 pub(super) async fn cancel(topics: Topics) -> Result<(), Failure> {
-    let (admin, name) = (topics.mirror.admin(), &topics.mirror.name);
+    let admin = topics.mirror.admin();
+    let name = &topics.mirror.name;
     let mirror = topics.mirror.stored(&admin).await?;
     let mut selected = topics.of(&mirror)?;
     // The brokers refuse a promoted topic. With `--all-topics`, earlier promotions are not meant.

@@ -37,7 +37,8 @@ pub(super) struct Options {
 }
 
 pub(super) async fn run(options: Options) -> Result<(), Failure> {
-    let (admin, name) = (options.mirror.admin(), &options.mirror.name);
+    let admin = options.mirror.admin();
+    let name = &options.mirror.name;
     let mirror = admin.describe_mirror(name).await?;
     let mut topics = patterns::select(&mirror, &options.topics)?;
     topics.retain(|it| cannot_continue(it));

@@ -101,7 +101,8 @@ impl Settings {
 }
 
 pub(super) async fn create(options: CreateOptions) -> Result<(), Failure> {
-    let (admin, name) = (options.mirror.admin(), &options.mirror.name);
+    let admin = options.mirror.admin();
+    let name = &options.mirror.name;
     let mut spec = MirrorSpec::new("", [""; 0]);
     options.settings.apply(&mut spec);
     admin.create_mirror(name, &spec).await?;
@@ -173,7 +174,8 @@ pub(super) async fn start(options: StartOptions) -> Result<(), Failure> {
 }
 
 async fn update(admin: &Admin, mirror: &MirrorStatus, spec: &MirrorSpec) -> Result<(), Failure> {
-    let (name, owner) = (&mirror.name, &spec.owner);
+    let name = &mirror.name;
+    let owner = &spec.owner;
     admin.update_mirror(name, spec).await?;
     say(&format!(
         "Mirror {name} selects {}.",

@@ -87,7 +87,8 @@ impl SourceOptions {
         &self,
         of_mirror: Option<&str>,
     ) -> Result<ClientConfig, Failure> {
-        let (config, mut failure) = (self.config(of_mirror)?, None::<SourceError>);
+        let config = self.config(of_mirror)?;
+        let mut failure = None::<SourceError>;
         let name = self
             .source_config
             .as_ref()

@@ -28,7 +28,8 @@ pub(super) async fn until(
     mut waits_for: impl FnMut(&MirrorStatus) -> Result<Vec<String>, Failure>,
 ) -> Result<Option<MirrorStatus>, Failure> {
     let began = Instant::now();
-    let (mut reported, mut reported_at) = (BTreeSet::new(), began);
+    let mut reported = BTreeSet::new();
+    let mut reported_at = began;
     loop {
         let reasons = match admin.describe_mirror(name).await {
             Ok(status) => match waits_for(&status)? {
@@ -47,7 +48,8 @@ pub(super) async fn until(
             if let more @ 1.. = new.count() {
                 complain(&format!("... and {more} more"));
             }
-            (reported, reported_at) = (reasons.into_iter().collect(), Instant::now());
+            reported = reasons.into_iter().collect();
+            reported_at = Instant::now();
         }
         if is_over {
             return Ok(None);

@@ -137,7 +137,8 @@ async fn delete(admin: &Admin, groups: Groups) -> Result<Outcome, Failure> {
         Groups::Named(ids) => ids.into_iter().collect(),
         Groups::All => known.keys().cloned().collect(),
     };
-    let (mut empty, mut results) = (Vec::new(), BTreeMap::new());
+    let mut empty = Vec::new();
+    let mut results = BTreeMap::new();
     for id in ids {
         let refusal = match known.get(&id).map(|group| &group.state) {
             Some(GroupState::Empty) => {

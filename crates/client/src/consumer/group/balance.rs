@@ -133,7 +133,8 @@ fn grouped(partitions: &BTreeSet<TopicPartition>) -> Vec<TopicPartitions> {
 
 pub(crate) fn ungrouped(topics: Vec<TopicPartitions>) -> BTreeSet<TopicPartition> {
     let each = topics.into_iter().flat_map(|topic| {
-        let (name, indexes) = (Arc::<str>::from(topic.topic), topic.partitions.into_iter());
+        let name = Arc::<str>::from(topic.topic);
+        let indexes = topic.partitions.into_iter();
         indexes.map(move |index| TopicPartition::new(Arc::clone(&name), index))
     });
     each.collect()

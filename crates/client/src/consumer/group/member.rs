@@ -177,7 +177,8 @@ impl Member {
     }
 
     fn carry_out(&mut self, effect: Effect) {
-        let (office, answers) = (Arc::clone(&self.office), self.answers.0.clone());
+        let office = Arc::clone(&self.office);
+        let answers = self.answers.0.clone();
         self.questions.spawn(async move {
             let answer = match effect {
                 Effect::Join(join) => {
@@ -256,7 +257,8 @@ impl Member {
             }
         };
         self.is_refreshing = true;
-        let (office, answers) = (Arc::clone(&self.office), self.answers.0.clone());
+        let office = Arc::clone(&self.office);
+        let answers = self.answers.0.clone();
         self.questions.spawn(async move {
             let refreshed = office.refresh(&wanted).await;
             let _ = answers.send(Answer::Refreshed(refreshed)).await;

@@ -81,7 +81,8 @@ impl Membership {
             return Ok(());
         }
         self.has_begun.store(true, Ordering::Relaxed);
-        let (coordinator, identity) = (&self.coordinator, self.identity);
+        let coordinator = &self.coordinator;
+        let identity = self.identity;
         if self.protocol == Protocol::Older {
             coordinator.name_group(identity, &group.group_id).await?;
         }

@@ -8,10 +8,8 @@ fn a_static_member_comes_back_without_a_rebalance_and_its_former_self_is_fenced(
     let first = world.join(static_request("one"));
     let second = world.join(static_request("two"));
     world.gather();
-    let (first, second) = (
-        world.join_answer(first).member_id.to_string(),
-        world.join_answer(second).member_id.to_string(),
-    );
+    let first = world.join_answer(first).member_id.to_string();
+    let second = world.join_answer(second).member_id.to_string();
     world.settle();
     let stored = world.stored.len();
 

@@ -221,7 +221,8 @@ impl Merge<'_> {
 
     /// The fences of deleted topics that the source still has. Forgets the others.
     fn former_fences(&mut self, acls: &[AclCreation]) -> Vec<AclCreation> {
-        let (image, mirror) = (self.image, self.mirror);
+        let image = self.image;
+        let mirror = self.mirror;
         let fences = image
             .mirrors
             .ledger(&mirror.name)
@@ -247,7 +248,8 @@ impl Merge<'_> {
     }
 
     fn quotas(&mut self, quotas: &[EntryData]) {
-        let (mut here, mut there) = (BTreeMap::new(), BTreeMap::new());
+        let mut here = BTreeMap::new();
+        let mut there = BTreeMap::new();
         for (entity, limits) in self.image.quotas.iter() {
             let parts = entity.to_parts();
             for (kind, limit) in limits {
@@ -296,14 +298,17 @@ impl Merge<'_> {
         mut here: BTreeMap<String, Local>,
         there: BTreeMap<String, Remote>,
     ) {
-        let (image, mirror) = (self.image, self.mirror);
+        let image = self.image;
+        let mirror = self.mirror;
         let ledger = || image.mirrors.ledger(&mirror.name);
         let own = ledger().filter_map(|it| it.0.strip_prefix(OWN));
         let mut own: BTreeSet<_> = own.filter(|it| it.starts_with(prefix)).collect();
         let mut ledger: BTreeMap<_, _> = ledger().filter(|it| it.0.starts_with(prefix)).collect();
         for (key, remote) in there {
-            let (value, creation) = (remote.value, remote.creation);
-            let (copied, is_own) = (ledger.remove(key.as_str()), own.remove(key.as_str()));
+            let value = remote.value;
+            let creation = remote.creation;
+            let copied = ledger.remove(key.as_str());
+            let is_own = own.remove(key.as_str());
             let Some(creation) = creation else {
                 continue;
             };

@@ -57,10 +57,8 @@ pub(super) fn share(
     taken: &Takeover,
 ) -> Result<Vec<Record>, Refusal> {
     let mirror = super::lookup::running_mirror(image, mirror)?;
-    let (acls, quotas) = (
-        taken.acls && mirror.settings.copies_acls,
-        taken.quotas && mirror.settings.copies_quotas,
-    );
+    let acls = taken.acls && mirror.settings.copies_acls;
+    let quotas = taken.quotas && mirror.settings.copies_quotas;
     let is_copied = |principal: &str| !taken.excluded_principals.iter().any(|it| it == principal);
     let topics: BTreeSet<_> = taken.topics.iter().map(String::as_str).collect();
     // `None` leaves the entry of a rule as it is.

@@ -55,7 +55,8 @@ pub fn change_mirrors(
     schema: &dyn ConfigSchema,
     mut random: impl FnMut() -> Uuid,
 ) -> Vec<Result<Vec<Record>, Refusal>> {
-    let (mut image, mut room) = (image.clone(), PARTITIONS_PER_REQUEST_MAX);
+    let mut image = image.clone();
+    let mut room = PARTITIONS_PER_REQUEST_MAX;
     let next = |change: &Change| {
         check_cluster(&image, change)?;
         let records = decide(&image, change, schema, &mut random)?;

@@ -118,7 +118,8 @@ pub(super) fn skip(
 
 pub(super) fn verify(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
     report(image, place, epoch, |it| {
-        (it.is_verified, it.has_new_gap) = (true, false);
+        it.is_verified = true;
+        it.has_new_gap = false;
     })
 }
 

@@ -70,7 +70,8 @@ pub(super) fn cancel(image: &MetadataImage, mirror: &str, topic_ids: &[Uuid]) ->
     let ids: BTreeSet<_> = promotions.map(|it| it.id).collect();
     let topics: Vec<_> = ids.into_iter().flat_map(|id| members(image, id)).collect();
     change_all(image, &topics, |it| {
-        (it.state, it.promotion) = (TopicState::Copying, None);
+        it.state = TopicState::Copying;
+        it.promotion = None;
     })
 }
 
@@ -81,7 +82,8 @@ pub(super) fn fence_removed(image: &MetadataImage, topic_id: Uuid) -> Decision {
         .filter(|it| it.state == TopicState::Copying);
     let topic = topic.ok_or_else(|| outdated("The promotion"))?;
     Ok(edited(&**topic, |it| {
-        (it.fences_source, it.is_fence_unclaimed) = (false, false);
+        it.fences_source = false;
+        it.is_fence_unclaimed = false;
     }))
 }
 

@@ -26,8 +26,10 @@ pub(super) fn fence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str)
     }
     let mut records = Vec::new();
     for id in topic_ids.iter().collect::<BTreeSet<_>>() {
-        let (topic, present) = (lookup::topic(image, *id)?, record_of(image, *id));
-        let (name, other) = (&topic.name, &present.fenced_by);
+        let topic = lookup::topic(image, *id)?;
+        let present = record_of(image, *id);
+        let name = &topic.name;
+        let other = &present.fenced_by;
         match present.state {
             _ if topic.is_internal() => {
                 return Err(invalid(format!(
@@ -51,7 +53,8 @@ pub(super) fn fence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str)
             }
         }
         records.extend(edited(&present, |it| {
-            (it.state, it.fenced_by) = (TopicState::Fenced, cluster_id.to_owned());
+            it.state = TopicState::Fenced;
+            it.fenced_by = cluster_id.to_owned();
         }));
     }
     Ok(records)
@@ -60,7 +63,8 @@ pub(super) fn fence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str)
 pub(super) fn unfence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str) -> Decision {
     let mut records = Vec::new();
     for id in topic_ids.iter().collect::<BTreeSet<_>>() {
-        let (topic, present) = (lookup::topic(image, *id)?, record_of(image, *id));
+        let topic = lookup::topic(image, *id)?;
+        let present = record_of(image, *id);
         let is_person = cluster_id.is_empty();
         if present.state.is_mirrored() && is_person {
             let name = &topic.name;
@@ -71,7 +75,8 @@ pub(super) fn unfence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &st
         if present.state == TopicState::Fenced && (is_person || present.fenced_by == cluster_id) {
             records.extend(next_epochs(topic));
             records.extend(edited(&present, |it| {
-                (it.state, it.fenced_by) = (TopicState::Writable, String::new());
+                it.state = TopicState::Writable;
+                it.fenced_by = String::new();
             }));
         }
     }
@@ -85,7 +90,8 @@ pub(super) fn reverse(
     source_topic_id: Uuid,
 ) -> Decision {
     let mirror = lookup::running_mirror(image, mirror)?;
-    let (topic, present) = (lookup::topic(image, topic_id)?, record_of(image, topic_id));
+    let topic = lookup::topic(image, topic_id)?;
+    let present = record_of(image, topic_id);
     let has_source = present.mirror == mirror.name && present.source_topic_id == source_topic_id;
     if present.state.is_mirrored() && has_source {
         return Ok(Vec::new());
@@ -107,7 +113,8 @@ pub(super) fn reverse(
         // The log is the original. But the new source may have compacted since its promotion, which
         // can be long ago, so the continuation gets a second read like any first copy.
         records.extend(edited(&facts(image, (topic_id, index)), |it| {
-            (it.caught_up_ms, it.is_verified) = (0, false);
+            it.caught_up_ms = 0;
+            it.is_verified = false;
             it.is_complete = DURABILITY <= image.metadata_version();
         }));
     }

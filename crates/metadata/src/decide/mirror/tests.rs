@@ -99,7 +99,8 @@ impl Cluster {
     }
 
     fn start(&mut self, ids: &[Uuid], mode: PromotionMode) -> Uuid {
-        let (mirror, topic_ids) = (name(), ids.to_vec());
+        let mirror = name();
+        let topic_ids = ids.to_vec();
         self.change(Change::StartPromotion {
             mirror,
             topic_ids,
@@ -169,7 +170,8 @@ fn a_mirror_needs_a_file_name_a_source_and_the_level() {
             Err(ErrorCode::InconsistentClusterId)
         );
     }
-    let (name, level) = (METADATA_VERSION.to_owned(), MIRRORS - 1);
+    let name = METADATA_VERSION.to_owned();
+    let level = MIRRORS - 1;
     cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
     assert_eq!(
         cluster.change(create("other", "x:1")),
@@ -409,7 +411,8 @@ fn a_restored_standby_is_paused_and_read_only() {
     };
     let [first, second] = [1, 2].map(|random| {
         let mut new = Cluster::new(1, &[]);
-        let (phase, restore) = (Phase::Restoring as i8, Some(Restore::default()));
+        let phase = Phase::Restoring as i8;
+        let restore = Some(Restore::default());
         let bucket = BucketRecord {
             phase,
             restore,

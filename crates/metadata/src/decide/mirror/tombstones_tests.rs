@@ -106,7 +106,8 @@ fn merge(cluster: &mut Cluster, seen: [bool; 3], now_ms: i64) {
     let acls: Vec<_> = acls
         .filter_map(|(acl, is_seen)| is_seen.then_some(acl))
         .collect();
-    let (acls, quotas) = (Some(acls.as_slice()), Some(quota.as_slice()));
+    let acls = Some(acls.as_slice());
+    let quotas = Some(quota.as_slice());
     cluster.commit(tombstones::expire(
         &cluster.image,
         &name(),
@@ -205,7 +206,8 @@ fn a_source_that_copies_no_rule_from_here_needs_no_tombstone() {
 #[test]
 fn tombstones_end_with_a_planned_switch_but_not_with_a_forced_one() {
     for diverged in [vec![], vec![TOPIC]] {
-        let (mut cluster, is_planned) = (after_a_revocation(), diverged.is_empty());
+        let mut cluster = after_a_revocation();
+        let is_planned = diverged.is_empty();
         let takeover = Takeover {
             acls: true,
             quotas: true,

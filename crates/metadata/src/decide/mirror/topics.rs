@@ -32,7 +32,8 @@ pub(super) fn add(
     schema: &dyn ConfigSchema,
     new_id: impl FnMut() -> Uuid,
 ) -> Decision {
-    let (mirror, name) = (lookup::running_mirror(image, mirror)?, &source.name);
+    let mirror = lookup::running_mirror(image, mirror)?;
+    let name = &source.name;
     if let Some(present) = image.topic(name) {
         let own = lookup::topic_of(image, mirror, present.id);
         if own.is_ok_and(|it| it.source_topic_id == source.source_topic_id) {
@@ -143,7 +144,8 @@ pub(super) fn set_group_configs(
     schema: &dyn ConfigSchema,
 ) -> Decision {
     lookup::mirror(image, mirror)?;
-    let (kind, name) = (ResourceKind::Group, group.into());
+    let kind = ResourceKind::Group;
+    let name = group.into();
     configure(image, ConfigResource { kind, name }, configs, schema)
 }
 

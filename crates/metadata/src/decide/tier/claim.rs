@@ -89,10 +89,12 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
     }
     match (change.step, bucket.phase()) {
         (Step::Own(generation), Phase::Claiming) => {
-            (bucket.phase, bucket.generation) = (Phase::Owner as i8, generation);
+            bucket.phase = Phase::Owner as i8;
+            bucket.generation = generation;
         }
         (Step::Restore(generation, restore), Phase::Claiming) if image.topics.is_empty() => {
-            (bucket.phase, bucket.generation) = (Phase::Restoring as i8, generation);
+            bucket.phase = Phase::Restoring as i8;
+            bucket.generation = generation;
             bucket.checkpoint = restore.checkpoint.max(restore.newest_checkpoint);
             bucket.holds.push(Hold {
                 generation: restore.generation,
@@ -115,7 +117,8 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             },
             Phase::Owner,
         ) => {
-            (bucket.checkpoint_revision, bucket.checkpoint_ms) = (revision, created_ms);
+            bucket.checkpoint_revision = revision;
+            bucket.checkpoint_ms = created_ms;
             count_checkpoint(image, &mut bucket, complete_ms);
         }
         (Step::Sweep(base), Phase::Owner)

@@ -66,7 +66,8 @@ pub(in crate::decide) fn check(
         return Err(Refusal::new(ErrorCode::PolicyViolation, message));
     }
     let before = image.configs.of_topic(name);
-    let (was_tiered, is_tiered) = (is_set(&before, ENABLE), is_set(after, ENABLE));
+    let was_tiered = is_set(&before, ENABLE);
+    let is_tiered = is_set(after, ENABLE);
     let message = if is_tiered && (compacts(after) || topic_name::is_internal(name)) {
         format!("{ENABLE} is not possible for a compacted or internal topic.")
     } else if is_tiered && image.metadata_version() < TIERING {

@@ -28,7 +28,8 @@ pub(in crate::decide) fn reported(
     if origin.is_copied && backup_end < origin.end {
         // No tail has these offsets, so the leader fills them as after any other loss.
         let first_tail = pointer.tails.pop().map_or(next_tail, |it| it.first_tail);
-        let (end, last_epoch) = (origin.end, origin.last_epoch);
+        let end = origin.end;
+        let last_epoch = origin.last_epoch;
         pointer.tails.push(TailMark {
             first_tail,
             end,
@@ -49,7 +50,8 @@ pub(in crate::decide) fn interrupt(pointer: &mut Pointer) {
                 &format!("its restore was interrupted at offset {end}"),
             );
         }
-        (origin.is_copied, origin.end) = (true, origin.end.min(end));
+        origin.is_copied = true;
+        origin.end = origin.end.min(end);
         origin.start = origin.start.min(end);
     }
 }

@@ -52,7 +52,8 @@ fn alter_pointers(
     request: &AlterTierRequest,
 ) -> (AlterTierResponse, Vec<Record>) {
     let mut response = AlterTierResponse::default();
-    let (mut pointers, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut pointers = Vec::new();
+    let mut seen = BTreeSet::new();
     let mut pointer_of = |topic_id, partition, epoch| {
         check_leader(
             image,
@@ -208,7 +209,8 @@ pub fn changed(
 pub fn raise_start(pointer: &mut Pointer, offset: i64) {
     pointer.start = pointer.start.max(offset);
     if pointer.end < pointer.start {
-        (pointer.end, pointer.last_epoch) = (pointer.start, -1);
+        pointer.end = pointer.start;
+        pointer.last_epoch = -1;
     }
     drop_unneeded(pointer);
 }
@@ -216,7 +218,9 @@ pub fn raise_start(pointer: &mut Pointer, offset: i64) {
 /// Removes the manifest and the marks that have no record between the start and the end.
 fn drop_unneeded(pointer: &mut Pointer) {
     if pointer.start == pointer.end {
-        (pointer.manifest, pointer.bytes, pointer.max_timestamp) = (None, 0, -1);
+        pointer.manifest = None;
+        pointer.bytes = 0;
+        pointer.max_timestamp = -1;
     }
     for restored in &mut pointer.restored_ends {
         restored.aborted.retain(|it| pointer.start <= it.last);
@@ -243,8 +247,10 @@ fn uploaded(
     }
     pointer.sequence += 1;
     pointer.manifest = Some(manifest.clone());
-    (pointer.end, pointer.last_epoch) = (change.offset, upload.last_epoch);
-    (pointer.bytes, pointer.max_timestamp) = (change.bytes, upload.max_timestamp);
+    pointer.end = change.offset;
+    pointer.last_epoch = upload.last_epoch;
+    pointer.bytes = change.bytes;
+    pointer.max_timestamp = upload.max_timestamp;
     pointer.leader_epoch = change.leader_epoch;
     pointer.known_end = upload.high_watermark;
     if pointer.is_tiered {

@@ -35,13 +35,16 @@ pub(super) fn report(
     }
     let told = report.partitions.iter();
     let told: BTreeMap<_, _> = told.map(|it| ((it.topic_id, it.partition), it)).collect();
-    let (mut lowered, mut raised, new) = (Vec::new(), Vec::new(), Pointer::default());
+    let mut lowered = Vec::new();
+    let mut raised = Vec::new();
+    let new = Pointer::default();
     let mut named = BTreeSet::new();
     for topic in image.topics.iter() {
         let is_wanted = is_backed_up(image, topic);
         for (index, partition) in (0..).zip(&topic.partitions) {
             let pointer = image.tier.pointer(topic.id, index).map_or(&new, |it| it);
-            let (before, told) = (&pointer.progress, told.get(&(topic.id, index)));
+            let before = &pointer.progress;
+            let told = told.get(&(topic.id, index));
             let told = told.filter(|it| it.end <= pointer.backup_end()).copied();
             let progress = if !is_wanted {
                 with_time(before, None)
@@ -89,7 +92,8 @@ fn reported(
     report: &BrokerReport,
     bucket: &BucketRecord,
 ) -> Progress {
-    let (broker_id, leader_epoch) = (report.broker_id, partition.leader_epoch.0);
+    let broker_id = report.broker_id;
+    let leader_epoch = partition.leader_epoch.0;
     let leads = partition.leader == Some(BrokerId(broker_id));
     let is_same_epoch = before.leader_epoch == leader_epoch;
     let until = before.complete_until(bucket);

@@ -12,7 +12,8 @@ use crate::{
 
 fn owner(partitions: &[&[i32]]) -> Cluster {
     let mut cluster = Cluster::new(2, partitions);
-    let (name, level) = (METADATA_VERSION.to_owned(), RESTORE_POINTS);
+    let name = METADATA_VERSION.to_owned();
+    let level = RESTORE_POINTS;
     let claim = BucketRecord {
         phase: Phase::Owner as i8,
         ..Default::default()
@@ -144,7 +145,8 @@ fn a_partition_keeps_only_the_tails_that_may_have_its_records() {
         ]);
     }
     let mut bucket = cluster.image.tier.bucket_record().unwrap();
-    (bucket.checkpoint, bucket.next_tail) = (1, 10);
+    bucket.checkpoint = 1;
+    bucket.next_tail = 10;
     cluster.commit(vec![bucket.into()]);
     let kept: Vec<_> = cluster.image.tier.tails_from(0).map(|it| it.0).collect();
     assert_eq!(

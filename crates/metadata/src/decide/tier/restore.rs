@@ -111,7 +111,8 @@ pub fn next_entry(
         ));
     };
     restored_mirrors::check_level(image, &backup.image)?;
-    let (mut placer, mut partitions) = (Placer::new(image), 0);
+    let mut placer = Placer::new(image);
+    let mut partitions = 0;
     let mut records = restored_mirrors::mirrors(image, &backup.image);
     for topic in topics(backup).filter(|topic| image.topic(&topic.name).is_none()) {
         let internal = internal_topics.iter().find(|it| it.name == &*topic.name);
@@ -119,7 +120,8 @@ pub fn next_entry(
         let factor = factor.min(image.brokers.len()) as i16;
         let racks = backup.image.leader_racks(topic);
         let placed = placer.place(&[], topic.partitions.len() as i32, factor, racks)?;
-        let (name, topic_id) = (topic.name.to_string(), topic.id);
+        let name = topic.name.to_string();
+        let topic_id = topic.id;
         records.push(TopicRecord { name, topic_id }.into());
         records.extend(topic_configs(backup, topic));
         for ((index, old), brokers) in (0..).zip(&topic.partitions).zip(&placed) {
@@ -133,7 +135,8 @@ pub fn next_entry(
                 .into(),
             );
             let mut pointer = backup.image.tier.pointer_or_new(topic_id, index);
-            let (restore, end) = (report.number, pointer.backup_end());
+            let restore = report.number;
+            let end = pointer.backup_end();
             let cut = backup
                 .cut
                 .ends
@@ -146,7 +149,8 @@ pub fn next_entry(
                 ..cut
             });
             pointer.progress = Progress::default();
-            (pointer.known_end, pointer.late_end) = (end, 0);
+            pointer.known_end = end;
+            pointer.late_end = 0;
             super::origins::interrupt(&mut pointer);
             records.push(pointer.into());
         }
@@ -227,7 +231,8 @@ fn last_entry(
     report.partitions = topics(backup).map(|it| it.partitions.len() as i32).sum();
     report.complete_ms = backup.cut.complete_ms;
     // The leaders need room for their notes about lost objects.
-    let (of_cut, room) = (&backup.cut.notes, NOTES_MAX * 2 / 3);
+    let of_cut = &backup.cut.notes;
+    let room = NOTES_MAX * 2 / 3;
     for note in of_cut.iter().take(room).chain(&notes(image, backup)) {
         add_note(&mut report, note);
     }
@@ -240,7 +245,8 @@ fn last_entry(
         Phase::Owner
     };
     bucket.first_tail = backup.image.tier.bucket().map_or(0, |it| it.first_tail);
-    (bucket.phase, bucket.restore) = (phase as i8, Some(report));
+    bucket.phase = phase as i8;
+    bucket.restore = Some(report);
     bucket.revision += 1;
     records.push(bucket.into());
     records
@@ -270,7 +276,8 @@ pub fn notes(image: &MetadataImage, backup: &Backup) -> Vec<String> {
         ));
     }
     for topic in topics(backup) {
-        let (name, configs) = (&topic.name, backup.image.configs.of_topic(&topic.name));
+        let name = &topic.name;
+        let configs = backup.image.configs.of_topic(&topic.name);
         if configs
             .get("remote.log.copy.disable")
             .is_some_and(|it| &**it == "true")
@@ -282,7 +289,8 @@ pub fn notes(image: &MetadataImage, backup: &Backup) -> Vec<String> {
         }
         for index in 0..topic.partitions.len() as i32 {
             let pointer = backup.image.tier.pointer_or_new(topic.id, index);
-            let (end, known_end) = (pointer.backup_end(), pointer.known_end);
+            let end = pointer.backup_end();
+            let known_end = pointer.known_end;
             // The cut names the late partitions.
             if end < known_end && backup.is_complete && pointer.late_since_ms().is_none() {
                 notes.push(format!(

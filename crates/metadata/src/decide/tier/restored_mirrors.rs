@@ -46,12 +46,14 @@ pub(super) fn topic(backup: &MetadataImage, id: Uuid) -> impl Iterator<Item = Re
         match &mut record {
             Record::MirrorTopic(topic) if topic.state.is_mirrored() => {
                 // The old cluster may have finished its promotion, so its fence must stay.
-                (topic.state, topic.promotion) = (TopicState::Copying, None);
+                topic.state = TopicState::Copying;
+                topic.promotion = None;
                 topic.fences_source = false;
             }
             Record::MirrorPartition(partition) => {
                 // The backup may end before the records that these facts are about.
-                (partition.caught_up_ms, partition.is_verified) = (0, false);
+                partition.caught_up_ms = 0;
+                partition.is_verified = false;
                 let end = backup
                     .tier
                     .pointer_or_new(id, partition.partition)

@@ -25,7 +25,8 @@ use crate::{
 const CLAIM: Uuid = Uuid::from_u128(0xc1);
 
 fn begin(cluster: &mut Cluster) {
-    let (name, level) = (METADATA_VERSION.to_owned(), TIERING);
+    let name = METADATA_VERSION.to_owned();
+    let level = TIERING;
     cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
     step(cluster, Step::Begin);
 }
@@ -78,10 +79,8 @@ fn pointer(cluster: &Cluster) -> Pointer {
 }
 
 fn change(cluster: &Cluster, kind: i8, offset: i64) -> PointerChange {
-    let (leader_epoch, sequence) = (
-        cluster.partition(0).leader_epoch.0,
-        pointer(cluster).sequence,
-    );
+    let leader_epoch = cluster.partition(0).leader_epoch.0;
+    let sequence = pointer(cluster).sequence;
     let manifest = ObjectId {
         generation: 1,
         leader_epoch,
@@ -146,13 +145,11 @@ fn add_tail(cluster: &mut Cluster, offsets: &[(i64, i64)]) -> bool {
         generation: 1,
         ..Default::default()
     };
-    let (tail, chunks) = (
-        Some(TailObject {
-            id,
-            ..Default::default()
-        }),
-        chunks.collect(),
-    );
+    let tail = Some(TailObject {
+        id,
+        ..Default::default()
+    });
+    let chunks = chunks.collect();
     send(
         cluster,
         AlterTierRequest {
@@ -166,11 +163,9 @@ fn add_tail(cluster: &mut Cluster, offsets: &[(i64, i64)]) -> bool {
 #[test]
 fn an_upload_counts_once_and_changes_no_partition_epoch() {
     let mut cluster = owner();
-    let (before, first, rival) = (
-        cluster.partition(0).clone(),
-        change(&cluster, UPLOAD, 10),
-        change(&cluster, UPLOAD, 12),
-    );
+    let before = cluster.partition(0).clone();
+    let first = change(&cluster, UPLOAD, 10);
+    let rival = change(&cluster, UPLOAD, 12);
     assert!(alter(&mut cluster, first.clone()));
     assert!(alter(&mut cluster, first), "its answer was lost");
     assert!(!alter(&mut cluster, rival));

@@ -191,7 +191,8 @@ impl<'a> TopicPolicy<'a> {
         was: Option<Values>,
         is: Values,
     ) -> Result<(), Violation> {
-        let (least, most) = (self.limit(Rule::MinInSync), self.limit(Rule::Retention));
+        let least = self.limit(Rule::MinInSync);
+        let most = self.limit(Rule::Retention);
         let (rule, fact) = if least.is_some_and(|least| is.min_in_sync < least)
             && was.is_none_or(|was| is.min_in_sync < was.min_in_sync)
         {

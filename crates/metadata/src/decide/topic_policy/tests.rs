@@ -55,7 +55,9 @@ fn topic(name: &str, partitions: i32, replication_factor: i16, configs: &str) ->
 
 #[test]
 fn a_new_topic_must_keep_every_rule() {
-    let (cluster, file, no_file) = (Cluster::new(3, &[&[1]]), map(FILE), map(""));
+    let cluster = Cluster::new(3, &[&[1]]);
+    let file = map(FILE);
+    let no_file = map("");
     let policy = TopicPolicy::new(&cluster.image, &file);
     let no_policy = TopicPolicy::new(&cluster.image, &no_file);
     let with = |configs: &str| topic("a", 4, 3, configs);
@@ -84,7 +86,8 @@ fn a_new_topic_must_keep_every_rule() {
 
 #[test]
 fn dynamic_rules_override_the_file_and_one_replica_is_never_two_in_sync() {
-    let (mut cluster, file) = (Cluster::new(3, &[&[1]]), map(FILE));
+    let mut cluster = Cluster::new(3, &[&[1]]);
+    let file = map(FILE);
     let relaxed = "topic.policy.name.pattern= topic.policy.replication.factor.min=1";
     cluster.commit(records(&ConfigResource::all_brokers(), relaxed));
     let policy = TopicPolicy::new(&cluster.image, &file);
@@ -94,8 +97,10 @@ fn dynamic_rules_override_the_file_and_one_replica_is_never_two_in_sync() {
 
 #[test]
 fn configs_and_defaults_may_change_unless_a_violation_grows() {
-    let (mut cluster, file) = (Cluster::new(3, &[&[1, 2, 3]]), map(FILE));
-    let (own, all) = (ConfigResource::topic("t"), ConfigResource::all_brokers());
+    let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+    let file = map(FILE);
+    let own = ConfigResource::topic("t");
+    let all = ConfigResource::all_brokers();
     let one = ConfigResource::broker(BrokerId(2));
     cluster.commit(records(&own, "retention.ms=500"));
     let mut policy = TopicPolicy::new(&cluster.image, &file);
@@ -130,7 +135,8 @@ fn configs_and_defaults_may_change_unless_a_violation_grows() {
 
 #[test]
 fn a_partition_may_move_and_return_but_not_shrink_below_the_limit() {
-    let (mut cluster, file) = (Cluster::new(4, &[&[1, 2, 3, 4], &[1, 2]]), map(FILE));
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4], &[1, 2]]);
+    let file = map(FILE);
     cluster.reassign(1, Some(&[1, 2, 3])).unwrap();
     let policy = TopicPolicy::new(&cluster.image, &file);
     for (partition, replicas, rule) in [
@@ -156,14 +162,10 @@ fn a_partition_may_move_and_return_but_not_shrink_below_the_limit() {
 
 #[test]
 fn a_rule_that_another_controller_could_ignore_is_refused() {
-    let (mut cluster, rule) = (
-        Cluster::new(1, &[&[1]]),
-        map("topic.policy.partitions.max=1"),
-    );
-    let (all, one) = (
-        ConfigResource::all_brokers(),
-        ConfigResource::broker(BrokerId(1)),
-    );
+    let mut cluster = Cluster::new(1, &[&[1]]);
+    let rule = map("topic.policy.partitions.max=1");
+    let all = ConfigResource::all_brokers();
+    let one = ConfigResource::broker(BrokerId(1));
     for (level, is_accepted) in [(30, false), (31, true)] {
         let name = METADATA_VERSION.to_owned();
         cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);

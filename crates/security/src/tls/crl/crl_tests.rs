@@ -103,7 +103,8 @@ struct Listener {
 
 impl Listener {
     fn new(trusted: &str, lists: &str) -> Self {
-        let (folder, ca) = (TempDir::new().unwrap(), Party::root("server-ca"));
+        let folder = TempDir::new().unwrap();
+        let ca = Party::root("server-ca");
         let path = folder.path().join("crl");
         fs::write(&path, lists).unwrap();
         let settings = ca.issue("localhost", 2).settings(trusted);
@@ -222,8 +223,10 @@ fn cas_with_one_subject_have_their_own_lists() {
 
 #[test]
 fn an_older_list_undoes_no_revocation_and_delays_none() {
-    let (ca, other) = (Party::root("ca"), Party::root("other-ca"));
-    let (alice, bob) = (ca.issue("alice", 2), ca.issue("bob", 3));
+    let ca = Party::root("ca");
+    let other = Party::root("other-ca");
+    let alice = ca.issue("alice", 2);
+    let bob = ca.issue("bob", 3);
     let expired = ca.list_until(127, &[], 2001).pem().unwrap();
     let listener = Listener::new(&ca.chain, &[expired, ca.list(256, &[2])].concat());
     assert_eq!(listener.verdict(&bob), Ok(()));
@@ -241,7 +244,8 @@ fn an_older_list_undoes_no_revocation_and_delays_none() {
 #[test]
 fn an_unusable_file_is_explained_and_changes_nothing() {
     let ca = Party::root("ca");
-    let (alice, bob) = (ca.issue("alice", 2), ca.issue("bob", 3));
+    let alice = ca.issue("alice", 2);
+    let bob = ca.issue("bob", 3);
     let listener = Listener::new(&ca.chain, &ca.list(1, &[2]));
     let cases: [(Vec<u8>, &str); 7] = [
         (Vec::new(), "has no CRL"),
@@ -279,7 +283,8 @@ fn lists_are_read_as_der_and_as_windows_saves_them() {
 #[test]
 fn an_expired_list_is_announced_refuses_handshakes_and_closes_only_the_revoked() {
     let ca = Party::root("ca");
-    let (alice, bob) = (ca.issue("alice", 2), ca.issue("bob", 3));
+    let alice = ca.issue("alice", 2);
+    let bob = ca.issue("bob", 3);
     let listener = Listener::new(&ca.chain, &ca.list(1, &[]));
     let states = [8, 7, 0].map(|days: u64| {
         let now = UnixTime::since_unix_epoch(Duration::from_secs(END - days * 86_400));

@@ -101,7 +101,8 @@ impl Trusted {
     }
 
     fn verifier(&self, entries: &[&Entry]) -> Result<Arc<dyn ClientCertVerifier>, Fault> {
-        let (roots, provider) = (Arc::clone(&self.roots), Arc::new(cryptography()));
+        let roots = Arc::clone(&self.roots);
+        let provider = Arc::new(cryptography());
         WebPkiClientVerifier::builder_with_provider(roots, provider)
             .with_crls(entries.iter().map(|it| it.list.der.clone()))
             .enforce_revocation_expiration()
@@ -140,7 +141,8 @@ impl Revocations {
         of_file: Vec<Arc<List>>,
         before: Option<&Self>,
     ) -> Result<Self, Fault> {
-        let (mut newest, mut outdated) = (Vec::<Entry>::new(), None);
+        let mut newest = Vec::<Entry>::new();
+        let mut outdated = None;
         for list in &of_file {
             trusted.entry(list, true).join(&mut newest);
         }
@@ -295,7 +297,8 @@ impl Revocations {
         if !lists().any(|list| list.names(own) || cas.iter().any(|ca| list.names(ca))) {
             return None;
         }
-        let (mut chain, mut next) = (vec![own], 0);
+        let mut chain = vec![own];
+        let mut next = 0;
         while let Some(&link) = chain.get(next) {
             // A root cannot revoke itself.
             let is_issuer = |ca: &Certificate| ca.key != link.key && link.is_issued_by(ca);

@@ -73,7 +73,8 @@ fn the_command_names_the_cluster_if_the_input_leaves_doubt() {
 
 #[test]
 fn a_running_cluster_is_read_with_its_watched_namespace() {
-    let (fake, mut all) = (Fake::new(), documents(ZOOKEEPER));
+    let fake = Fake::new();
+    let mut all = documents(ZOOKEEPER);
     all[0]["metadata"] = json!({ "name": "mill", "namespace": "farm", "uid": "1" });
     all[0]["spec"]["entityOperator"]["userOperator"]["watchedNamespace"] = "staff".into();
     all[0]["spec"]["kafka"]["authorization"]["type"] = "simple".into();

@@ -150,10 +150,8 @@ fn a_new_field_in_any_map_shows_in_the_result_or_the_report() {
 
 #[test]
 fn a_resource_that_strimzi_ignores_gives_nobody_rights() {
-    let (user, operator) = (
-        "metadata: {name: crane,",
-        "userOperator: {secretPrefix: login-}",
-    );
+    let user = "metadata: {name: crane,";
+    let operator = "userOperator: {secretPrefix: login-}";
     let status = |it| format!("status: {{conditions: [{{type: {it}, status: 'True'}}]}}\n{user}");
     let edit = format!("status: {{observedGeneration: 1}}\n{user} generation: 2,");
     let outside = "outside the namespace streams";

@@ -40,7 +40,8 @@ pub(super) async fn check(pods: &Pods<'_>) -> Result<Value, Failure> {
 fn check_quota(quota: &Value, excess: &str, old: &Value, new: &Value) -> Result<(), Failure> {
     let (exceeded, requested) = excess.split_once(", requested: ").unwrap_or_default();
     let requested = requested.split(", ").next().unwrap_or_default();
-    let (name, spec) = (text(&quota["metadata"]["name"]), &quota["spec"]);
+    let name = text(&quota["metadata"]["name"]);
+    let spec = &quota["spec"];
     let is_scoped = spec["scopes"].is_array() || spec["scopeSelector"].is_object();
     if is_scoped && name != exceeded {
         return Ok(());

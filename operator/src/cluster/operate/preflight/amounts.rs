@@ -31,7 +31,8 @@ pub(super) fn amount(pod: &Value, part: &str, resource: &str) -> i128 {
         let read = |part| thousandths(&container["resources"][part][resource]);
         read(part).or_else(|| read("limits")).unwrap_or(0)
     };
-    let (mut lasting, mut peak) = (0_i128, 0);
+    let mut lasting = 0_i128;
+    let mut peak = 0;
     for container in items(&pod["spec"]["initContainers"]) {
         let together = lasting.saturating_add(of(container));
         peak = peak.max(together);

@@ -151,7 +151,8 @@ pub(super) async fn can_return<B>(input: &StageInput<'_, B>, name: &str) -> bool
 }
 
 fn wanted_pod<B>(input: &StageInput<'_, B>, name: &str) -> Option<Value> {
-    let (observed, cluster) = (input.observed, input.cluster);
+    let observed = input.observed;
+    let cluster = input.cluster;
     let set = name.rsplit_once('-')?.0;
     let wanted = cluster.roster.sets().iter().find(|it| it.name == set)?;
     let wanted = build::stateful_set(cluster, &startup(cluster, observed), wanted);
@@ -166,7 +167,8 @@ fn wanted_pod<B>(input: &StageInput<'_, B>, name: &str) -> Option<Value> {
 /// A pod as the StatefulSet would create it, under a name that is free.
 fn pod_of(set: &Value, template: &Value, name: &str) -> Value {
     let mut pod = template.clone();
-    (pod["apiVersion"], pod["kind"]) = ("v1".into(), "Pod".into());
+    pod["apiVersion"] = "v1".into();
+    pod["kind"] = "Pod".into();
     pod["metadata"]["name"] = format!("{name}-preflight").into();
     pod["metadata"]["ownerReferences"] = json!([{
         "apiVersion": "apps/v1", "kind": "StatefulSet", "controller": true,

@@ -19,7 +19,8 @@ pub(super) async fn check(pods: &Pods<'_>, place: &Place) -> Result<(), Failure>
     let Some(spec) = spec(&pods.old, &pods.new, place) else {
         return Ok(());
     };
-    let (name, uid) = (&pods.old["metadata"]["name"], &pods.old["metadata"]["uid"]);
+    let name = &pods.old["metadata"]["name"];
+    let uid = &pods.old["metadata"]["uid"];
     let requested = json!([uid, spec]).to_string();
     if let Some(probe) = read(pods).await? {
         if probe["metadata"]["annotations"][REQUESTED] == requested {
@@ -66,10 +67,8 @@ async fn read(pods: &Pods<'_>) -> Result<Option<Value>, Failure> {
 }
 
 async fn delete(pods: &Pods<'_>, probe: &Value) -> Result<(), Failure> {
-    let (api, uid) = (
-        objects::pods(pods.client, pods.names),
-        &probe["metadata"]["uid"],
-    );
+    let api = objects::pods(pods.client, pods.names);
+    let uid = &probe["metadata"]["uid"];
     api.delete(&name_of(pods), &only(text(uid))).await?;
     Ok(())
 }
@@ -155,11 +154,10 @@ fn outcome(probe: &Value) -> Result<(), Failure> {
     }
     let all = || items(&status["containerStatuses"]);
     for container in all() {
-        let (waiting, end) = (
-            &container["state"]["waiting"],
-            &container["state"]["terminated"],
-        );
-        let (image, reason) = (text(&container["image"]), text(&waiting["reason"]));
+        let waiting = &container["state"]["waiting"];
+        let end = &container["state"]["terminated"];
+        let image = text(&container["image"]);
+        let reason = text(&waiting["reason"]);
         if reason.contains("Image") || reason.starts_with("CreateContainer") {
             return Err(Failure::Refused(format!(
                 "{image}: {reason}: {}. Correct spec.image or spec.pod, or name the registry's \

@@ -20,7 +20,8 @@ pub(super) enum Damage {
 
 /// The commands with which a person gives a broker an empty volume.
 pub(super) fn renewal(names: &Names, claim: &Claim) -> String {
-    let (namespace, Claim { name, pod, .. }) = (names.namespace(), claim);
+    let namespace = names.namespace();
+    let Claim { name, pod, .. } = claim;
     format!(
         "{} && kubectl -n {namespace} delete pvc {name} --wait=false && kubectl -n {namespace} \
          delete pod {pod}",

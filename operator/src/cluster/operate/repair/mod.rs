@@ -182,7 +182,8 @@ impl Objection {
 impl<B: Brokers> Repair<'_, B> {
     /// Takes the step, or returns why it must wait.
     async fn carry_out(&self, remedy: Remedy<'_>) -> Result<Option<Obstacle>, WriteError> {
-        let (name, this_pod) = (&self.pod.name, only(&self.pod.uid));
+        let name = &self.pod.name;
+        let this_pod = only(&self.pod.uid);
         match remedy {
             Remedy::ForcePod => {
                 self.delete_pod(&this_pod.grace_period(0)).await?;
@@ -257,7 +258,8 @@ impl<B: Brokers> Repair<'_, B> {
                 Objection::AnotherIsDown => lost_quorum::advice(self.cluster, self.observed),
                 _ => String::new(),
             };
-            let (cause, remedy) = (it.cause(), it.remedy(&renewal));
+            let cause = it.cause();
+            let remedy = it.remedy(&renewal);
             return Ok(Some(format!("{cause}. {remedy}{more}")));
         }
         if !self.resource.spec.repair.replace_volumes {
@@ -304,10 +306,8 @@ impl<B: Brokers> Repair<'_, B> {
     }
 
     async fn delete_pod(&self, parameters: &DeleteParams) -> Result<(), WriteError> {
-        let (name, api) = (
-            &self.pod.name,
-            pods(&self.context.client, &self.cluster.names),
-        );
+        let name = &self.pod.name;
+        let api = pods(&self.context.client, &self.cluster.names);
         match api.delete(name, parameters).await {
             Ok(_) => Ok(()),
             // The pod is gone, or a new pod has its name.

@@ -116,7 +116,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
 
     /// Stores the task, if the replacement can be completed.
     pub(super) async fn begin(&self) -> Result<Report, WriteError> {
-        let (mut pods, now) = (self.input.observed.pods.iter(), (self.input.context.now)());
+        let mut pods = self.input.observed.pods.iter();
+        let now = (self.input.context.now)();
         if let Some(fresh) = pods.find(|pod| is_too_fresh(pod, now)) {
             let state = format!("waiting until clients know that {} is back", fresh.name);
             return Ok(self.progress(&state));
@@ -126,7 +127,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
             Err(Halt::Unknown(silence)) => return Ok(self.blocked(&silence)),
             Err(Halt::Needed(report)) => return Ok(report),
         }
-        let (client, names) = (&self.input.context.client, &self.input.cluster.names);
+        let client = &self.input.context.client;
+        let names = &self.input.cluster.names;
         if let Err(error) = claims::try_deletion(client, names, self.volume.claim).await {
             return Ok(stalled(forbidden(error)?));
         }
@@ -161,7 +163,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
     /// The check before each step.
     async fn check(&self) -> Result<Moves, Halt> {
         self.check_pods().map_err(Halt::Needed)?;
-        let (broker, name) = (self.volume.broker, self.name);
+        let broker = self.volume.broker;
+        let name = self.name;
         if !self.orders.are_supported().await? {
             let problem = "its image cannot report on its partitions: set a newer spec.image";
             return Err(Halt::Needed(self.stall(problem)));
@@ -240,7 +243,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
         };
         let broker = self.volume.broker;
         for node in cluster.roster.nodes() {
-            let (id, pod) = (node.id, &node.pod);
+            let id = node.id;
+            let pod = &node.pod;
             if self.serves(id) {
                 if id != broker && observed.task(pod) == Some(Task::Rebuild) {
                     return Err(Report::default());
@@ -260,7 +264,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
     }
 
     async fn move_partitions(&self, moves: BTreeMap<TopicPartition, Vec<i32>>) -> Resumed<'static> {
-        let (brokers, names) = (&self.input.context.brokers, &self.input.cluster.names);
+        let brokers = &self.input.context.brokers;
+        let names = &self.input.cluster.names;
         let moved = async {
             throttle(self.input.context, self.input.resource, names, true).await?;
             if moves.is_empty() {
@@ -281,7 +286,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
 
     /// Moves the broker's leaderships away, and then orders its stop.
     async fn drain(&self) -> Result<Resumed<'static>, WriteError> {
-        let (name, names) = (self.name, &self.input.cluster.names);
+        let name = self.name;
+        let names = &self.input.cluster.names;
         if self.serves(self.volume.broker) {
             match self.orders.give(self.volume.broker, Order::Drain).await {
                 Ok(Some(duty)) if !duty.is_done => return Ok(self.busy(&duty.message)),
@@ -305,8 +311,10 @@ impl<'a, B: Brokers> Replacement<'a, B> {
 
     /// Stops the broker. If it is held, and so the check has followed its stop, deletes its claim.
     async fn release(&self) -> Result<Resumed<'static>, WriteError> {
-        let (context, names) = (self.input.context, &self.input.cluster.names);
-        let (name, claim) = (self.name, self.volume.claim);
+        let context = self.input.context;
+        let names = &self.input.cluster.names;
+        let name = self.name;
+        let claim = self.volume.claim;
         let Some(pod) = self.pod else {
             let report = watched(self.message(&format!("stopping {name}")));
             return Ok(Resumed::Waiting(report));
@@ -338,15 +346,18 @@ impl<'a, B: Brokers> Replacement<'a, B> {
 
     /// Removes the pod, once its successor will be held.
     async fn stop(&self, pod: &BrokerPod) -> Result<(), WriteError> {
-        let (context, names) = (self.input.context, &self.input.cluster.names);
-        let (name, set) = (self.name, gate::set_of(self.name));
+        let context = self.input.context;
+        let names = &self.input.cluster.names;
+        let name = self.name;
+        let set = gate::set_of(self.name);
         let set = self.input.observed.sets.get(set);
         if !set.is_some_and(|set| gate::is_closed(set) && is_settled(set)) {
             return Ok(());
         }
         if self.is_on_dead_node().await {
             // The process may still run, but it is fenced, and will not share the new volume.
-            let (api, now) = (pods(&context.client, names), only(&pod.uid).grace_period(0));
+            let api = pods(&context.client, names);
+            let now = only(&pod.uid).grace_period(0);
             let deleted = api.delete(name, &now).await.map(drop);
             unless_changed(deleted).map_err(failed(format!("delete Pod {name}")))?;
             let note = format!("removed {name}: its node does not answer, and it leaves that zone");
@@ -374,7 +385,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
 
     /// Ends the drain and the throttle, and then the task.
     async fn cancel(&self) -> Result<Resumed<'static>, WriteError> {
-        let (name, names) = (self.name, &self.input.cluster.names);
+        let name = self.name;
+        let names = &self.input.cluster.names;
         let ended = async {
             let undrained = self.orders.give(self.volume.broker, Order::Undrain).await;
             undrained.map_err(|silence| silence.message)?;
@@ -420,7 +432,8 @@ impl<'a, B: Brokers> Replacement<'a, B> {
     }
 
     async fn assign(&self, task: Option<Task>) -> Result<bool, WriteError> {
-        let (client, names) = (&self.input.context.client, &self.input.cluster.names);
+        let client = &self.input.context.client;
+        let names = &self.input.cluster.names;
         assign(client, names, self.volume.claim, task).await
     }
 

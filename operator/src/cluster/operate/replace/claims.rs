@@ -152,7 +152,8 @@ pub(super) async fn renew_empty<'a>(
     if delete(client, names, claim).await?
         && let Some(pod) = observed.pods.iter().find(|pod| pod.name == claim.pod)
     {
-        let (name, uid) = (pod.name.clone(), pod.uid.clone());
+        let name = pod.name.clone();
+        let uid = pod.uid.clone();
         apply(client, names, &[Write::ReplacePod { name, uid }]).await?;
     }
     Ok(Some(&claim.name))
@@ -164,7 +165,8 @@ pub(super) async fn try_deletion(
     names: &Names,
     claim: &Claim,
 ) -> Result<(), WriteError> {
-    let (api, trial) = (claims(client, names), DeleteParams::default().dry_run());
+    let api = claims(client, names);
+    let trial = DeleteParams::default().dry_run();
     let allowed = api.delete(&claim.name, &trial).await.map(drop);
     let action = format!("delete PersistentVolumeClaim {}", claim.name);
     unless_changed(allowed).map_err(failed(action))

@@ -108,7 +108,8 @@ pub(super) async fn check(
         }
         let needs_claims = !new.is_empty() && !pool.storage.ephemeral;
         if needs_claims || with_other_class(cluster, observed, &layout, pool).is_some() {
-            let (class, zones) = (pool.storage.class.as_deref(), layout.zones_of(&pool.name));
+            let class = pool.storage.class.as_deref();
+            let zones = layout.zones_of(&pool.name);
             check_class(client, class, &zones)
                 .await
                 .map_err(|it| it.in_pool(pool))?;
@@ -212,7 +213,8 @@ fn retained(cluster: &ValidCluster, observed: &Observed, present: &Layout) -> Ob
         Some(value) => format!("set spec.{field} to {value}"),
         None => format!("remove spec.{field}"),
     };
-    let (name, namespace) = (cluster.names.cluster(), cluster.names.namespace());
+    let name = cluster.names.cluster();
+    let namespace = cluster.names.namespace();
     let message = format!(
         "the retained volumes differ from spec.{field}, and the brokers continue to use them. To \
          keep them, {keep}. To replace them one at a time: kubectl annotate --namespace \

@@ -72,7 +72,9 @@ pub(crate) struct Due<'a> {
 pub(crate) async fn resume<'a, B: Brokers>(
     input: &StageInput<'a, B>,
 ) -> Result<Resumed<'a>, WriteError> {
-    let (client, cluster, observed) = (&input.context.client, input.cluster, input.observed);
+    let client = &input.context.client;
+    let cluster = input.cluster;
+    let observed = input.observed;
     let layout = relocation::target(cluster, observed);
     let Some(layout) = layout.filter(|_| !observed.sets.is_empty()) else {
         return Ok(Resumed::Waiting(Report::default()));
@@ -151,7 +153,8 @@ fn begun<'a>(cluster: &ValidCluster, observed: &'a Observed, at: &Layout) -> Opt
 /// Holds the broker with the task [`Task::Release`]. Other held pods start as soon as their
 /// template leads them to the right zone. Returns whether anything was written.
 async fn keep_gates<B>(input: &StageInput<'_, B>) -> Result<bool, WriteError> {
-    let (observed, names) = (input.observed, &input.cluster.names);
+    let observed = input.observed;
+    let names = &input.cluster.names;
     let mut claims = observed.claims.iter();
     let held = claims.find(|claim| claim.task == Some(Task::Release));
     let may_start = |name: &str, set: &Value| {
@@ -167,7 +170,8 @@ async fn prepare<B>(
     input: &StageInput<'_, B>,
     other_class: Option<(&Pool, (&String, &Value))>,
 ) -> Result<Option<Activity>, WriteError> {
-    let (client, cluster) = (&input.context.client, input.cluster);
+    let client = &input.context.client;
+    let cluster = input.cluster;
     if let Some((pool, (name, set))) = other_class {
         if is_settled(set) {
             recreate::begin(client, &cluster.names, (name, set), &pool.storage).await?;

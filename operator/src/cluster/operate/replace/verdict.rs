@@ -42,7 +42,9 @@ pub(super) fn judge(facts: Facts<'_>) -> Verdict {
     let offline = listed(|it| &it.offline);
     let under_min_isr = listed(|it| &it.under_min_isr);
     let is_other_down = |id: &i32| *id != facts.broker && !facts.serving.contains(id);
-    let (mut to_move, mut is_moving, mut stale) = (BTreeSet::new(), false, None);
+    let mut to_move = BTreeSet::new();
+    let mut is_moving = false;
+    let mut stale = None;
     for (at, partition) in facts.existing.partitions() {
         let name = at.to_string();
         let has_other_copy = partition.isr.iter().any(|id| *id != facts.broker);
@@ -102,7 +104,8 @@ fn moves_of(partitions: &BTreeSet<TopicPartition>, facts: Facts<'_>) -> Verdict 
             }
         })
     });
-    let (hosts, all): (Vec<_>, Vec<_>) = (hosts.collect(), all.collect());
+    let hosts: Vec<_> = hosts.collect();
+    let all: Vec<_> = all.collect();
     match moves::plan(&hosts, &all, Goal::Complete) {
         Ok(planned) => {
             let room = MOVES_AT_ONCE.saturating_sub(existing.moving.len());

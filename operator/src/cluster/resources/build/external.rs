@@ -30,7 +30,8 @@ pub(super) fn services(cluster: &ValidCluster, network: &Network) -> Vec<Manifes
     let names = &cluster.names;
     let brokers: Vec<_> = cluster.roster.brokers().map(|it| it.id).collect();
     let service = |endpoint: Endpoint<'_>| {
-        let (name, listener) = (endpoint.service(names)?, endpoint.listener);
+        let name = endpoint.service(names)?;
+        let listener = endpoint.listener;
         let mut selector = labels(names);
         let mut spec = spec(network, endpoint);
         if let Some(broker) = endpoint.broker {
@@ -53,7 +54,8 @@ pub(super) fn services(cluster: &ValidCluster, network: &Network) -> Vec<Manifes
 
 /// The spec of an endpoint's Service, without its selector.
 fn spec(network: &Network, endpoint: Endpoint<'_>) -> ServiceSpec {
-    let (listener, options) = (endpoint.listener, endpoint.listener.services.clone());
+    let listener = endpoint.listener;
+    let options = endpoint.listener.services.clone();
     let type_ = match listener.type_ {
         ListenerType::NodePort => "NodePort",
         ListenerType::LoadBalancer => "LoadBalancer",

@@ -41,13 +41,16 @@ pub(super) fn addresses(
     (broker, pod): (usize, &str),
     roles: Roles,
 ) -> Settings {
-    let (mut bound, mut advertised) = (Vec::new(), Vec::new());
-    let (listeners, mut settings) = (all(network), Settings::new());
+    let mut bound = Vec::new();
+    let mut advertised = Vec::new();
+    let listeners = all(network);
+    let mut settings = Settings::new();
     for listener in listeners.iter().filter(|it| match it.name.as_str() {
         CONTROLLER => roles.is_controller(),
         _ => roles.is_broker(),
     }) {
-        let (name, port) = (listener.name.to_uppercase(), pod_port(network, listener));
+        let name = listener.name.to_uppercase();
+        let port = pod_port(network, listener);
         // Without a host, brokers listen on every IPv4 and IPv6 address.
         bound.push(format!("{name}://:{port}"));
         let endpoint = Endpoint::of_broker(listener, broker);
@@ -115,7 +118,8 @@ pub(crate) fn protection(network: &Network) -> Settings {
 
 /// The keys with the prefix `listener.name.NAME.`. They override general keys in `spec.config`.
 fn keys_of(listener: &Listener, network: &Network) -> Settings {
-    let (name, mut settings) = (listener.name.as_str(), Settings::new());
+    let name = listener.name.as_str();
+    let mut settings = Settings::new();
     let mut set = |key: &str, value: &str| {
         settings.insert(format!("listener.name.{name}.{key}"), value.to_owned());
     };
@@ -199,10 +203,8 @@ fn all(network: &Network) -> Vec<Listener> {
         authentication: Authentication::Tls,
         ..listener
     };
-    let (mut listeners, controller) = (
-        network.listeners.clone(),
-        own(CONTROLLER, network.controller_port()),
-    );
+    let mut listeners = network.listeners.clone();
+    let controller = own(CONTROLLER, network.controller_port());
     match network.stage {
         TlsStage::Off => listeners.push(controller),
         _ => listeners.extend([own(REPLICATION, REPLICATION_PORT), controller].map(mutual_tls)),
@@ -265,7 +267,8 @@ fn client_authority(listener: &Listener) -> Option<(Volume, VolumeMount)> {
         .client_authority
         .as_ref()
         .filter(|it| !it.trust_cluster_authority)?;
-    let (trusted, name) = (&authority.certificates, of_clients(listener));
+    let trusted = &authority.certificates;
+    let name = of_clients(listener);
     let volume = format!("tls-{name}");
     Some(secret::mounted_entry(
         &volume,

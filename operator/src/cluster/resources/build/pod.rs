@@ -45,7 +45,8 @@ pub(super) fn pod(
     additions: &Additions,
     set: &NodeSet,
 ) -> PodSpec {
-    let (names, settings) = (&cluster.names, startup.pod());
+    let names = &cluster.names;
+    let settings = startup.pod();
     let labels = settings.node_selector.iter();
     let mut node_selector: Texts = labels
         .map(|(key, it)| (key.clone(), it.0.clone()))

@@ -30,7 +30,8 @@ pub(crate) fn route(
     kind: Kind,
     endpoint: Endpoint<'_>,
 ) -> Option<Manifest> {
-    let (name, host) = (endpoint.service(names)?, endpoint.specified_host());
+    let name = endpoint.service(names)?;
+    let host = endpoint.specified_host();
     let listener = endpoint.listener;
     let keys: Vec<_> = listener.route_annotations.keys().collect();
     let specified = json!([listener.ingress_class, listener.gateways, keys]);

@@ -87,7 +87,8 @@ fn flip(scene: &mut Scene<'_>) -> Option<usize> {
         1 => *state.replicas.first()?,
         _ => *world.random.choice(&state.replicas)?,
     };
-    let (at, topic) = (replica.0 as usize - 1, topic.name.to_string());
+    let at = replica.0 as usize - 1;
+    let topic = topic.name.to_string();
     let mut batches = committed_batches(scene, at, &topic, partition)?;
     let random = &mut scene.world.random;
     if random.bool() {
@@ -95,12 +96,16 @@ fn flip(scene: &mut Scene<'_>) -> Option<usize> {
         batches.drain(..batches.len().saturating_sub(10));
     }
     let batch = random.choice(batches)?;
-    let (byte, mask) = (any_byte(batch.bytes.len(), random), 1 << random.u32(..8));
-    let (disk, position) = (scene.hosts[at].disk(), (batch.position + byte) as u64);
+    let byte = any_byte(batch.bytes.len(), random);
+    let mask = 1 << random.u32(..8);
+    let disk = scene.hosts[at].disk();
+    let position = (batch.position + byte) as u64;
     let flipped = disk.corrupt(&batch.file, position, mask);
     flipped.expect("the batch was just read");
     scene.strike(AccidentKind::FlippedBit, || {
-        let (id, file, offset) = (at + 1, batch.file.display(), batch.base_offset);
+        let id = at + 1;
+        let file = batch.file.display();
+        let offset = batch.base_offset;
         format!("broker {id}, {file}, batch at offset {offset}, byte {byte}, mask {mask}")
     });
     let mut damaged = batch.bytes.to_vec();

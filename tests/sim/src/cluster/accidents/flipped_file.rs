@@ -48,7 +48,8 @@ impl Accident for FlippedFile {
             return Ok(Progress::Alone);
         }
         self.has_struck = true;
-        let (disk, random) = (scene.hosts[self.host].disk(), &mut scene.world.random);
+        let disk = scene.hosts[self.host].disk();
+        let random = &mut scene.world.random;
         let kind = KINDS[random.usize(..KINDS.len())];
         let mut flipped = Vec::new();
         for file in files(disk, Path::new(DATA_FOLDER)) {

@@ -55,7 +55,8 @@ impl Accident for FlippedMetadata {
 }
 
 fn flip(at: usize, scene: &mut Scene<'_>) {
-    let (host, random) = (&scene.hosts[at], &mut scene.world.random);
+    let host = &scene.hosts[at];
+    let random = &mut scene.world.random;
     let file = random.choice(damage::log_files(host, "__quorum"));
     let file = file.expect("a voter has a segment");
     let content = read_file(host.disk(), &file).expect("the disk has no fault");
@@ -65,11 +66,13 @@ fn flip(at: usize, scene: &mut Scene<'_>) {
         0 => last.saturating_sub(40),
         _ => 0,
     };
-    let (position, mask) = (random.usize(first..=last), 1 << random.u32(..8));
+    let position = random.usize(first..=last);
+    let mask = 1 << random.u32(..8);
     let flipped = host.disk().corrupt(&file, position as u64, mask);
     flipped.expect("the file was just read");
     scene.strike(AccidentKind::FlippedMetadata, || {
-        let (id, file) = (at + 1, file.display());
+        let id = at + 1;
+        let file = file.display();
         format!("broker {id}, {file}, byte {position} of {last}, mask {mask}")
     });
 }

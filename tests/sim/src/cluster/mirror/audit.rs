@@ -51,7 +51,8 @@ fn hand_over(
     lineage: &mut Lineage,
     is_forced: bool,
 ) -> Result<(), String> {
-    let (promoted, (source, _)) = (promoted(target, place), committed(target.other(), place));
+    let promoted = promoted(target, place);
+    let (source, _) = committed(target.other(), place);
     let open = lineage.extend(&source, promoted.end)?;
     let mut headers = source.iter().map(RecordBatch::header);
     let lost = headers.find(|it| promoted.end <= it.base_offset && !it.attributes.is_control());
@@ -118,7 +119,8 @@ fn unreadable(cluster: &Cluster) -> Option<String> {
 }
 
 pub(super) fn promoted(site: Site<'_>, place: usize) -> Promoted {
-    let (image, (topic, index, _)) = (site.image(), PARTITIONS[place]);
+    let image = site.image();
+    let (topic, index, _) = PARTITIONS[place];
     let promoted = image
         .topic(topic)
         .and_then(|it| image.mirrors.promoted(it.id, index));

@@ -49,7 +49,8 @@ impl<'a> Caller<'a> {
         version: i16,
         code: impl Fn(&R::Response) -> ErrorCode,
     ) -> Result<R::Response, ErrorCode> {
-        let (sites, frame) = (self.site.sites, encode(request, version));
+        let sites = self.site.sites;
+        let frame = encode(request, version);
         loop {
             if let Some(host) = self.find(to).await
                 && let Some(answer) = self.exchange(host, frame.clone()).await
@@ -115,7 +116,8 @@ impl<'a> Caller<'a> {
 
 fn connect(site: Site<'_>, host: usize) -> Option<Link> {
     site.with(|cluster| {
-        let (host, (link, far_end)) = (&cluster.hosts[host], Link::new());
+        let host = &cluster.hosts[host];
+        let (link, far_end) = Link::new();
         host.broker()?;
         matches!(host.connect(Port::Clients, far_end), Answer::Taken).then_some(link)
     })

@@ -186,7 +186,8 @@ impl<'a> Migration<'a> {
 
     /// Runs the application in its last cluster, and ends the seed.
     async fn settle(&self, site: Site<'a>, early: Option<Session<'a>>) -> Result<(), String> {
-        let (sites, producers) = (self.sites, &self.producers);
+        let sites = self.sites;
+        let producers = &self.producers;
         sites.begin_with_faults("the writing after the promotion");
         let person = async {
             sites.sleep(500..2000).await;

@@ -78,7 +78,8 @@ impl Producers {
         for end in &self.ends {
             end.set(0);
         }
-        let (newer, older) = (self.transact(site, NEWER), self.transact(site, OLDER));
+        let newer = self.transact(site, NEWER);
+        let older = self.transact(site, OLDER);
         try_join3(self.append(site, early), newer, older)
             .await
             .map(drop)
@@ -102,7 +103,8 @@ impl Producers {
         site: Site<'a>,
         mut kept: Option<Session<'a>>,
     ) -> Result<(), String> {
-        let (mut was_refused, mut place) = (false, 0);
+        let mut was_refused = false;
+        let mut place = 0;
         while self.goes_on(site, was_refused).await {
             let mut session = match kept.take() {
                 Some(session) => session,
@@ -114,7 +116,8 @@ impl Producers {
                 Ok(writes) => self.note(writes, Some(true)),
                 Err(ErrorCode::PolicyViolation) => continue,
                 Err(code) => {
-                    let (id, partition) = (session.id, PARTITIONS[place]);
+                    let id = session.id;
+                    let partition = PARTITIONS[place];
                     return Err(format!("the producer {id} gets {code} from {partition:?}"));
                 }
             }
@@ -126,7 +129,8 @@ impl Producers {
     }
 
     async fn transact(&self, site: Site<'_>, id: char) -> Result<(), String> {
-        let (mut session, mut was_refused) = (Session::open(site, Some(id)).await?, false);
+        let mut session = Session::open(site, Some(id)).await?;
+        let mut was_refused = false;
         while self.goes_on(site, was_refused).await {
             was_refused = self.transaction(&mut session).await.is_err();
             if was_refused {
@@ -138,7 +142,8 @@ impl Producers {
     }
 
     async fn transaction(&self, session: &mut Session<'_>) -> Result<(), ErrorCode> {
-        let (sites, mut writes) = (session.caller.site.sites, Vec::new());
+        let sites = session.caller.site.sites;
+        let mut writes = Vec::new();
         for (place, (topic, ..)) in PARTITIONS.into_iter().enumerate() {
             if topic == ACCOUNTS || sites.one_in(2) {
                 session.add(place).await?;
@@ -215,10 +220,8 @@ impl<'a> Session<'a> {
             transaction_timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
-        let (mut caller, to) = (
-            Caller::new(site),
-            transactional_id.map_or(To::Any, To::Transaction),
-        );
+        let mut caller = Caller::new(site);
+        let to = transactional_id.map_or(To::Any, To::Transaction);
         let given = caller.insist(to, &request, 4, |it| it.error_code).await;
         let given = given.map_err(|code| format!("InitProducerId fails: {code}"))?;
         Ok(Self {
@@ -310,7 +313,8 @@ impl<'a> Session<'a> {
             .insist(To::Transaction(id), &request, version, |it| it.error_code);
         let ended = ended.await?;
         if id == NEWER {
-            (self.id, self.epoch) = (ended.producer_id, ended.producer_epoch);
+            self.id = ended.producer_id;
+            self.epoch = ended.producer_epoch;
             self.sequences.fill(0);
         }
         Ok(())

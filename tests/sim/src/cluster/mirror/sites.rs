@@ -78,7 +78,8 @@ impl Sites {
     pub(super) fn tick(&self) -> Result<(), String> {
         let state = &mut *self.0.borrow_mut();
         state.now_ms += 1;
-        let (now_ms, faults_until_ms) = (state.now_ms, state.faults_until_ms);
+        let now_ms = state.now_ms;
+        let faults_until_ms = state.faults_until_ms;
         if state.deadline_ms < now_ms {
             let missing = state
                 .clusters
@@ -106,7 +107,8 @@ impl Sites {
     pub(super) fn begin(&self, step: &'static str) {
         self.note(format_args!("step: {step}"));
         let state = &mut *self.0.borrow_mut();
-        (state.step, state.deadline_ms) = (step, state.now_ms + STEP_MS_MAX);
+        state.step = step;
+        state.deadline_ms = state.now_ms + STEP_MS_MAX;
         state.obstacle.clear();
     }
 

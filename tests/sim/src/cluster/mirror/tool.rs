@@ -92,7 +92,8 @@ impl<'a> Tool<'a> {
     /// Checks the status, ends a pause, and copies the failed topics again. Takes a moment.
     pub(super) async fn look_after(&mut self) -> Result<(), String> {
         self.check_status().await?;
-        let (sites, image) = (self.caller.site.sites, self.caller.site.image());
+        let sites = self.caller.site.sites;
+        let image = self.caller.site.image();
         // A paused mirror refuses a new copy.
         if image.mirrors.get(NAME).is_some_and(|it| it.is_paused) {
             let resumed = self.send(change(action::RESUME, &[])).await;
@@ -117,7 +118,8 @@ impl<'a> Tool<'a> {
 
     /// The cluster refuses this until the promotion is cancelled, and its fence is gone.
     async fn copy_again(&mut self, name: &str, id: Uuid) {
-        let (site, mut recopy) = (self.caller.site, change(action::RECOPY, &[name]));
+        let site = self.caller.site;
+        let mut recopy = change(action::RECOPY, &[name]);
         recopy.topics[0].topic_id = id;
         while site.image().mirrors.state(id).is_mirrored() {
             if site.image().mirrors.state(id) == TopicState::Draining {

@@ -88,7 +88,8 @@ impl Script<'_> {
     }
 
     fn grant(&mut self, resource: &str, operations: &[Operation]) {
-        let (servers, principal) = (quoted(self.servers), quoted(self.principal));
+        let servers = quoted(self.servers);
+        let principal = quoted(self.principal);
         let operations: Vec<_> = operations
             .iter()
             .map(|it| it.name().replace('_', ""))

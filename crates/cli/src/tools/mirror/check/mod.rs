@@ -77,10 +77,8 @@ impl Plan {
 }
 
 pub(super) async fn run(options: Options) -> Result<(), Failure> {
-    let (config, uses_iam) = (
-        options.source.working_config(None).await?,
-        options.source.uses_iam(),
-    );
+    let config = options.source.working_config(None).await?;
+    let uses_iam = options.source.uses_iam();
     let servers: Vec<_> = config
         .bootstrap_servers
         .iter()

@@ -65,7 +65,8 @@ pub(super) struct Survey<'a> {
 }
 
 pub(super) async fn read(source: &Admin, plan: &Plan, uses_iam: bool) -> Result<Findings, Failure> {
-    let (included, topics) = (patterns::split(&plan.topics), plan.topics()?);
+    let included = patterns::split(&plan.topics);
+    let topics = plan.topics()?;
     let groups = Selection::new(&patterns::split(&plan.groups), &[])?;
     let metadata = metadata(source).await?;
     let brokers: Vec<_> = metadata.brokers.iter().map(|it| it.node_id).collect();
@@ -257,7 +258,8 @@ impl Survey<'_> {
             let tiering =
                 redpanda_tiering(|key| configs.iter().find(|it| it.name == key)?.value.as_deref());
             for config in configs {
-                let (key, is_own) = (config.name, config.source == ConfigSource::Topic);
+                let key = config.name;
+                let is_own = config.source == ConfigSource::Topic;
                 let Some(value) = config.value else { continue };
                 if key == "message.format.version" && features::is_old_format(&value) {
                     let text = "Message formats 0 and 1 cannot be mirrored; use MirrorMaker 2";

@@ -54,7 +54,9 @@ pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(
         .iter()
         .filter(|it| !copies.contains(&it.name))
         .collect();
-    let (mut refused, mut notes, mut needed) = (Grouped::default(), Grouped::default(), 0_u64);
+    let mut refused = Grouped::default();
+    let mut notes = Grouped::default();
+    let mut needed = 0_u64;
     let brokers: Vec<_> = cluster.brokers.keys().copied().collect();
     let defaults = broker_defaults(target, &brokers).await;
     for chunk in new.chunks(TOPICS_PER_REQUEST) {

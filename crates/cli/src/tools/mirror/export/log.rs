@@ -137,7 +137,8 @@ pub(super) async fn shared_end(
     copied_end: i64,
 ) -> Result<i64, Error> {
     let current = |logs: &Logs| logs.partition(at)?.leader_epoch.map(|it| it.0);
-    let (mut epoch, mut end) = (current(source).min(current(copy)), copied_end);
+    let mut epoch = current(source).min(current(copy));
+    let mut end = copied_end;
     while let Some(asked) = epoch {
         let theirs = source.epoch_end(at, asked).await?;
         let ours = copy.epoch_end(at, asked).await?;
@@ -151,12 +152,14 @@ pub(super) async fn shared_end(
 
 impl Reader<'_> {
     pub(super) async fn next(&mut self) -> Result<Option<ConsumerRecord>, Failure> {
-        let (consumer, mut moved_at) = (&mut self.logs.consumer, Instant::now());
+        let consumer = &mut self.logs.consumer;
+        let mut moved_at = Instant::now();
         while self.polled.as_slice().is_empty() && !self.unread.is_empty() {
             self.polled = consumer.poll(POLL_TIMEOUT).await?.into_iter();
             let position = consumer.position(&self.at.topic, self.at.partition);
             if let Some(position) = position.filter(|it| self.unread.start < *it) {
-                (self.unread.start, moved_at) = (position, Instant::now());
+                self.unread.start = position;
+                moved_at = Instant::now();
             } else if self.logs.timeout < moved_at.elapsed() {
                 return Err(Failure::Stopped(format!(
                     "no record arrives at offset {}, because a transaction is open or the leader \

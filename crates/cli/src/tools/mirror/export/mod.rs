@@ -115,7 +115,8 @@ impl Export {
         };
         // The source may have partitions that were never copied.
         for index in 0..found.partitions.len() {
-            let (at, before) = (TopicPartition::new(name, index as i32), self.records);
+            let at = TopicPartition::new(name, index as i32);
+            let before = self.records;
             if let Err(failure) = self.partition(&at, topic.partitions.get(index)).await {
                 complain(&format!("{at}: {failure}"));
                 self.failures += 1;

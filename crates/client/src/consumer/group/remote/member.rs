@@ -53,7 +53,8 @@ impl RemoteMember {
             first: cluster.config().retry_backoff,
             max: cluster.config().retry_backoff_max,
         };
-        let (now, poll_interval) = (Instant::now(), heartbeats.profile.max_poll_interval);
+        let now = Instant::now();
+        let poll_interval = heartbeats.profile.max_poll_interval;
         Self {
             membership: Membership::new(poll_interval, backoff, fastrand::Rng::new(), now),
             cluster,
@@ -126,7 +127,8 @@ impl RemoteMember {
                 Some(Subscription::Pattern(_)) | None => {}
             }
         }
-        (self.subscribed, self.unsubscribed) = (said.subscribed, said.unsubscribed);
+        self.subscribed = said.subscribed;
+        self.unsubscribed = said.unsubscribed;
         self.subscription = said.subscription;
         if let Some(polled_at) = said.polled_at {
             self.membership.polled(polled_at);
@@ -160,7 +162,8 @@ impl RemoteMember {
                 generation: self.membership.epoch().unwrap_or(NO_GENERATION),
             },
         };
-        let (notice, awaits_poll) = (self.membership.notice(), self.membership.awaits_poll());
+        let notice = self.membership.notice();
+        let awaits_poll = self.membership.awaits_poll();
         if self
             .link
             .tell(self.unsubscribed, notice, &identity, awaits_poll)
@@ -203,7 +206,8 @@ impl RemoteMember {
     }
 
     fn refreshed(&mut self, image: Result<Arc<ClusterImage>, Error>) {
-        let (now, config) = (Instant::now(), self.cluster.config());
+        let now = Instant::now();
+        let config = self.cluster.config();
         self.lookups = self.lookups.saturating_add(1);
         self.lookup_at = now + self.cluster.retry_pause(self.lookups);
         let image = match image {

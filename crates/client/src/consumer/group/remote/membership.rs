@@ -125,7 +125,8 @@ impl Membership {
     /// The consumer has given up its partitions and its subscription.
     pub(super) fn unsubscribe(&mut self) {
         self.must_leave |= matches!(self.state, State::In(_));
-        (self.topics, self.polled_at) = (None, None);
+        self.topics = None;
+        self.polled_at = None;
         self.state = State::Out;
         self.set_notice(None);
     }
@@ -224,7 +225,8 @@ impl Membership {
         if now < self.heartbeat_at && !(self.is_urgent && self.failures == 0) {
             return None;
         }
-        (self.is_in_flight, self.is_urgent) = (true, false);
+        self.is_in_flight = true;
+        self.is_urgent = false;
         Some(stay.heartbeat(self.topics.as_ref()))
     }
 

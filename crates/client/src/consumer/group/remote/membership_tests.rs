@@ -45,7 +45,8 @@ impl Scene {
             first: Duration::from_millis(100),
             max: Duration::from_secs(1),
         };
-        let (now, random) = (Instant::now(), fastrand::Rng::with_seed(1));
+        let now = Instant::now();
+        let random = fastrand::Rng::with_seed(1);
         let mut member = Membership::new(Duration::from_mins(1), backoff, random, now);
         member.subscribe(topics());
         assert_eq!(member.tick(now), None, "a member joins at its first poll");
