@@ -68,7 +68,7 @@ use odradek_storage::read::LogSlice;
 
 use crate::{coordinator::share_state::wire, quota::Meter};
 pub(crate) use api_versions::served;
-use authorize::Verdict;
+use authorize::AccessDecision;
 use context::{ConnectionInfo, RequestContext, Services};
 pub(crate) use request::{Kind, Request, request_bytes_max};
 
@@ -287,9 +287,9 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
             let $ctx = ctx;
             Box::pin(async move {
                 let amend = match verdict {
-                    Verdict::Refuse(response) => return reply.with(response),
-                    Verdict::Amend(amend) => Some(amend),
-                    Verdict::Serve => None,
+                    AccessDecision::Refuse(response) => return reply.with(response),
+                    AccessDecision::Amend(amend) => Some(amend),
+                    AccessDecision::Serve => None,
                 };
                 let mut response = $handled?;
                 if let Some(amend) = amend {
@@ -420,7 +420,7 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
     let denied = || CloseConnection::UnacknowledgedProduce {
         reason: "the client is not authorized to write".to_owned(),
     };
-    if let Verdict::Refuse(response) = verdict {
+    if let AccessDecision::Refuse(response) = verdict {
         let answer = if wants_answer {
             reply.with(response)
         } else {
@@ -432,12 +432,12 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
     Box::pin(async move {
         let response = answer.await?;
         match (response, verdict) {
-            (Some(mut response), Verdict::Amend(amend)) => {
+            (Some(mut response), AccessDecision::Amend(amend)) => {
                 amend(&mut response);
                 reply.with(response)
             }
             (Some(response), _) => reply.with(response),
-            (None, Verdict::Amend(_)) => Err(denied()),
+            (None, AccessDecision::Amend(_)) => Err(denied()),
             (None, _) => Ok(None),
         }
     })

@@ -35,7 +35,7 @@ struct Waiting {
 
 /// The place of one connection. Dropping it frees the place.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct LoginSlot {
     newcomers: Arc<Newcomers>,
     address: IpAddr,
     number: u64,
@@ -54,7 +54,7 @@ impl Newcomers {
     }
 
     /// Takes a place for a new connection. If none is free, another connection loses its place.
-    pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Place {
+    pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> LoginSlot {
         let mut waiting = self.waiting.lock();
         if self.count_max <= waiting.count
             && let Some((address, number)) = waiting.next_to_evict()
@@ -67,7 +67,7 @@ impl Newcomers {
         let evicted = CancellationToken::new();
         let of_address = waiting.by_address.entry(address).or_default();
         of_address.insert(number, evicted.clone());
-        Place {
+        LoginSlot {
             newcomers: Arc::clone(self),
             address,
             number,
@@ -101,7 +101,7 @@ impl Waiting {
     }
 }
 
-impl Place {
+impl LoginSlot {
     /// Returns when the connection must be closed: its time is over, or there are too many.
     /// Cancellation safe.
     pub(crate) async fn lost(&self) {
@@ -112,7 +112,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for LoginSlot {
     fn drop(&mut self) {
         let mut waiting = self.newcomers.waiting.lock();
         waiting.remove(self.address, self.number);

@@ -17,7 +17,7 @@ use odradek_storage::error::ReadError;
 use super::state_log::StateLog;
 use crate::{
     disk::{DiskPool, pool::JobLost},
-    replica::{Fate, Partition, PartitionError},
+    replica::{Partition, PartitionError, RepairOutcome},
 };
 
 /// Receives the records of a replay, on a thread of the disk pool.
@@ -112,9 +112,9 @@ fn read_chunk(
     }
     if let Some(damaged) = chunk.damaged {
         match partition.settle_damage(&damaged) {
-            Fate::Restored => return Ok(damaged.start),
-            Fate::Elsewhere => return Err(ReplayError::Damaged(damaged.start)),
-            Fate::Lost => replayed.broken_batches += 1,
+            RepairOutcome::Restored => return Ok(damaged.start),
+            RepairOutcome::Elsewhere => return Err(ReplayError::Damaged(damaged.start)),
+            RepairOutcome::Lost => replayed.broken_batches += 1,
         }
     }
     Ok(chunk.next_offset)

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::{
-    probe::{Verdict, probe},
+    probe::{ProbeResult, probe},
     sessions::Sessions,
 };
 use crate::{
@@ -135,7 +135,7 @@ impl Isolation {
                     for id in overdue {
                         if id != dialler.me.node_id && asked.insert(id) {
                             let verdict = self.probe(id, dialler, listener);
-                            probes.push(async move { (id, verdict.await == Some(Verdict::Lives)) });
+                            probes.push(async move { (id, verdict.await == Some(ProbeResult::Lives)) });
                         }
                     }
                 }
@@ -143,7 +143,7 @@ impl Isolation {
         }
     }
 
-    async fn probe(&self, id: BrokerId, dialler: &Dialler, listener: &str) -> Option<Verdict> {
+    async fn probe(&self, id: BrokerId, dialler: &Dialler, listener: &str) -> Option<ProbeResult> {
         let image = self.metadata.image();
         let broker = image.brokers.get(&id).filter(|it| !it.fenced)?;
         let (address, purpose) = match self.voters().iter().find(|it| it.key.node_id == id.0) {

@@ -40,7 +40,7 @@ use super::{
     isolation::Isolation,
     leaders::Leaders,
     predecessor::{self, LastProcess},
-    probe::{Verdict, probe},
+    probe::{ProbeResult, probe},
     reachability::Report,
     sessions::{Lost, Sessions},
 };
@@ -526,20 +526,20 @@ impl Observer {
             // An earlier process of this broker needs no probe: this process is registering, and
             // replaces it.
             let is_this_process = broker.incarnation_id == self.dialler.me.incarnation_id;
-            is_this_process.then_some(Verdict::Lives)
+            is_this_process.then_some(ProbeResult::Lives)
         } else if let Some(address) = directory::address_of(&broker, &self.listener) {
             let asked = probe(&self.dialler, &address, peer_hello::PROBE, &broker);
             let verdict = timeout(self.config.session_timeout, asked).await.ok();
             verdict.filter(|it| {
-                *it == Verdict::Lives || has_disconnected || !self.is_controller_only()
+                *it == ProbeResult::Lives || has_disconnected || !self.is_controller_only()
             })
         } else {
             None
         };
         let mut sessions = self.sessions.lock();
         match verdict {
-            Some(Verdict::Lives) => sessions.lives(broker.id, broker.broker_epoch),
-            Some(Verdict::Gone) => sessions.gone(broker.id, broker.broker_epoch),
+            Some(ProbeResult::Lives) => sessions.lives(broker.id, broker.broker_epoch),
+            Some(ProbeResult::Gone) => sessions.gone(broker.id, broker.broker_epoch),
             None => {}
         }
     }

@@ -15,7 +15,7 @@ use odradek_metadata::{BrokerImage, decide::registration::Registration};
 use odradek_protocol::messages::peer_hello::{CONTROLLER, PROBE};
 use tokio::time::timeout;
 
-use super::probe::{Verdict, probe};
+use super::probe::{ProbeResult, probe};
 use crate::peer::dial::Dialler;
 
 /// The time for an answer while a restart waits. A broker without a vote that restarts at its old
@@ -113,6 +113,6 @@ impl LastProcess<'_> {
         within: Duration,
     ) -> Option<bool> {
         let asked = probe(dialler, address, purpose, self.registered);
-        Some(timeout(within, asked).await.ok()? == Verdict::Lives)
+        Some(timeout(within, asked).await.ok()? == ProbeResult::Lives)
     }
 }

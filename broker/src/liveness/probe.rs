@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(20);
 
 /// The result of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ProbeResult {
     /// The broker answered. Only its connection was lost.
     Lives,
     /// The process is dead: nobody listens at its address, or another process does.
@@ -32,23 +32,23 @@ pub(super) async fn probe(
     address: &Address,
     purpose: i8,
     broker: &BrokerImage,
-) -> Verdict {
+) -> ProbeResult {
     loop {
         let answer = dialler.dial(None, address, purpose, RETRY_AFTER);
         match answer.await {
-            Ok(peer) if peer.incarnation_id == broker.incarnation_id => return Verdict::Lives,
+            Ok(peer) if peer.incarnation_id == broker.incarnation_id => return ProbeResult::Lives,
             // A broker refuses every other process with its own node id.
             Err(DialError::Refused {
                 code: ErrorCode::DuplicateBrokerRegistration,
                 ..
-            }) if broker.id == dialler.me.node_id => return Verdict::Lives,
+            }) if broker.id == dialler.me.node_id => return ProbeResult::Lives,
             // A controller-only node may lack the right to ask.
             Err(DialError::Refused {
                 code: ErrorCode::ClusterAuthorizationFailed,
                 ..
             }) => return future::pending().await,
-            Ok(_) | Err(DialError::Refused { .. }) => return Verdict::Gone,
-            Err(DialError::Connect(error)) if is_refused(&error) => return Verdict::Gone,
+            Ok(_) | Err(DialError::Refused { .. }) => return ProbeResult::Gone,
+            Err(DialError::Connect(error)) if is_refused(&error) => return ProbeResult::Gone,
             // A process that is ending accepts connections and then breaks them.
             Err(_) => sleep(RETRY_AFTER).await,
         }

@@ -26,7 +26,7 @@ use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 
 pub(crate) use self::trust::Doubt;
-use self::trust::{Reading, Rules, Trust, Verdict};
+use self::trust::{ClockAssessment, Reading, Rules, Trust};
 
 /// Two clocks agree if they differ by at most this much. A smaller step is not a jump.
 const TOLERANCE_MS: i64 = 60_000;
@@ -201,11 +201,11 @@ impl Clock {
         }
     }
 
-    fn verdict(&self) -> Verdict {
+    fn verdict(&self) -> ClockAssessment {
         match self {
             Self::Checked(clock) => clock.judge(),
             #[cfg(test)]
-            Self::Manual(_) => Verdict {
+            Self::Manual(_) => ClockAssessment {
                 doubt: None,
                 latest_ms: self.now_ms(),
                 steady_ms: self.now_ms(),
@@ -220,7 +220,7 @@ impl Checked {
     }
 
     /// Decides whether the clock is trusted now, and logs a change of this decision.
-    fn judge(&self) -> Verdict {
+    fn judge(&self) -> ClockAssessment {
         let mut guard = self.trust.lock();
         let (trust, logged) = &mut *guard;
         let now = self.read();

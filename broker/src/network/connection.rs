@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::{self, CloseConnection, EncodedResponse, Request, context::ConnectionInfo},
-    authentication::newcomers::Place,
+    authentication::newcomers::LoginSlot,
     diagnostics::error_chain::ErrorChain,
     network::{
         Network, Resources,
@@ -55,7 +55,7 @@ pub(crate) struct Connection {
     info: Arc<ConnectionInfo>,
     transport: Arc<Transport>,
     /// The slot of an unauthenticated client. `None` after login, or if no login is needed.
-    place: Option<Place>,
+    place: Option<LoginSlot>,
     admission: Admission,
     /// Whether the connection runs on the threads for brokers.
     has_moved: bool,
@@ -101,7 +101,7 @@ impl Connection {
         network: Arc<Network>,
         info: ConnectionInfo,
         transport: Transport,
-        place: Option<Place>,
+        place: Option<LoginSlot>,
         admission: Admission,
     ) -> Self {
         if let Some(bytes) = network.unsent_bytes_max() {
@@ -398,7 +398,7 @@ impl Connection {
 }
 
 /// Waits until an unauthenticated client must be disconnected. Never resolves after login.
-async fn lost(place: Option<&Place>) {
+async fn lost(place: Option<&LoginSlot>) {
     match place {
         Some(place) => place.lost().await,
         None => pending().await,

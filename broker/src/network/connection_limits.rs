@@ -10,7 +10,7 @@ use odradek_config::Config;
 use parking_lot::Mutex;
 
 use crate::{
-    authentication::newcomers::{Newcomers, Place},
+    authentication::newcomers::{LoginSlot, Newcomers},
     telemetry::metrics::Refusal,
 };
 
@@ -65,7 +65,7 @@ struct Open {
 #[derive(Debug)]
 pub(crate) enum Admission {
     Client { _slot: Slot },
-    Probation(Place, Limit),
+    Probation(LoginSlot, Limit),
     Broker,
 }
 

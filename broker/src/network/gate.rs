@@ -32,7 +32,7 @@ use crate::{
     },
     authentication::{
         certificates::Renewed,
-        newcomers::{Newcomers, Place},
+        newcomers::{LoginSlot, Newcomers},
     },
     disk::DiskPool,
     telemetry::metrics::Metrics,
@@ -64,7 +64,7 @@ pub(crate) struct Admitted {
     /// The SASL session, if the client must log in.
     pub(crate) sasl: Option<SaslSession>,
     /// Kept until the client has logged in.
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<LoginSlot>,
     /// `None` if the client has shown no certificate.
     pub(crate) chain: Option<ClientChain>,
 }

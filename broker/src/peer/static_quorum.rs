@@ -32,7 +32,7 @@ pub(crate) struct StaticQuorum {
 
 /// The conclusion from the answers of the listed voters.
 #[derive(Debug, PartialEq, Eq)]
-enum Verdict {
+enum QuorumDiscovery {
     /// A voter has a log or a vote.
     Exists,
     /// These voters have not answered. One of them may have the only log.
@@ -67,7 +67,7 @@ impl StaticQuorum {
         loop {
             let answers = self.ask_all(&transport, quorum).await;
             match self.judge(&answers) {
-                Verdict::Exists => {
+                QuorumDiscovery::Exists => {
                     if answers.get(&self.me).is_some_and(|own| own.is_blank) {
                         tracing::info!(
                             "the metadata quorum exists already: this node waits for a leader, \
@@ -76,21 +76,21 @@ impl StaticQuorum {
                     }
                     return;
                 }
-                Verdict::Awaited(silent) if silent != reported => {
+                QuorumDiscovery::Awaited(silent) if silent != reported => {
                     tracing::info!(
                         "this node has no metadata yet, and waits for the voters {silent:?}: a new \
                          quorum needs every node of controller.quorum.voters"
                     );
                     reported = silent;
                 }
-                Verdict::New(voters) if self.voters.keys().next() == Some(&self.me) => {
+                QuorumDiscovery::New(voters) if self.voters.keys().next() == Some(&self.me) => {
                     tracing::info!("creating the metadata quorum, because no voter has a history");
                     if let Err(error) = quorum.bootstrap(voters).await {
                         tracing::warn!(%error, "the metadata quorum was not created");
                     }
                     return;
                 }
-                Verdict::Awaited(_) | Verdict::New(_) => {}
+                QuorumDiscovery::Awaited(_) | QuorumDiscovery::New(_) => {}
             }
             sleep(PAUSE).await;
         }
@@ -125,9 +125,9 @@ impl StaticQuorum {
         join_all(answers).await.into_iter().flatten().collect()
     }
 
-    fn judge(&self, answers: &BTreeMap<i32, Location>) -> Verdict {
+    fn judge(&self, answers: &BTreeMap<i32, Location>) -> QuorumDiscovery {
         if answers.values().any(|answer| !answer.is_blank) {
-            return Verdict::Exists;
+            return QuorumDiscovery::Exists;
         }
         let mut found = BTreeMap::new();
         let mut silent = Vec::new();
@@ -140,9 +140,9 @@ impl StaticQuorum {
             }
         }
         if silent.is_empty() {
-            Verdict::New(found)
+            QuorumDiscovery::New(found)
         } else {
-            Verdict::Awaited(silent)
+            QuorumDiscovery::Awaited(silent)
         }
     }
 }
@@ -162,7 +162,7 @@ mod tests {
 
     /// Each answer has the listed node id, the node id that answers, and whether that node is
     /// blank.
-    fn verdict(answers: &[(i32, i32, bool)]) -> Verdict {
+    fn verdict(answers: &[(i32, i32, bool)]) -> QuorumDiscovery {
         let voters = [1, 2, 3].map(|id| (id, format!("host-{id}:9093"))).into();
         let answers = answers.iter().map(|&(listed, node_id, is_blank)| {
             let location = Location {
@@ -181,20 +181,20 @@ mod tests {
     fn blank_voters_form_a_quorum_at_their_listed_addresses() {
         let voters = [1, 2, 3].map(|id| (key(id), Bytes::from(format!("host-{id}:9093"))));
         let found = verdict(&[(1, 1, true), (2, 2, true), (3, 3, true)]);
-        assert_eq!(found, Verdict::New(voters.into()));
+        assert_eq!(found, QuorumDiscovery::New(voters.into()));
     }
 
     #[test]
     fn a_blank_majority_waits_for_the_voter_that_may_have_the_log() {
         let found = verdict(&[(1, 1, true), (2, 2, true)]);
-        assert_eq!(found, Verdict::Awaited(vec![3]));
+        assert_eq!(found, QuorumDiscovery::Awaited(vec![3]));
         let found = verdict(&[(1, 1, true), (2, 2, true), (3, 3, false)]);
-        assert_eq!(found, Verdict::Exists);
+        assert_eq!(found, QuorumDiscovery::Exists);
     }
 
     #[test]
     fn another_node_at_a_listed_address_does_not_answer_for_that_voter() {
         let found = verdict(&[(1, 1, true), (2, 2, true), (3, 2, true)]);
-        assert_eq!(found, Verdict::Awaited(vec![3]));
+        assert_eq!(found, QuorumDiscovery::Awaited(vec![3]));
     }
 }

@@ -60,7 +60,7 @@ const GUESS_INTERVAL: Duration = Duration::from_millis(125);
 const DISPLACED_MAX: usize = 256;
 
 /// A partition and an offset.
-pub(crate) type Place = (Folder, i64);
+pub(crate) type ReadPosition = (Folder, i64);
 
 /// The result of a read.
 #[derive(Debug)]
@@ -80,7 +80,7 @@ pub(crate) enum Cold {
 /// A block that should be downloaded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wish {
-    pub(crate) place: Place,
+    pub(crate) place: ReadPosition,
     /// 0 if a reader waits. Otherwise the number of blocks to read ahead, this one included.
     pub(crate) ahead: usize,
     /// Records from this offset on are on the local disk.
@@ -99,14 +99,14 @@ pub(crate) struct ColdCache {
 #[derive(Debug, Default)]
 struct State {
     /// By the offset after the block.
-    slots: BTreeMap<Place, Slot>,
-    wishes: BTreeMap<Place, Asked>,
+    slots: BTreeMap<ReadPosition, Slot>,
+    wishes: BTreeMap<ReadPosition, Asked>,
     /// The blocks that have made room before they were read to their end, and when.
-    displaced: VecDeque<(Place, Instant)>,
+    displaced: VecDeque<(ReadPosition, Instant)>,
     /// The downloads until the next guess.
     suspended_for: usize,
     /// When each download failed, and whether the records are lost.
-    failures: BTreeMap<Place, (Instant, bool)>,
+    failures: BTreeMap<ReadPosition, (Instant, bool)>,
 }
 
 #[derive(Debug)]
@@ -297,7 +297,7 @@ impl ColdCache {
     /// without.
     pub(crate) fn fill(
         &self,
-        key: Place,
+        key: ReadPosition,
         permit: Permit,
         read: Option<(Bytes, Arc<SegmentIndex>)>,
     ) {
@@ -379,7 +379,7 @@ impl State {
     }
 
     /// The block with this offset, and its end.
-    fn slot_with(&mut self, (folder, offset): Place) -> Option<(i64, &mut Slot)> {
+    fn slot_with(&mut self, (folder, offset): ReadPosition) -> Option<(i64, &mut Slot)> {
         let mut later = self
             .slots
             .range_mut((folder, offset + 1)..=(folder, i64::MAX));

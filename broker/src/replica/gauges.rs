@@ -52,28 +52,28 @@ fn of_replication(replicas: &Replicas) -> [Gauge; 6] {
 }
 
 fn of_compaction(replicas: &Replicas) -> [Gauge; 6] {
-    let backlog = replicas.backlog();
+    let compaction = replicas.compaction_debt();
     let uncleanable = replicas.uncleanable().len() as u64;
     [
         Gauge {
             name: "odradek_log_cleaner_dirty_bytes",
             help: "Bytes of log that can be compacted now",
-            value: backlog.dirty_bytes,
+            value: compaction.dirty_bytes,
         },
         Gauge {
             name: "kafka_log_logcleanermanager_max_dirty_percent",
             help: "The largest percentage of one log that can be compacted now",
-            value: backlog.dirty_percent_max,
+            value: compaction.dirty_percent_max,
         },
         Gauge {
             name: "odradek_log_cleaner_idle_seconds",
             help: "Time since a thread last looked for logs to compact",
-            value: backlog.since_last_look_ms / 1000,
+            value: compaction.since_last_look_ms / 1000,
         },
         Gauge {
             name: "kafka_log_logcleanermanager_time_since_last_run_ms",
             help: "Time since a thread last looked for logs to compact, in milliseconds",
-            value: backlog.since_last_look_ms,
+            value: compaction.since_last_look_ms,
         },
         Gauge {
             name: "odradek_log_cleaner_uncleanable_partitions",

@@ -12,7 +12,8 @@
 //!   date.
 //! - [`checkpoints`]: the offsets that the next start reads. [`log_dirs`]: the directory of the
 //!   logs.
-//! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
+//! - [`deletions`]: files that are removed later.
+//! - [`compaction_debt`]: how much there is to compact.
 //! - [`cuts`]: prepares the checkpoint files for truncations.
 //! - [`unrecovered`]: the logs whose recovery the next start must continue.
 //! - [`cold_cache`]: tiered records in memory.
@@ -25,10 +26,10 @@
 
 mod apply;
 mod background;
-mod backlog;
 mod catalog;
 mod checkpoints;
 pub(crate) mod cold_cache;
+mod compaction_debt;
 pub(crate) mod cuts;
 mod deletions;
 #[cfg(test)]
@@ -75,7 +76,7 @@ pub(crate) use manager::Manager;
 pub(crate) use partition::{
     Partition,
     append_queue::{AppendError, AppendReply},
-    examination::Fate,
+    examination::RepairOutcome,
     following::FollowError,
     mirroring::MirrorError,
     record_deletion::{DeleteBelow, DeleteRecordsError},

@@ -29,10 +29,10 @@ use uuid::Uuid;
 
 use super::deletions::DeletedTopic;
 use super::{
-    backlog::Backlog,
     catalog::{Catalog, OfflinePartition, PartitionError, Slot},
     checkpoints::CheckpointWriter,
     cold_cache::ColdCache,
+    compaction_debt::CompactionDebt,
     deletions::Deletions,
     flow::{Flow, writeback::Writeback},
     log_dirs::Logs,
@@ -75,7 +75,7 @@ pub(crate) struct Replicas {
     pub(super) missing_logs: Mutex<Option<BTreeMap<TopicPartition, i64>>>,
     /// See [`unrecovered`](super::unrecovered).
     pub(super) unrecovered: Mutex<UnrecoveredLogs>,
-    pub(super) backlog: Backlog,
+    pub(super) compaction_debt: CompactionDebt,
     pub(crate) lost_leaders: LostLeaders,
     /// The number of registered brokers.
     pub(super) brokers: Mutex<usize>,
@@ -152,7 +152,7 @@ impl Replicas {
             has_tiered_strays: AtomicBool::new(true),
             missing_logs: Mutex::default(),
             unrecovered: Mutex::default(),
-            backlog: Backlog::default(),
+            compaction_debt: CompactionDebt::default(),
             lost_leaders: LostLeaders::default(),
             brokers: Mutex::new(1),
             broker_epoch: AtomicI64::new(-1),
@@ -325,8 +325,8 @@ impl Replicas {
     }
 
     /// How much there is to compact.
-    pub(super) fn backlog(&self) -> super::backlog::BacklogReport {
-        self.backlog.report(self.clock().monotonic_ms())
+    pub(super) fn compaction_debt(&self) -> super::compaction_debt::CompactionReport {
+        self.compaction_debt.report(self.clock().monotonic_ms())
     }
 
     /// The partitions whose last compaction failed.

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use odradek_coordinator::share_partition::{
     Attempt,
     acquire::{Room, SessionState},
-    settle::Verdicts,
+    settle::AcknowledgedRanges,
 };
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -45,7 +45,7 @@ impl Queues {
     pub(crate) async fn acknowledge(
         &self,
         session: &Session,
-        verdicts: Results<Verdicts>,
+        verdicts: Results<AcknowledgedRanges>,
     ) -> Results<()> {
         let deadline = Instant::now() + self.parts.config().share_groups.write_timeout;
         let each = verdicts.into_iter().map(|(id, verdicts)| async move {

@@ -14,7 +14,7 @@ use std::{
 use odradek_coordinator::share_partition::{
     Attempt, Holder,
     acquire::{Claim, Room},
-    settle::Verdict,
+    settle::AcknowledgeType,
 };
 use odradek_protocol::messages::share_fetch::AcquiredRecords;
 use odradek_storage::read::LogSlice;
@@ -69,7 +69,7 @@ impl Seat {
     /// take effect.
     pub(super) async fn acknowledge(
         &self,
-        verdicts: &[(Range<i64>, Verdict)],
+        verdicts: &[(Range<i64>, AcknowledgeType)],
     ) -> Result<(), ShareError> {
         let queue = &self.queue;
         if queue.check()?.written < self.first_write {
@@ -88,10 +88,13 @@ impl Seat {
 
     /// A client releases or rejects a batch whose checksum is wrong. If another replica can replace
     /// the batch, the queue ends, so that this delivery does not count.
-    async fn rule_out_damage(&self, verdicts: &[(Range<i64>, Verdict)]) -> Result<(), ShareError> {
+    async fn rule_out_damage(
+        &self,
+        verdicts: &[(Range<i64>, AcknowledgeType)],
+    ) -> Result<(), ShareError> {
         let queue = &self.queue;
         let failed = verdicts.iter().filter(|(offsets, verdict)| {
-            matches!(verdict, Verdict::Release | Verdict::Reject)
+            matches!(verdict, AcknowledgeType::Release | AcknowledgeType::Reject)
                 && queue.inner.lock().records.is_held(self.holder, offsets)
         });
         let failed: Vec<_> = failed.map(|(offsets, _)| offsets.clone()).collect();

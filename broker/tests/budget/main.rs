@@ -34,7 +34,7 @@ use crate::{
     callgrind::Callgrind,
     client::{Api, Case, Client},
     trace::TracedBroker,
-    verdict::{Counts, Verdict},
+    verdict::{BudgetCheck, Counts},
 };
 
 #[global_allocator]
@@ -75,8 +75,8 @@ fn measure(
     case: Case,
     mut client: Client,
     mut count: impl FnMut(&mut dyn FnMut()) -> Counts,
-) -> Verdict {
-    let mut verdict = Verdict::new(include_str!("budget.txt"), case);
+) -> BudgetCheck {
+    let mut verdict = BudgetCheck::new(include_str!("budget.txt"), case);
     for round in 1..=WINDOWS_MAX {
         for api in Api::ALL {
             verdict.add(api, client.run_window(api, round as i32, &mut count));
@@ -89,7 +89,7 @@ fn measure(
     verdict
 }
 
-fn assert_within_budget(verdicts: &[Verdict]) {
+fn assert_within_budget(verdicts: &[BudgetCheck]) {
     for verdict in verdicts {
         assert!(
             verdict.is_within_budget(),
@@ -121,7 +121,7 @@ fn a_produce_and_a_fetch_stay_within_their_budget_of_system_calls() {
 }
 
 /// Measures a broker in this process.
-fn measure_here(case: Case, count: impl FnMut(&mut dyn FnMut()) -> Counts) -> Verdict {
+fn measure_here(case: Case, count: impl FnMut(&mut dyn FnMut()) -> Counts) -> BudgetCheck {
     let directory = tempfile::tempdir().unwrap();
     let (settings, session) = set_up(case, directory.path());
     let loaded = config::load(None, &settings, &Surroundings::default()).unwrap();

@@ -43,13 +43,13 @@ fn per_request(named: &Named, case: Case) -> usize {
 }
 
 /// See the module's documentation.
-pub(crate) struct Verdict {
+pub(crate) struct BudgetCheck {
     case: Case,
     budget: BTreeMap<(Api, &'static str), usize>,
     cheapest: BTreeMap<(Api, &'static str), Named>,
 }
 
-impl Verdict {
+impl BudgetCheck {
     /// `table` has a row for each case and kind, and a column for each request.
     pub(crate) fn new(table: &'static str, case: Case) -> Self {
         let mut budget = BTreeMap::new();
@@ -86,7 +86,7 @@ impl Verdict {
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for BudgetCheck {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Case {
             protocol,

@@ -8,7 +8,7 @@ use crate::suggest;
 
 /// The reaction of a tool to a key.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum KeyCheck {
     /// The client uses the key, or the key is for another program.
     Accepted,
     /// The tool goes on after this warning.
@@ -123,27 +123,27 @@ fn known() -> impl Iterator<Item = &'static str> {
 }
 
 /// Judges a key with its value.
-pub(crate) fn judge(key: &str, value: &str) -> Verdict {
+pub(crate) fn judge(key: &str, value: &str) -> KeyCheck {
     let lists = |keys: &str| keys.split_whitespace().any(|listed| listed == key);
     if let Some((_, reason)) = WITHOUT_EFFECT.iter().find(|(keys, _)| lists(keys))
         && !value.trim().is_empty()
     {
-        return Verdict::Warning(format!("{key} has no effect: {reason}"));
+        return KeyCheck::Warning(format!("{key} has no effect: {reason}"));
     }
     if let Some((_, ours)) = OF_LIBRDKAFKA.iter().find(|(theirs, _)| *theirs == key) {
-        return Verdict::Warning(format!(
+        return KeyCheck::Warning(format!(
             "{key} is a key of librdkafka and has no effect; the tools read {ours}"
         ));
     }
     let mut families = FAMILIES.split_whitespace();
     if known().any(|known| known == key) || families.any(|start| key.starts_with(start)) {
-        return Verdict::Accepted;
+        return KeyCheck::Accepted;
     }
     let unknown = format!("unknown configuration key {}", Excerpt(key));
     if let Some(meant) = mistyped_protection(key) {
-        return Verdict::Error(format!("{unknown}; did you mean {meant}?"));
+        return KeyCheck::Error(format!("{unknown}; did you mean {meant}?"));
     }
-    Verdict::Warning(match suggest::nearest(key, known()) {
+    KeyCheck::Warning(match suggest::nearest(key, known()) {
         Some(meant) => format!("{unknown}; did you mean {meant}?"),
         None => unknown,
     })
@@ -179,15 +179,15 @@ mod tests {
             "schema.registry.url",
             "config.providers.env.class",
         ] {
-            assert_eq!(judge(key, "x"), Verdict::Accepted, "{key}");
+            assert_eq!(judge(key, "x"), KeyCheck::Accepted, "{key}");
         }
-        assert_eq!(judge("interceptor.classes", ""), Verdict::Accepted);
+        assert_eq!(judge("interceptor.classes", ""), KeyCheck::Accepted);
     }
 
     #[test]
     fn the_tools_know_every_key_of_a_login() {
         for key in odradek_connection::login::KEYS {
-            assert_eq!(judge(key, "x"), Verdict::Accepted, "{key}");
+            assert_eq!(judge(key, "x"), KeyCheck::Accepted, "{key}");
         }
     }
 
@@ -200,7 +200,7 @@ mod tests {
             ("interceptor.classes", "cannot load Java classes"),
         ] {
             let verdict = judge(key, "x");
-            let is_right = matches!(&verdict, Verdict::Warning(text) if text.ends_with(end));
+            let is_right = matches!(&verdict, KeyCheck::Warning(text) if text.ends_with(end));
             assert!(is_right, "{key}: {verdict:?}");
         }
     }
@@ -216,7 +216,7 @@ mod tests {
             ("enable.idempotency", "enable.idempotence"),
         ] {
             let expected = format!("unknown configuration key {key}; did you mean {meant}?");
-            assert_eq!(judge(key, "x"), Verdict::Error(expected));
+            assert_eq!(judge(key, "x"), KeyCheck::Error(expected));
         }
     }
 }

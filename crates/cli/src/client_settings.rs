@@ -20,7 +20,7 @@ use odradek_text::{
 };
 
 use crate::{
-    client_keys::{self, Verdict},
+    client_keys::{self, KeyCheck},
     output,
     properties_file::PropertiesFile,
 };
@@ -104,9 +104,9 @@ impl ClientSettings {
         let mut errors = Vec::new();
         for (key, Setting { written, place, .. }) in &self.0 {
             match client_keys::judge(key, written) {
-                Verdict::Accepted => {}
-                Verdict::Warning(text) => warnings.push(format!("Warning: {place}{text}")),
-                Verdict::Error(text) => errors.push(format!("{place}{text}")),
+                KeyCheck::Accepted => {}
+                KeyCheck::Warning(text) => warnings.push(format!("Warning: {place}{text}")),
+                KeyCheck::Error(text) => errors.push(format!("{place}{text}")),
             }
         }
         if !warnings.is_empty() {

@@ -18,7 +18,7 @@ use odradek_client::{
 };
 use tokio::{net::TcpListener, time::timeout};
 
-use self::scripted::{Arrival, Brokers, PATIENCE, Verdict};
+use self::scripted::{Arrival, Brokers, PATIENCE, Reaction};
 
 async fn send(producer: &Producer, value: impl Into<String>) -> Delivery {
     let record = ProducerRecord::new("t", value.into());
@@ -48,12 +48,12 @@ fn numbers(range: std::ops::Range<usize>) -> Vec<String> {
 }
 
 /// A script that applies `verdict` to the batch with this number, and handles the others normally.
-fn only(number: usize, verdict: Verdict) -> impl FnMut(&Arrival) -> Verdict + Send + 'static {
+fn only(number: usize, verdict: Reaction) -> impl FnMut(&Arrival) -> Reaction + Send + 'static {
     move |arrival| {
         if arrival.number == number {
             verdict
         } else {
-            Verdict::Behave
+            Reaction::Behave
         }
     }
 }
@@ -66,8 +66,8 @@ async fn batches_too_large_for_the_topic_are_sent_in_parts_and_keep_their_order(
     // Without idempotence, batches that are in flight together may be reordered.
     for (idempotence, in_flight) in [("true", "5"), ("false", "1")] {
         let brokers = Brokers::start(|arrival| match arrival.bytes {
-            300.. => Verdict::Refuse(ErrorCode::MessageTooLarge),
-            _ => Verdict::Behave,
+            300.. => Reaction::Refuse(ErrorCode::MessageTooLarge),
+            _ => Reaction::Behave,
         })
         .await;
         let producer = brokers.producer(&[
@@ -95,7 +95,7 @@ async fn batches_too_large_for_the_topic_are_sent_in_parts_and_keep_their_order(
 
 #[tokio::test]
 async fn what_a_broker_forgot_goes_on_under_another_identity() {
-    let script = only(5, Verdict::Refuse(ErrorCode::UnknownProducerId));
+    let script = only(5, Reaction::Refuse(ErrorCode::UnknownProducerId));
     let brokers = Brokers::start(script).await;
     let producer = brokers.producer(&[SINGLE]);
     send_all(&producer, 0..20).await;
@@ -107,7 +107,7 @@ async fn what_a_broker_forgot_goes_on_under_another_identity() {
 
 #[tokio::test]
 async fn after_a_loss_at_the_broker_it_goes_on_under_another_identity() {
-    let brokers = Brokers::start(|_| Verdict::Behave).await;
+    let brokers = Brokers::start(|_| Reaction::Behave).await;
     let producer = brokers.producer(&[SINGLE]);
     send_all(&producer, 0..3).await;
     let producer_id = brokers.arrivals()[0].producer_id;
@@ -124,7 +124,7 @@ async fn after_a_loss_at_the_broker_it_goes_on_under_another_identity() {
 
 #[tokio::test]
 async fn an_answer_that_is_lost_leaves_no_duplicate() {
-    let brokers = Brokers::start(only(4, Verdict::HangUp)).await;
+    let brokers = Brokers::start(only(4, Reaction::HangUp)).await;
     let producer = brokers.producer(&[SINGLE, ("retry.backoff.ms", "1")]);
     send_all(&producer, 0..20).await;
     assert_eq!(brokers.log(), numbers(0..20));
@@ -133,7 +133,7 @@ async fn an_answer_that_is_lost_leaves_no_duplicate() {
 
 #[tokio::test]
 async fn a_hint_leads_to_the_new_leader_at_once_and_in_order() {
-    let brokers = Brokers::start(only(7, Verdict::HandOver(2))).await;
+    let brokers = Brokers::start(only(7, Reaction::HandOver(2))).await;
     // The pause would be longer than the test.
     let pause = "600000";
     let pauses = [("retry.backoff.ms", pause), ("retry.backoff.max.ms", pause)];
@@ -148,10 +148,10 @@ async fn a_hint_leads_to_the_new_leader_at_once_and_in_order() {
 #[tokio::test]
 async fn one_request_at_a_time_keeps_the_order_without_idempotence() {
     let brokers = Brokers::start(|arrival| match arrival.number {
-        3 => Verdict::Refuse(ErrorCode::NotEnoughReplicas),
-        7 => Verdict::HandOver(2),
-        11 => Verdict::HandOver(1),
-        _ => Verdict::Behave,
+        3 => Reaction::Refuse(ErrorCode::NotEnoughReplicas),
+        7 => Reaction::HandOver(2),
+        11 => Reaction::HandOver(1),
+        _ => Reaction::Behave,
     })
     .await;
     let settings = [
@@ -167,7 +167,7 @@ async fn one_request_at_a_time_keeps_the_order_without_idempotence() {
 
 #[tokio::test]
 async fn retries_are_counted() {
-    let refuse = |_: &Arrival| Verdict::Refuse(ErrorCode::NotEnoughReplicas);
+    let refuse = |_: &Arrival| Reaction::Refuse(ErrorCode::NotEnoughReplicas);
     let brokers = Brokers::start(refuse).await;
     let producer = brokers.producer(&[("retries", "2"), ("retry.backoff.ms", "1")]);
     let error = outcome(send(&producer, "0").await).await.unwrap_err();
@@ -178,7 +178,7 @@ async fn retries_are_counted() {
 
 #[tokio::test]
 async fn delivery_timeout_ends_repetitions_and_says_why_they_failed() {
-    let refuse = |_: &Arrival| Verdict::Refuse(ErrorCode::NotEnoughReplicas);
+    let refuse = |_: &Arrival| Reaction::Refuse(ErrorCode::NotEnoughReplicas);
     let brokers = Brokers::start(refuse).await;
     let settings = [
         ("delivery.timeout.ms", "300"),
@@ -194,7 +194,7 @@ async fn delivery_timeout_ends_repetitions_and_says_why_they_failed() {
 
 #[tokio::test]
 async fn metadata_is_asked_for_again_when_it_is_old() {
-    let brokers = Brokers::start(|_| Verdict::Behave).await;
+    let brokers = Brokers::start(|_| Reaction::Behave).await;
     let producer = brokers.producer(&[("metadata.max.age.ms", "20")]);
     send_all(&producer, 0..1).await;
     let aged = async {
@@ -251,7 +251,7 @@ async fn a_broker_that_hangs_up_is_dialled_again_after_growing_pauses() {
 
 #[tokio::test]
 async fn one_bootstrap_server_that_answers_is_enough() {
-    let brokers = Brokers::start(|_| Verdict::Behave).await;
+    let brokers = Brokers::start(|_| Reaction::Behave).await;
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let gone_port = gone.local_addr().unwrap().port();
     drop(gone);
@@ -267,7 +267,7 @@ async fn one_bootstrap_server_that_answers_is_enough() {
 
 #[tokio::test]
 async fn a_bootstrap_connection_that_has_reached_another_broker_carries_no_batch() {
-    let brokers = Brokers::start(|_| Verdict::Behave).await;
+    let brokers = Brokers::start(|_| Reaction::Behave).await;
     brokers.state.lock().unwrap().misroutes_to = Some(2);
     send_all(&brokers.producer(&[]), 0..3).await;
     assert!(brokers.arrivals().iter().all(|it| it.broker == 1));

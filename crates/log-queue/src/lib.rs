@@ -3,7 +3,7 @@
 //! **Invariant:** only [`flush`] waits for the reader of standard error. If that reader is stuck,
 //! the oldest lines are dropped and counted, and errors last.
 
-mod backlog;
+mod pending;
 
 use std::{
     fs::File,
@@ -18,7 +18,7 @@ use parking_lot::{Condvar, Mutex};
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
-use backlog::Backlog;
+use pending::PendingLines;
 
 /// The target of the line about dropped lines.
 pub const TARGET: &str = "log_queue";
@@ -31,7 +31,7 @@ const FLUSH_TIME_MAX: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(5);
 
 /// Globals, as standard error and the subscriber of `tracing` are.
-static BACKLOG: Mutex<Backlog> = Mutex::new(Backlog::new());
+static PENDING: Mutex<PendingLines> = Mutex::new(PendingLines::new());
 static QUEUED: Condvar = Condvar::new();
 static WRITTEN: Condvar = Condvar::new();
 
@@ -84,9 +84,9 @@ pub fn write_last_words(text: &str) {
 /// Waits until the queued lines are written, as long as the reader takes some.
 pub fn flush() {
     let began = Instant::now();
-    let mut backlog = BACKLOG.lock();
-    while !backlog.is_idle() && began.elapsed() < FLUSH_TIME_MAX {
-        if WRITTEN.wait_for(&mut backlog, SILENCE_MAX).timed_out() {
+    let mut pending = PENDING.lock();
+    while !pending.is_idle() && began.elapsed() < FLUSH_TIME_MAX {
+        if WRITTEN.wait_for(&mut pending, SILENCE_MAX).timed_out() {
             return;
         }
     }
@@ -94,7 +94,7 @@ pub fn flush() {
 
 /// The number of lines that were dropped since the start of the process.
 pub fn dropped() -> u64 {
-    BACKLOG.lock().dropped()
+    PENDING.lock().dropped()
 }
 
 fn push(line: Vec<u8>, is_error: bool) {
@@ -103,7 +103,7 @@ fn push(line: Vec<u8>, is_error: bool) {
         // Without a thread the lines stay in the queue. There is no place to report that.
         let _ = thread::Builder::new().name("log".into()).spawn(write_lines);
     });
-    BACKLOG.lock().push(line, is_error);
+    PENDING.lock().push(line, is_error);
     QUEUED.notify_one();
 }
 
@@ -116,7 +116,7 @@ fn write_lines() {
             Ok(file) => write_line(file, &line),
             Err(_) => write_line(&mut io::stderr(), &line),
         };
-        let gap = written.is_ok().then(|| BACKLOG.lock().take_gap());
+        let gap = written.is_ok().then(|| PENDING.lock().take_gap());
         if let Some(count @ 1..) = gap {
             tracing::warn!(
                 target: TARGET,
@@ -124,17 +124,17 @@ fn write_lines() {
                  or too slow"
             );
         }
-        BACKLOG.lock().finish(written.is_ok());
+        PENDING.lock().finish(written.is_ok());
         WRITTEN.notify_all();
     }
 }
 
 fn next_line() -> Vec<u8> {
-    let mut backlog = BACKLOG.lock();
+    let mut pending = PENDING.lock();
     loop {
-        match backlog.begin() {
+        match pending.begin() {
             Some(line) => return line,
-            None => QUEUED.wait(&mut backlog),
+            None => QUEUED.wait(&mut pending),
         }
     }
 }

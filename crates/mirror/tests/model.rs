@@ -19,7 +19,7 @@ use odradek_metadata::{
     },
 };
 use odradek_mirror::coordinator::{
-    discovery::{BLANK_FENCE, Fate, fate, replaceable},
+    discovery::{BLANK_FENCE, TopicAction, fate, replaceable},
     findings::{Findings, problem},
     lag::Lags,
     observation::{Observation, SourcePartition, SourceTopic, Stored},
@@ -327,7 +327,7 @@ impl World {
                 leader_epochs: vec![self.epoch()],
             })
             .unwrap();
-        } else if fate(&stored, "t", source) != Fate::Create {
+        } else if fate(&stored, "t", source) != TopicAction::Create {
             self.with_offsets = stored.copies();
             return Some(());
         }

@@ -15,7 +15,7 @@ use crate::{
     log::{Log, OpenOptions},
     log_dir::PreviousStop,
     producer_state::Confirmation,
-    test_support::{NOW_MS, Place, append, batch, from_client, slice_of, small_segments},
+    test_support::{LogFixture, NOW_MS, append, batch, from_client, slice_of, small_segments},
 };
 
 /// Appends a transactional batch or a marker. Returns the offset.
@@ -77,7 +77,7 @@ fn fill(log: &mut Log) {
 
 #[test]
 fn a_reader_is_told_of_the_transactions_that_it_meets() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill(&mut log);
     assert_eq!(aborted(&log, 0..7), [(0, 2), (5, 6)]);
@@ -97,7 +97,7 @@ fn they_are_known_after_every_kind_of_stop() {
             PreviousStop::ProcessDied,
             PreviousStop::PageCacheLost,
         ] {
-            let place = Place::new(small_segments());
+            let place = LogFixture::new(small_segments());
             let mut log = place.open();
             fill(&mut log);
             if flush {
@@ -125,7 +125,7 @@ fn they_are_known_after_every_kind_of_stop() {
 
 #[test]
 fn a_damaged_index_costs_time_and_nothing_else() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill(&mut log);
     log.close_clean(NOW_MS).unwrap();
@@ -141,7 +141,7 @@ fn a_damaged_index_costs_time_and_nothing_else() {
 #[test]
 fn an_index_that_is_lost_or_outdated_together_with_its_checksum_is_rebuilt() {
     for (is_lost, had_summary) in [(true, true), (false, true), (true, false)] {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         let files = ["txnindex", "txncrc"].map(|it| place.file(&format!("{:020}.{it}", 0)));
         let mut log = place.open();
         fill(&mut log);
@@ -166,7 +166,7 @@ fn an_index_that_is_lost_or_outdated_together_with_its_checksum_is_rebuilt() {
 
 #[test]
 fn what_is_cut_off_the_log_is_forgotten_here_too() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill(&mut log);
     log.flusher().flush(NOW_MS).unwrap();
@@ -185,7 +185,7 @@ fn what_is_cut_off_the_log_is_forgotten_here_too() {
 
 #[test]
 fn an_index_goes_with_its_segment() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill(&mut log);
     log.roll(NOW_MS).unwrap();
@@ -207,7 +207,7 @@ fn an_index_goes_with_its_segment() {
 
 #[test]
 fn a_marker_that_raises_the_epoch_does_not_outdate_the_confirmation_of_the_next_transaction() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     write(&mut log, 1, 0);
     let asked_at = log.view().log_end_offset();
@@ -229,14 +229,14 @@ fn a_marker_that_raises_the_epoch_does_not_outdate_the_confirmation_of_the_next_
 }
 
 /// A log on a disk in memory, which records every write.
-fn in_memory() -> (Place, MemoryDisk) {
-    let mut place = Place::new(LogConfig::default());
+fn in_memory() -> (LogFixture, MemoryDisk) {
+    let mut place = LogFixture::new(LogConfig::default());
     let disk = MemoryDisk::with_directory(Path::new("/data")).unwrap();
     place.disk = Arc::new(disk.clone());
     (place, disk)
 }
 
-fn open_in_memory(place: &Place, previous_stop: PreviousStop) -> Log {
+fn open_in_memory(place: &LogFixture, previous_stop: PreviousStop) -> Log {
     let options = OpenOptions {
         dir: "/data/topic-0".into(),
         config: place.config.clone(),
@@ -303,7 +303,7 @@ fn no_power_loss_during_saves_exposes_an_aborted_record() {
 #[test]
 fn a_torn_end_of_an_index_is_replaced_at_the_next_save() {
     for torn in [vec![0; 20], vec![0; AbortedTransaction::LEN]] {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         let mut log = place.open();
         fill(&mut log);
         log.close_clean(NOW_MS).unwrap();

@@ -11,7 +11,7 @@ use crate::{
     error::OpenError,
     log_dir::PreviousStop,
     read::{Located, ReadRequest},
-    test_support::{NOW_MS, Place, assert_filled, batch, from_client, request},
+    test_support::{LogFixture, NOW_MS, assert_filled, batch, from_client, request},
 };
 
 /// Batches of one record, each with an entry in the index or without one.
@@ -19,8 +19,8 @@ const BATCHES: i64 = 8;
 
 /// A log with epoch 2 below offset 4, and epoch 3 from there on. A batch has 128 bytes, so that one
 /// changed bit in a length can skip exactly one batch.
-fn filled() -> (Place, Log) {
-    let place = Place::new(LogConfig {
+fn filled() -> (LogFixture, Log) {
+    let place = LogFixture::new(LogConfig {
         index_interval_bytes: 300,
         ..LogConfig::default()
     });
@@ -37,17 +37,17 @@ fn filled() -> (Place, Log) {
     (place, log)
 }
 
-fn segment(place: &Place) -> PathBuf {
+fn segment(place: &LogFixture) -> PathBuf {
     place.file("00000000000000000000.log")
 }
 
-fn flip(place: &Place, batch: i64, byte: usize, mask: u8) {
+fn flip(place: &LogFixture, batch: i64, byte: usize, mask: u8) {
     let mut bytes = fs::read(segment(place)).unwrap();
     bytes[128 * batch as usize + byte] ^= mask;
     fs::write(segment(place), bytes).unwrap();
 }
 
-fn reopened(place: &Place, log: Log) -> Log {
+fn reopened(place: &LogFixture, log: Log) -> Log {
     let end = log.close_clean(NOW_MS).unwrap();
     place.try_open(PreviousStop::Clean, end).unwrap().0
 }
@@ -147,7 +147,7 @@ fn records_that_are_written_off_leave_a_sound_log() {
 
 #[test]
 fn gaps_of_compaction_are_no_damage() {
-    let place = Place::new(LogConfig::default());
+    let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
     let context = AppendContext {
         origin: AppendOrigin::Leader,
@@ -227,7 +227,7 @@ fn the_checkpoint_overrules_the_epoch_of_a_synced_batch() {
 
 #[test]
 fn a_verified_slice_ends_before_a_changed_value_or_offset() {
-    use crate::test_support::{Place, fill_to, read};
+    use crate::test_support::{LogFixture, fill_to, read};
 
     // A value, a lowered offset and a raised one, in the fourth of six batches.
     for (at, bit, has_gaps, end) in [
@@ -236,7 +236,7 @@ fn a_verified_slice_ends_before_a_changed_value_or_offset() {
         (7, 4, false, 3),
         (7, 4, true, 3),
     ] {
-        let place = Place::new(crate::config::LogConfig::default());
+        let place = LogFixture::new(crate::config::LogConfig::default());
         let mut log = place.open();
         fill_to(&mut log, 6, 20);
         let path = place.file("00000000000000000000.log");
@@ -340,7 +340,7 @@ fn a_salvage_passes_zeros_unless_they_hide_the_end_or_the_producers() {
 
 #[test]
 fn a_log_without_local_records_keeps_the_recalled_epoch_of_its_history() {
-    let place = Place::new(LogConfig::default());
+    let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
     log.truncate_fully_and_start_at(Offset(10), NOW_MS).unwrap();
     log.view().set_history_start(Some(0));

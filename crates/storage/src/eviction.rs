@@ -99,10 +99,10 @@ mod tests {
         config::LogConfig,
         log::Log,
         log_dir::PreviousStop,
-        test_support::{NOW_MS, Place, append, batch},
+        test_support::{LogFixture, NOW_MS, append, batch},
     };
 
-    fn open(place: &Place, previous_stop: PreviousStop) -> Log {
+    fn open(place: &LogFixture, previous_stop: PreviousStop) -> Log {
         let mut context = place.context();
         context.producers.producers_max = 10;
         let opened = Log::open(&context, place.options(previous_stop, 0));
@@ -121,7 +121,7 @@ mod tests {
             Some(PreviousStop::Clean),
             Some(PreviousStop::ProcessDied),
         ] {
-            let place = Place::new(LogConfig::default());
+            let place = LogFixture::new(LogConfig::default());
             let mut log = open(&place, PreviousStop::Never);
             for producer_id in 0..100 {
                 assert_eq!(send(&mut log, producer_id), producer_id);
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_truncated_batch_of_an_evicted_producer_is_accepted_again() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = open(&place, PreviousStop::Never);
         for producer_id in 0..100 {
             send(&mut log, producer_id);
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn evicted_producers_expire_too() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = open(&place, PreviousStop::Never);
         for producer_id in 0..30 {
             send(&mut log, producer_id);

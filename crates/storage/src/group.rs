@@ -22,7 +22,7 @@ use crate::{
     leader_epoch::LeaderEpochCache,
     log::Log,
     producer_state::{
-        PendingProducers, SequencedBatch, TransactionError, TransactionMarker, Verdict,
+        PendingProducers, SequenceCheck, SequencedBatch, TransactionError, TransactionMarker,
     },
     replay::transaction_marker,
     segment_writer::{PlacedBatch, WriteError},
@@ -281,18 +281,18 @@ impl Group<'_> {
         let pending = &self.run.producers;
         let verdict = if matches!(admission, Admission::Staged(_)) {
             let checked = pending.check_epoch(&producers, &sequenced);
-            checked.map(|()| Verdict::Append)
+            checked.map(|()| SequenceCheck::Append)
         } else if request.follows_unacknowledged {
             pending.check_from_zero(&producers, &sequenced)
         } else {
             pending.check(&producers, &sequenced)
         };
         match verdict.map_err(AppendError::Sequence)? {
-            Verdict::Append => pending
+            SequenceCheck::Append => pending
                 .check_transaction(&producers, &sequenced, admission.confirmation())
                 .map(|()| None)
                 .map_err(AppendError::Transaction),
-            Verdict::Duplicate {
+            SequenceCheck::Duplicate {
                 base_offset,
                 last_offset,
                 timestamp,

@@ -11,7 +11,7 @@ use crate::{
     log::OpenOptions,
     log_dir::PreviousStop,
     read::{Located, ReadRequest},
-    test_support::{NOW_MS, Place, append, assert_filled, batch, fill_to, small_segments},
+    test_support::{LogFixture, NOW_MS, append, assert_filled, batch, fill_to, small_segments},
     timestamps::TimestampQuery,
 };
 
@@ -26,8 +26,8 @@ fn of_producer(id: i64, offset: usize) -> BatchBuilder {
 }
 
 /// A log of 100 records in segments of nine. Producer 7 wrote the first, and producer 8 the 51st.
-fn filled() -> (Place, Log) {
-    let place = Place::new(small_segments());
+fn filled() -> (LogFixture, Log) {
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     append(&mut log, of_producer(7, 0));
     fill_to(&mut log, 50, 1000);
@@ -37,7 +37,7 @@ fn filled() -> (Place, Log) {
     (place, log)
 }
 
-fn open_with_history(place: &Place, dir: &Path, previous_stop: PreviousStop) -> Log {
+fn open_with_history(place: &LogFixture, dir: &Path, previous_stop: PreviousStop) -> Log {
     let options = OpenOptions {
         dir: dir.to_owned(),
         config: place.config.clone(),
@@ -122,7 +122,7 @@ fn a_log_with_an_installed_state_recognises_a_retry_of_the_history() {
         HistoryState::decode(&bytes[..bytes.len() - 1], limits),
         None
     );
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = open_with_history(&place, &place.dir(), PreviousStop::Clean);
     let state = HistoryState::decode(&bytes, limits).unwrap();
     log.install(Offset(60), state, NOW_MS).unwrap();
@@ -136,7 +136,7 @@ fn a_log_with_an_installed_state_recognises_a_retry_of_the_history() {
 fn after_a_power_loss_a_log_has_the_whole_installed_state_or_names_no_epoch() {
     let (_source, source) = filled();
     let state = source.view().state_at(60).unwrap();
-    let mut place = Place::new(small_segments());
+    let mut place = LogFixture::new(small_segments());
     let dir = Path::new("/logs/topic-0");
     let disk = MemoryDisk::with_directory(Path::new("/logs")).unwrap();
     place.disk = Arc::new(disk.clone());

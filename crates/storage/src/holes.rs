@@ -113,7 +113,7 @@ mod tests {
         cleaner::batches::BatchReader,
         config::LogConfig,
         read::ReadRequest,
-        test_support::{NOW_MS, Place, fill_to, read_from},
+        test_support::{LogFixture, NOW_MS, fill_to, read_from},
     };
 
     const SECOND: &str = "00000000000000000003.log";
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn nobody_reads_across_a_hole_until_it_is_written_off() {
         for is_emptied in [false, true] {
-            let place = Place::new(LogConfig::default());
+            let place = LogFixture::new(LogConfig::default());
             let mut log = place.open();
             fill(&mut log, &[3, 6, 9]);
             log.close_clean(NOW_MS).unwrap();
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn compaction_stops_at_a_hole() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = place.open();
         fill(&mut log, &[3, 6, 9]);
         log.close_clean(NOW_MS).unwrap();
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn appends_after_the_loss_of_the_active_file_survive_a_restart() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = place.open();
         fill(&mut log, &[3, 6]);
         fs::remove_file(place.file(SECOND)).unwrap();

@@ -234,7 +234,7 @@ mod tests {
     use super::*;
     use crate::{
         log::Log,
-        test_support::{NOW_MS, Place, assert_filled, fill_to},
+        test_support::{LogFixture, NOW_MS, assert_filled, fill_to},
     };
 
     const INDEXES: [&str; 2] = [
@@ -243,8 +243,8 @@ mod tests {
     ];
 
     /// A closed log whose first segment has 40 records. Record `n` is from `NOW_MS + n`.
-    fn written() -> Place {
-        let place = Place::new(LogConfig {
+    fn written() -> LogFixture {
+        let place = LogFixture::new(LogConfig {
             index_interval_bytes: 100,
             retention_ms: Some(1000),
             ..LogConfig::default()

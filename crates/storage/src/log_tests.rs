@@ -13,13 +13,13 @@ use crate::{
     log_dir::PreviousStop,
     producer_state::{SequenceError, TransactionError},
     test_support::{
-        NOW_MS, Place, append, assert_filled, batch, fill_to, from_client, read_from, request,
+        LogFixture, NOW_MS, append, assert_filled, batch, fill_to, from_client, read_from, request,
         small_segments, try_append,
     },
 };
 
-fn place() -> Place {
-    Place::new(LogConfig::default())
+fn place() -> LogFixture {
+    LogFixture::new(LogConfig::default())
 }
 
 #[test]
@@ -312,7 +312,7 @@ fn a_follower_keeps_the_leaders_offsets_and_epochs() {
 
 #[test]
 fn a_segment_is_rolled_before_it_would_become_too_large() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 100, 1000);
     let names = place.file_names(".log");
@@ -326,7 +326,7 @@ fn a_segment_is_rolled_before_it_would_become_too_large() {
 
 #[test]
 fn one_group_may_fill_several_segments() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     let requests: Vec<_> = (0..40).map(|n| request(batch(n, 1, 1000))).collect();
     let outcome = log.append_group(&requests, from_client());
@@ -360,7 +360,7 @@ fn a_segment_is_rolled_when_a_batch_is_much_newer_than_its_first() {
 
 #[test]
 fn a_segment_is_rolled_when_its_index_is_full() {
-    let mut place = Place::new(small_segments());
+    let mut place = LogFixture::new(small_segments());
     place.config.segment_index_bytes = 80;
     place.config.segment_bytes = 1 << 30;
     let mut log = place.open();
@@ -371,7 +371,7 @@ fn a_segment_is_rolled_when_its_index_is_full() {
 
 #[test]
 fn jitter_shortens_the_age_of_segments_differently() {
-    let mut place = Place::new(small_segments());
+    let mut place = LogFixture::new(small_segments());
     place.config.segment_jitter_ms = 1000;
     let mut log = place.open();
     let mut seen = std::collections::BTreeSet::new();
@@ -440,7 +440,7 @@ fn a_retry_after_a_crash_requires_the_flush_that_the_original_missed() {
 
 #[test]
 fn a_flush_moves_the_recovery_point_to_the_end() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 30, 1000);
     assert_eq!(log.view().recovery_point(), 0);
@@ -453,7 +453,7 @@ fn a_flush_moves_the_recovery_point_to_the_end() {
 
 #[test]
 fn a_background_flush_keeps_one_producer_snapshot_besides_those_of_segments() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     for end in [5, 6, 7] {
         fill_to(&mut log, end, 100);
@@ -497,7 +497,7 @@ fn the_log_start_moves_forward_only_and_not_beyond_the_end() {
 #[test]
 fn truncation_takes_back_records_and_what_was_known_of_them() {
     for keep in [0, 1, 9, 10, 25, 39] {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         let mut log = place.open();
         for n in 0..40 {
             append(&mut log, batch(n, 1, 1000).producer(7, 0, n as i32));
@@ -532,7 +532,7 @@ fn truncation_inside_a_batch_drops_the_batch() {
 
 #[test]
 fn a_log_can_start_anew_at_any_offset() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 30, 1000);
     log.truncate_fully_and_start_at(Offset(500), NOW_MS)
@@ -548,7 +548,7 @@ fn a_log_can_start_anew_at_any_offset() {
 
 #[test]
 fn a_log_that_fails_to_start_anew_is_not_corrupt() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 30, 1000);
     log.flush(NOW_MS).unwrap();
@@ -569,7 +569,7 @@ fn a_log_that_fails_to_start_anew_is_not_corrupt() {
 
 #[test]
 fn a_deleted_log_frees_its_name_at_once_and_its_space_later() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 30, 1000);
     let view = log.view().clone();

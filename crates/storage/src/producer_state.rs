@@ -92,7 +92,7 @@ impl SequencedBatch {
 
 /// The decision about a batch that is not refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SequenceCheck {
     /// Append it.
     Append,
     /// The batch was appended before. Repeat the original response and append nothing.
@@ -209,7 +209,7 @@ impl Producer {
         }
     }
 
-    fn check(&self, batch: &SequencedBatch) -> Result<Verdict, SequenceError> {
+    fn check(&self, batch: &SequencedBatch) -> Result<SequenceCheck, SequenceError> {
         let SequencedBatch {
             producer_id,
             producer_epoch,
@@ -219,7 +219,7 @@ impl Producer {
         self.check_epoch(batch)?;
         if producer_epoch > self.epoch {
             return match sequence {
-                0 => Ok(Verdict::Append),
+                0 => Ok(SequenceCheck::Append),
                 _ => Err(SequenceError::OutOfOrderSequence {
                     producer_id,
                     sequence,
@@ -230,7 +230,7 @@ impl Producer {
         if let Some(first) = self.batches.iter().find(|known| {
             known.base_sequence() == sequence && known.last_sequence == batch.last_sequence()
         }) {
-            return Ok(Verdict::Duplicate {
+            return Ok(SequenceCheck::Duplicate {
                 base_offset: first.base_offset(),
                 last_offset: first.last_offset,
                 timestamp: first.timestamp,
@@ -241,7 +241,7 @@ impl Producer {
             .last()
             .map_or(0, |last| sequence_after(last.last_sequence, 1));
         if sequence == expected {
-            return Ok(Verdict::Append);
+            return Ok(SequenceCheck::Append);
         }
         // Report a duplicate only if the batch was certainly appended, because the client treats
         // that response as success.
@@ -504,9 +504,9 @@ impl PendingProducers {
         &self,
         state: &ProducerState,
         batch: &SequencedBatch,
-    ) -> Result<Verdict, SequenceError> {
+    ) -> Result<SequenceCheck, SequenceError> {
         self.get(state, batch.producer_id)
-            .map_or(Ok(Verdict::Append), |producer| producer.check(batch))
+            .map_or(Ok(SequenceCheck::Append), |producer| producer.check(batch))
     }
 
     /// As [`check`](Self::check), but an unknown producer must start at sequence 0.
@@ -514,7 +514,7 @@ impl PendingProducers {
         &self,
         state: &ProducerState,
         batch: &SequencedBatch,
-    ) -> Result<Verdict, SequenceError> {
+    ) -> Result<SequenceCheck, SequenceError> {
         match self.get(state, batch.producer_id) {
             Some(producer) => producer.check(batch),
             None => Producer::new(batch.producer_epoch).check(batch),

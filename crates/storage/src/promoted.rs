@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use odradek_protocol::records::BatchHeader;
 
 use crate::{
-    producer_state::{PendingProducers, ProducerState, SequencedBatch, Verdict},
+    producer_state::{PendingProducers, ProducerState, SequenceCheck, SequencedBatch},
     read::LogView,
     state::LogState,
 };
@@ -32,7 +32,7 @@ impl LogView {
             self.state
                 .forget_inherited(&mut producers, batch.producer_id);
             let verdict = PendingProducers::default().check(&producers, &batch);
-            matches!(verdict, Ok(Verdict::Duplicate { .. }))
+            matches!(verdict, Ok(SequenceCheck::Duplicate { .. }))
         })
     }
 }

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::{
     log::Log,
     read::{Located, LogView, ReadRequest},
-    test_support::{HookedDisk, Hooks, NOW_MS, Place, fill_to, slice_of, small_segments},
+    test_support::{HookedDisk, Hooks, LogFixture, NOW_MS, fill_to, slice_of, small_segments},
 };
 
 /// The log end when a read begins. The log has three segments.
@@ -43,7 +43,7 @@ impl Hooks for Interruption {
 }
 
 impl Interruption {
-    fn of(place: &mut Place) -> Arc<Self> {
+    fn of(place: &mut LogFixture) -> Arc<Self> {
         let interruption = Arc::new(Self::default());
         let disk = Arc::clone(&place.disk);
         let hooks = Arc::clone(&interruption);
@@ -64,7 +64,7 @@ impl Interruption {
 /// Runs `read` once for each of its accesses to a segment file, with `change` just before that one.
 fn at_each_step(change: fn(&mut Log), read: impl Fn(&LogView)) {
     for step in 0.. {
-        let mut place = Place::new(small_segments());
+        let mut place = LogFixture::new(small_segments());
         let mut log = place.open();
         fill_to(&mut log, END, VALUE_BYTES);
         // After a restart, no position is in memory.
@@ -133,7 +133,7 @@ fn an_append_does_not_look_like_damage() {
 
 #[test]
 fn a_slice_shows_that_other_batches_have_replaced_its_own() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 20, VALUE_BYTES);
     let slices = [10, 11].map(|end| slice_of(log.view(), 5..end));
@@ -147,7 +147,7 @@ fn a_slice_shows_that_other_batches_have_replaced_its_own() {
 
 #[test]
 fn a_flush_saves_no_snapshot_beyond_the_batches_that_it_has_synced() {
-    let mut place = Place::new(small_segments());
+    let mut place = LogFixture::new(small_segments());
     let interruption = Interruption::of(&mut place);
     let mut log = place.open();
     fill_to(&mut log, 5, VALUE_BYTES);

@@ -12,7 +12,7 @@ use crate::{
     config::LogConfig,
     log_dir::PreviousStop,
     test_support::{
-        NOW_MS, Place, append, assert_filled, batch, bytes_of, fill_to, read, small_segments,
+        LogFixture, NOW_MS, append, assert_filled, batch, bytes_of, fill_to, read, small_segments,
     },
     timestamps::TimestampQuery,
 };
@@ -49,7 +49,7 @@ fn content(slice: &LogSlice) -> (i64, i64) {
 
 #[test]
 fn what_was_just_written_is_found_in_memory_and_hot() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 5, 1000);
     let slice = expect_slice(log.view().locate(&ReadRequest { offset: 2, ..ALL }));
@@ -59,7 +59,7 @@ fn what_was_just_written_is_found_in_memory_and_hot() {
 
 #[test]
 fn the_end_and_the_upper_offset_have_nothing_yet_and_beyond_is_out_of_range() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 25, 1000);
     log.advance_log_start(3).unwrap();
@@ -88,7 +88,7 @@ fn the_end_and_the_upper_offset_have_nothing_yet_and_beyond_is_out_of_range() {
 
 #[test]
 fn the_disk_gives_the_same_answers_as_memory() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     let sizes = [30, 2000, 400, 10, 900, 3000, 50];
     let mut end = 0;
@@ -149,7 +149,7 @@ fn check_same(request: &ReadRequest, known: &Located, found: &Located) {
 
 #[test]
 fn the_batch_that_holds_the_offset_is_returned_whole() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     append(&mut log, batch(0, 5, 100));
     append(&mut log, batch(5, 5, 100));
@@ -166,7 +166,7 @@ fn the_batch_that_holds_the_offset_is_returned_whole() {
 
 #[test]
 fn a_cold_reader_goes_on_where_the_last_slice_ended() {
-    let place = Place::new(LogConfig {
+    let place = LogFixture::new(LogConfig {
         segment_bytes: 1 << 20,
         ..small_segments()
     });
@@ -183,7 +183,7 @@ fn a_cold_reader_goes_on_where_the_last_slice_ended() {
 #[test]
 fn an_offset_in_a_gap_is_answered_with_the_next_batch() {
     use crate::append::{AppendContext, AppendOrigin, AppendRequest};
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     let context = AppendContext {
         origin: AppendOrigin::Leader,
@@ -222,7 +222,7 @@ fn an_offset_in_a_gap_is_answered_with_the_next_batch() {
 
 #[test]
 fn a_corrupt_header_is_an_error_only_for_who_asks_for_it() {
-    let place = Place::new(LogConfig {
+    let place = LogFixture::new(LogConfig {
         segment_bytes: 1 << 20,
         ..small_segments()
     });
@@ -261,7 +261,7 @@ fn a_corrupt_header_is_an_error_only_for_who_asks_for_it() {
 
 #[test]
 fn no_flipped_bit_in_a_header_makes_a_consumer_skip_records_or_wait() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     for number in 0..12 {
         append(&mut log, batch(4 * number, 4, 10));
@@ -304,7 +304,7 @@ fn no_flipped_bit_in_a_header_makes_a_consumer_skip_records_or_wait() {
 
 #[test]
 fn a_length_that_covers_the_next_batch_does_not_look_like_a_gap() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 10, 59);
     log.close_clean(0).unwrap();
@@ -328,7 +328,7 @@ fn a_damaged_index_never_hides_a_record() {
         segment_bytes: 1 << 20,
         ..small_segments()
     };
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     fill_to(&mut log, 60, 300);
     log.close_clean(0).unwrap();
@@ -365,8 +365,8 @@ fn copy(log: &mut crate::log::Log, records: bytes::Bytes) {
 
 #[test]
 fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
-    let here = Place::new(small_segments());
-    let mut there = Place::new(small_segments());
+    let here = LogFixture::new(small_segments());
+    let mut there = LogFixture::new(small_segments());
     there.config.cleanup_compact = true;
     let mut leader = here.open();
     for (billions, count) in [(1, 0), (2, 0), (3, 0), (4, 1)] {
@@ -391,7 +391,7 @@ fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
 #[test]
 fn a_log_that_was_cut_in_a_gap_opens_again() {
     for (cut, end) in [(5, 0), (15, 12), (20, 12), (21, 12)] {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         let mut log = place.open();
         for offset in [10, 20] {
             let records = batch(0, 2, 1000).base_offset(offset);
@@ -407,7 +407,7 @@ fn a_log_that_was_cut_in_a_gap_opens_again() {
 
 #[test]
 fn the_largest_timestamp_is_found_below_each_bound() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     let times: Vec<usize> = (0..200).map(|it| it + it * 7 % 30).collect();
     for &time in &times {
@@ -422,7 +422,7 @@ fn the_largest_timestamp_is_found_below_each_bound() {
 
 #[test]
 fn a_search_by_time_does_not_pass_a_batch_with_a_corrupt_timestamp() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 10, 100);
     let path = place.file("00000000000000000000.log");

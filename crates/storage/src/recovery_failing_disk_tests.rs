@@ -5,9 +5,9 @@ use std::io;
 use super::*;
 use crate::{disk::memory::MemoryDisk, error::AppendError, test_support::FullDisk};
 
-/// As [`Place::new`], on a disk in memory that is full for some operations.
-fn full_place(full: std::ops::Range<usize>) -> (Place, Arc<FullDisk>) {
-    let mut place = Place::new(small_segments());
+/// As [`LogFixture::new`], on a disk in memory that is full for some operations.
+fn full_place(full: std::ops::Range<usize>) -> (LogFixture, Arc<FullDisk>) {
+    let mut place = LogFixture::new(small_segments());
     let disk = Arc::new(FullDisk::new(Arc::clone(&place.disk), full));
     place.disk = Arc::clone(&disk) as Arc<dyn Disk>;
     (place, disk)
@@ -38,7 +38,7 @@ fn a_full_disk_fails_the_write_and_nothing_else() {
 #[test]
 fn a_failed_sync_takes_the_directory_offline() {
     let disk = MemoryDisk::new();
-    let mut place = Place::new(LogConfig::default());
+    let mut place = LogFixture::new(LogConfig::default());
     for dir in place
         .root
         .path()

@@ -9,7 +9,7 @@ use crate::{
     log::Log,
     read::ReadRequest,
     test_support::{
-        NOW_MS, Place, append, assert_filled, batch, fill_to, from_client, read_from, request,
+        LogFixture, NOW_MS, append, assert_filled, batch, fill_to, from_client, read_from, request,
         small_segments, try_append,
     },
     timestamps::TimestampQuery,
@@ -21,14 +21,14 @@ mod failing_disk;
 const CRASHES: [PreviousStop; 2] = [PreviousStop::ProcessDied, PreviousStop::PageCacheLost];
 
 /// A log of 40 records whose process died, in a few segments.
-fn crashed() -> Place {
-    let place = Place::new(small_segments());
+fn crashed() -> LogFixture {
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 40, 1000);
     place
 }
 
-fn last_log(place: &Place) -> std::path::PathBuf {
+fn last_log(place: &LogFixture) -> std::path::PathBuf {
     place.file(place.file_names(".log").last().unwrap())
 }
 
@@ -44,7 +44,7 @@ fn append_bytes(path: &std::path::Path, bytes: &[u8]) {
 
 #[test]
 fn a_log_stopped_in_order_opens_without_a_scan() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 40, 1000);
     assert_eq!(log.close_clean(NOW_MS).unwrap(), 40);
@@ -57,7 +57,7 @@ fn a_log_stopped_in_order_opens_without_a_scan() {
 #[test]
 fn files_have_no_preallocated_space_after_a_clean_stop() {
     use std::os::unix::fs::MetadataExt;
-    let place = Place::new(LogConfig::default());
+    let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
     for _ in 0..8 {
         append(&mut log, batch(0, 1, 1_000_000));
@@ -87,7 +87,7 @@ fn after_a_crash_nothing_that_was_written_is_lost() {
 
 #[test]
 fn when_only_the_process_died_only_the_end_is_scanned() {
-    let place = Place::new(LogConfig::default());
+    let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
     for n in 0..60 {
         append(&mut log, batch(n, 1, 100_000));
@@ -101,7 +101,7 @@ fn when_only_the_process_died_only_the_end_is_scanned() {
 
 #[test]
 fn after_a_lost_page_cache_the_scan_begins_at_the_recovery_point() {
-    let place = Place::new(LogConfig::default());
+    let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
     for n in 0..50 {
         append(&mut log, batch(n, 1, 100_000));
@@ -248,7 +248,7 @@ fn missing_or_damaged_indexes_are_rebuilt() {
 
 #[test]
 fn a_missing_index_of_an_old_segment_is_rebuilt_like_the_one_that_was_lost() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 40, 1000);
     log.close_clean(NOW_MS).unwrap();
@@ -272,7 +272,7 @@ fn a_missing_index_of_an_old_segment_is_rebuilt_like_the_one_that_was_lost() {
 fn after_a_crash_a_retry_still_gets_the_offsets_of_the_original() {
     for stop in CRASHES {
         for flush_after in [0, 2, 5] {
-            let place = Place::new(small_segments());
+            let place = LogFixture::new(small_segments());
             let mut log = place.open();
             let sent = |n: i32| batch(n as usize, 1, 3000).producer(9, 2, n);
             for n in 0..5 {
@@ -295,7 +295,7 @@ fn after_a_crash_a_retry_still_gets_the_offsets_of_the_original() {
 
 #[test]
 fn a_damaged_snapshot_is_replaced_by_the_log_itself() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     let sent = |n: i32| batch(n as usize, 1, 100).producer(9, 2, n);
     append(&mut log, sent(0));
@@ -308,7 +308,7 @@ fn a_damaged_snapshot_is_replaced_by_the_log_itself() {
 
 #[test]
 fn epochs_follow_the_log_to_its_end() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 5, 100);
     log.start_leader_epoch(LeaderEpoch(4)).unwrap();
@@ -334,7 +334,7 @@ fn epochs_follow_the_log_to_its_end() {
 
 #[test]
 fn an_epoch_that_was_saved_without_records_names_none_that_were_copied_later() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 4, 100);
     log.flush(NOW_MS).unwrap();
@@ -367,7 +367,7 @@ fn an_epoch_that_was_saved_without_records_names_none_that_were_copied_later() {
 
 #[test]
 fn an_epoch_without_records_is_known_while_it_lasts_and_costs_no_write() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     log.start_leader_epoch(LeaderEpoch(4)).unwrap();
     let end = log.view().end_offset_for_epoch(LeaderEpoch(4)).unwrap();
@@ -377,7 +377,7 @@ fn an_epoch_without_records_is_known_while_it_lasts_and_costs_no_write() {
 
 #[test]
 fn an_epoch_is_saved_by_the_next_flush_and_not_by_its_first_batch() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 1, 100);
     log.flush(NOW_MS).unwrap();
@@ -421,7 +421,7 @@ fn a_batch_with_an_impossible_offset_is_damage() {
         .into_iter()
         .flat_map(|at| CRASHES.map(|stop| (at, stop)))
     {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = place.open();
         fill_to(&mut log, 10, 3000);
         drop(log);
@@ -446,7 +446,7 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
             .wrapping_add(1);
         (random >> 33) as usize % end
     };
-    let pristine = Place::new(small_segments());
+    let pristine = LogFixture::new(small_segments());
     let mut log = pristine.open();
     for n in 0..25 {
         append(&mut log, batch(n, 1, 900).producer(1, 0, n as i32));
@@ -455,7 +455,7 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
     let mut opened = 0;
     let mut refused = 0;
     for round in 0..250 {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         std::fs::create_dir(place.dir()).unwrap();
         for name in pristine.file_names("") {
             std::fs::copy(pristine.file(&name), place.file(&name)).unwrap();
@@ -517,7 +517,7 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
 
 #[test]
 fn lost_leader_epochs_are_rebuilt_from_the_batches() {
-    let place = Place::new(small_segments());
+    let place = LogFixture::new(small_segments());
     let mut log = place.open();
     for (epoch, first) in [(3, 0), (3, 1), (5, 2), (8, 3), (8, 4)] {
         let context = crate::append::AppendContext {

@@ -224,7 +224,7 @@ mod tests {
     use crate::{
         log_dir::PreviousStop,
         segment::{LOG_SUFFIX, segment_path},
-        test_support::{NOW_MS, Place, fill_to},
+        test_support::{LogFixture, NOW_MS, fill_to},
     };
 
     fn batches(log: &Log, mut offsets: Range<i64>) -> Vec<RecordBatch> {
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn a_missing_start_and_a_hole_come_back_in_parts_and_a_segment_only_as_a_whole() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let mut log = place.open();
         for end in [2, 4, 6, 8, 10] {
             fill_to(&mut log, end, 10);

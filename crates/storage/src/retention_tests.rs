@@ -6,7 +6,7 @@ use crate::{
     config::LogConfig,
     log::Log,
     retention::ExpiredSegments,
-    test_support::{NOW_MS, Place, assert_filled, fill_to, small_segments},
+    test_support::{LogFixture, NOW_MS, assert_filled, fill_to, small_segments},
 };
 
 const KEEP_ALL: LogConfigPatch = |_| {};
@@ -14,13 +14,13 @@ const KEEP_ALL: LogConfigPatch = |_| {};
 type LogConfigPatch = fn(&mut LogConfig);
 
 /// A log of 100 records in segments of nine, with record `n` at `NOW_MS + n`.
-fn filled(patch: LogConfigPatch) -> (Place, Log) {
+fn filled(patch: LogConfigPatch) -> (LogFixture, Log) {
     let mut config = LogConfig {
         retention_ms: None,
         ..small_segments()
     };
     patch(&mut config);
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     fill_to(&mut log, 100, 1000);
     assert_eq!(place.file_names(".log").len(), 12);
@@ -159,7 +159,7 @@ fn a_snapshot_goes_with_its_segment() {
 }
 
 /// A log whose first five segments have expired, and are not deleted yet.
-fn with_expired() -> (Place, Log, ExpiredSegments) {
+fn with_expired() -> (LogFixture, Log, ExpiredSegments) {
     let (place, mut log) = filled(|config| config.retention_ms = Some(1000));
     let limits = log.config().retention();
     let now_ms = NOW_MS + 1050;

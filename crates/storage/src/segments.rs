@@ -132,11 +132,11 @@ impl Segments {
 mod tests {
     use odradek_protocol::records::BatchBuilder;
 
-    use crate::test_support::{NOW_MS, Place, append, small_segments};
+    use crate::test_support::{LogFixture, NOW_MS, append, small_segments};
 
     #[test]
     fn searches_by_time_look_at_a_sealed_segment_once_and_only_when_needed() {
-        let place = Place::new(small_segments());
+        let place = LogFixture::new(small_segments());
         let mut log = place.open();
         for timestamp in [10, 30, 20, 40, 50] {
             log.roll(NOW_MS).unwrap();

@@ -160,13 +160,13 @@ mod tests {
     use crate::{
         config::LogConfig,
         log_dir::PreviousStop,
-        test_support::{NOW_MS, Place, fill_to},
+        test_support::{LogFixture, NOW_MS, fill_to},
     };
 
     #[test]
     fn a_bad_batch_before_a_valid_one_is_no_torn_tail() {
         for (from_end, has_cut_records) in [(1, false), (100, true)] {
-            let place = Place::new(LogConfig {
+            let place = LogFixture::new(LogConfig {
                 flush_messages: 1,
                 ..LogConfig::default()
             });
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_log_that_has_lost_all_records_is_not_taken_for_a_new_one() {
-        let place = Place::new(LogConfig {
+        let place = LogFixture::new(LogConfig {
             flush_messages: 1,
             ..LogConfig::default()
         });
@@ -204,8 +204,8 @@ mod tests {
             flush_messages: 1,
             ..LogConfig::default()
         };
-        let mut place = Place::new(LogConfig::default());
-        let was_synced = |place: &Place| {
+        let mut place = LogFixture::new(LogConfig::default());
+        let was_synced = |place: &LogFixture| {
             let opened = place.try_open(PreviousStop::PageCacheLost, 0);
             opened.unwrap().1.was_synced
         };

@@ -32,14 +32,14 @@ use crate::{
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
 
 /// The directory of a test's log, and the settings to open it.
-pub(crate) struct Place {
+pub(crate) struct LogFixture {
     pub(crate) root: tempfile::TempDir,
     pub(crate) config: LogConfig,
     pub(crate) disk: Arc<dyn Disk>,
     _errors: ErrorCheck,
 }
 
-impl Place {
+impl LogFixture {
     pub(crate) fn new(config: LogConfig) -> Self {
         let root = tempfile::tempdir().unwrap();
         Self {

@@ -9,7 +9,7 @@ use crate::{
     config::LogConfig,
     log::Log,
     log_dir::PreviousStop,
-    test_support::{NOW_MS, Place, batch, from_client, read_from, request},
+    test_support::{LogFixture, NOW_MS, batch, from_client, read_from, request},
 };
 
 /// Batches of one record, with gaps before them, behind them, on both sides and on none.
@@ -17,8 +17,8 @@ const OFFSETS: [i64; 9] = [0, 3, 4, 5, 9, 20, 22, 31, 40];
 const END: i64 = 41;
 const BATCH_BYTES: usize = 128;
 
-fn compacted() -> Place {
-    Place::new(LogConfig {
+fn compacted() -> LogFixture {
+    LogFixture::new(LogConfig {
         cleanup_compact: true,
         ..LogConfig::default()
     })
@@ -36,7 +36,7 @@ fn copy(log: &mut Log, offsets: &[i64]) {
     }
 }
 
-fn file(place: &Place, suffix: &str) -> PathBuf {
+fn file(place: &LogFixture, suffix: &str) -> PathBuf {
     place.file(&format!("00000000000000000000.{suffix}"))
 }
 
@@ -46,13 +46,13 @@ fn flip(path: &PathBuf, position: usize, mask: u8) {
     fs::write(path, bytes).unwrap();
 }
 
-fn reopened(place: &Place, log: Log) -> Log {
+fn reopened(place: &LogFixture, log: Log) -> Log {
     let end = log.close_clean(NOW_MS).unwrap();
     place.try_open(PreviousStop::Clean, end).unwrap().0
 }
 
 /// Changes each bit of each base offset, in a log that has no position in memory.
-fn assert_every_move_is_undone(place: &Place, log: Log) {
+fn assert_every_move_is_undone(place: &LogFixture, log: Log) {
     let mut log = reopened(place, log);
     let path = file(place, "log");
     let sound = fs::read(&path).unwrap();
@@ -82,7 +82,7 @@ fn a_batch_that_has_moved_into_a_gap_is_found_and_moved_back() {
 
 #[test]
 fn a_gap_has_its_witnesses_also_after_a_restart_or_a_truncation() {
-    let interruptions: [fn(&Place, Log) -> Log; 3] = [
+    let interruptions: [fn(&LogFixture, Log) -> Log; 3] = [
         reopened,
         |place, log| {
             drop(log);

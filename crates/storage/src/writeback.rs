@@ -114,12 +114,12 @@ fn fail(log: &LogState, error: IoError) {
 mod tests {
     use crate::{
         config::LogConfig,
-        test_support::{Place, batch, from_client, request},
+        test_support::{LogFixture, batch, from_client, request},
     };
 
     #[test]
     fn each_byte_but_those_at_the_end_of_a_segment_is_in_one_range() {
-        let place = Place::new(LogConfig {
+        let place = LogFixture::new(LogConfig {
             segment_bytes: 1_200_000,
             ..LogConfig::default()
         });
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_range_splits_only_between_aligned_parts() {
-        let place = Place::new(LogConfig::default());
+        let place = LogFixture::new(LogConfig::default());
         let requests = [request(batch(0, 1, 800_000))];
         let mut dirty = place.open().append_group(&requests, from_client()).dirty;
         let mut first = dirty.pop().unwrap();

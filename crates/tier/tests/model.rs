@@ -33,7 +33,7 @@ use odradek_tier::{
         Leadership, Uploads,
         change::Change,
         draft::Draft,
-        upload::{self, Backlog, Cause, Upkeep},
+        upload::{self, Cause, Upkeep, UploadState},
     },
 };
 use tokio::time::Instant;
@@ -270,11 +270,11 @@ impl World {
             is_compacted: self.is_compacted,
             ..upload::Log::default()
         };
-        let backlog = Backlog {
+        let upload_state = UploadState {
             fold_after: Duration::ZERO,
-            ..Backlog::default()
+            ..UploadState::default()
         };
-        let due = upload::due(&self.led(), &facts, &backlog).filter(|_| self.is_store_up)?;
+        let due = upload::due(&self.led(), &facts, &upload_state).filter(|_| self.is_store_up)?;
         let (mut draft, from) = match due.cause {
             Cause::Rewrite => (Draft::rewriting(&self.pointer), self.pointer.start),
             _ => (

@@ -64,7 +64,7 @@ impl Life {
 
 /// The outcome of sending one message.
 #[derive(Debug, Clone, Copy)]
-enum Fate {
+enum Delivery {
     Arrives(Duration),
     /// The message is lost, and the sender gets an error at once.
     Refused,
@@ -106,24 +106,26 @@ impl Network {
         state.is_healed = true;
     }
 
-    fn fate(&self, from: i32, to: i32) -> Fate {
+    fn fate(&self, from: i32, to: i32) -> Delivery {
         let mut state = self.state.lock();
         let delay = Duration::from_micros(state.random.u64(200..8_000));
         if state.is_healed {
-            return Fate::Arrives(delay);
+            return Delivery::Arrives(delay);
         }
         if state.cut.contains(&(from, to)) {
             return if state.random.bool() {
-                Fate::Refused
+                Delivery::Refused
             } else {
-                Fate::Lost
+                Delivery::Lost
             };
         }
         match state.random.u32(..1000) {
-            0..15 => Fate::Lost,
-            15..25 => Fate::Refused,
-            25..35 => Fate::Arrives(delay + Duration::from_millis(state.random.u64(100..1_500))),
-            _ => Fate::Arrives(delay),
+            0..15 => Delivery::Lost,
+            15..25 => Delivery::Refused,
+            25..35 => {
+                Delivery::Arrives(delay + Duration::from_millis(state.random.u64(100..1_500)))
+            }
+            _ => Delivery::Arrives(delay),
         }
     }
 
@@ -131,18 +133,18 @@ impl Network {
     #[allow(clippy::duration_suboptimal_units)]
     async fn travel(&self, from: i32, to: i32) -> Option<()> {
         match self.fate(from, to) {
-            Fate::Arrives(delay) => {
+            Delivery::Arrives(delay) => {
                 if Duration::from_millis(100) < delay {
                     self.trace.event("message late", (from, to));
                 }
                 sleep(delay).await;
                 Some(())
             }
-            Fate::Refused => {
+            Delivery::Refused => {
                 self.trace.event("message lost", (from, to));
                 None
             }
-            Fate::Lost => {
+            Delivery::Lost => {
                 self.trace.event("message lost", (from, to));
                 sleep(Duration::from_secs(60)).await;
                 None

@@ -48,7 +48,7 @@ pub(crate) struct Known {
 
 /// One partition of one incarnation of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct PartitionIncarnation {
     pub(crate) topic: usize,
     pub(crate) partition: i32,
     incarnation: u64,
@@ -84,11 +84,11 @@ impl History {
     }
 
     /// Every partition that exists.
-    pub(crate) fn places(&self) -> Vec<Place> {
+    pub(crate) fn places(&self) -> Vec<PartitionIncarnation> {
         let present = self.topics.iter().enumerate();
         let present = present.filter(|(_, topic)| topic.standing == Standing::Present);
         let places = present.flat_map(|(index, topic)| {
-            (0..PARTITIONS).map(move |partition| Place {
+            (0..PARTITIONS).map(move |partition| PartitionIncarnation {
                 topic: index,
                 partition,
                 incarnation: topic.incarnation,
@@ -106,13 +106,18 @@ impl History {
     }
 
     /// Notes that a new record is sent, and returns its number.
-    pub(crate) fn send(&mut self, place: Place) -> u64 {
+    pub(crate) fn send(&mut self, place: PartitionIncarnation) -> u64 {
         self.sent.push((place.topic, place.partition));
         self.sent.len() as u64 - 1
     }
 
     /// Notes and checks that record `number` is at `offset`, according to a producer or a consumer.
-    pub(crate) fn seen(&mut self, place: Place, offset: i64, number: u64) -> Result<(), String> {
+    pub(crate) fn seen(
+        &mut self,
+        place: PartitionIncarnation,
+        offset: i64,
+        number: u64,
+    ) -> Result<(), String> {
         let Some(log) = self.log(place) else {
             return Ok(());
         };
@@ -153,7 +158,7 @@ impl History {
     }
 
     /// The log of a partition. `None` if its topic may have been deleted since.
-    pub(crate) fn log(&mut self, place: Place) -> Option<&mut Log> {
+    pub(crate) fn log(&mut self, place: PartitionIncarnation) -> Option<&mut Log> {
         let topic = self.topics.get_mut(place.topic)?;
         if topic.incarnation != place.incarnation || topic.standing != Standing::Present {
             return None;
@@ -161,7 +166,7 @@ impl History {
         topic.logs.get_mut(usize::try_from(place.partition).ok()?)
     }
 
-    pub(crate) fn name(&self, place: Place) -> &'static str {
+    pub(crate) fn name(&self, place: PartitionIncarnation) -> &'static str {
         self.topics[place.topic].name
     }
 }

@@ -40,7 +40,7 @@ const BROKER_SETTINGS: &[&str] = &[
 
 /// Numbers of records.
 #[derive(Debug, Deserialize)]
-struct Fates {
+struct RecordCounts {
     written: u64,
     accepted: u64,
     rejected: u64,
@@ -65,7 +65,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let seed = arguments.seed;
     let folder = folder.display();
     let mut nemesis = Nemesis::new(seed, load, Instant::now());
-    let Fates {
+    let RecordCounts {
         written,
         accepted,
         rejected,
@@ -118,7 +118,7 @@ fn play(
     cluster: &mut Cluster,
     mut clients: Dialogue,
     kills: u32,
-) -> anyhow::Result<Fates> {
+) -> anyhow::Result<RecordCounts> {
     for target in TARGETS.into_iter().cycle() {
         Layout::heal(&nemesis.load, cluster)?;
         let records: u64 = clients.ask()?;

@@ -38,7 +38,7 @@ pub(super) enum Outcome {
 
 /// Where and under which name cases run.
 #[derive(Debug)]
-pub(super) struct Place<'a> {
+pub(super) struct CaseContext<'a> {
     /// The name of the client's folder.
     pub(super) client: &'a str,
     pub(super) bootstrap: &'a str,
@@ -53,7 +53,7 @@ pub(super) struct Place<'a> {
 /// Runs the cases and returns their outcomes in the same order.
 pub(super) fn run_all(
     program: &Program,
-    place: &Place<'_>,
+    place: &CaseContext<'_>,
     cases: &[&'static Case],
 ) -> anyhow::Result<Vec<Outcome>> {
     let next = AtomicUsize::new(0);
@@ -80,12 +80,16 @@ pub(super) fn run_all(
 }
 
 /// The names of a case's topics and groups begin with this.
-pub(super) fn prefix(place: &Place<'_>, case: &Case) -> String {
+pub(super) fn prefix(place: &CaseContext<'_>, case: &Case) -> String {
     format!("{}-{}", place.client, case.name)
 }
 
 /// Starts a case in a process group of its own.
-pub(super) fn start(program: &Program, place: &Place<'_>, case: &Case) -> anyhow::Result<Child> {
+pub(super) fn start(
+    program: &Program,
+    place: &CaseContext<'_>,
+    case: &Case,
+) -> anyhow::Result<Child> {
     let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let mut command = program.command();
     command
@@ -102,7 +106,11 @@ pub(super) fn start(program: &Program, place: &Place<'_>, case: &Case) -> anyhow
 }
 
 /// Waits for the end of a case.
-pub(super) fn finish(child: Child, place: &Place<'_>, case: &Case) -> anyhow::Result<Outcome> {
+pub(super) fn finish(
+    child: Child,
+    place: &CaseContext<'_>,
+    case: &Case,
+) -> anyhow::Result<Outcome> {
     let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let status = wait_at_most(child, CASE_LIMIT)?;
     let said = |ending: &str| last_line(&fs::read_to_string(log(ending)).unwrap_or_default());

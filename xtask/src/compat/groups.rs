@@ -11,7 +11,7 @@ use super::{
     Arguments, Run, Subject,
     cases::{self, BEYOND_KAFKA, Case},
     client::{self, Build, Program},
-    execution::{self, Outcome, Place},
+    execution::{self, CaseContext, Outcome},
     report::{Column, Results},
 };
 use crate::{peer::Peer, tools::Tools, workspace};
@@ -123,7 +123,7 @@ impl Suite {
             let logs = &logs.join(client);
             let environment = &environment;
             fs::create_dir_all(logs)?;
-            let place = Place {
+            let place = CaseContext {
                 client,
                 bootstrap,
                 logs,

@@ -26,7 +26,7 @@ use serde_json::json;
 use super::{
     cases::Case,
     client::Program,
-    execution::{self, Outcome, Place},
+    execution::{self, CaseContext, Outcome},
     nemesis::ABSENCE,
 };
 use crate::{layout::Layout, workspace};
@@ -94,7 +94,7 @@ struct Killer<'a> {
 pub(super) fn run_all(
     cluster: Cluster,
     program: &Program,
-    place: &Place<'_>,
+    place: &CaseContext<'_>,
     cases: &[&'static Case],
 ) -> anyhow::Result<Vec<Outcome>> {
     let victims = cluster.ids();
@@ -115,7 +115,7 @@ pub(super) fn run_all(
         let victim = victims[kills % victims.len()];
         kills += 1;
         let client = &format!("{}-{kills}", place.client);
-        let place = Place { client, ..*place };
+        let place = CaseContext { client, ..*place };
         for started in killer.round(&place, &turns, victim)? {
             let Turn { case, run } = started.turn;
             let outcome = execution::finish(started.child, &place, case)?;
@@ -147,7 +147,7 @@ impl Killer<'_> {
     /// Starts the cases, kills the victim, and starts the victim again. The cases may still run.
     fn round(
         &mut self,
-        place: &Place<'_>,
+        place: &CaseContext<'_>,
         turns: &[Turn],
         victim: i32,
     ) -> anyhow::Result<Vec<Started>> {
@@ -229,7 +229,7 @@ impl Killer<'_> {
     /// Makes the victim the leader of partition 0 of the topics of all paused cases.
     fn give_leadership(
         &mut self,
-        place: &Place<'_>,
+        place: &CaseContext<'_>,
         cases: &[Started],
         victim: i32,
     ) -> anyhow::Result<()> {
@@ -266,7 +266,7 @@ impl Killer<'_> {
 }
 
 impl Started {
-    fn new(program: &Program, place: &Place<'_>, turn: Turn) -> anyhow::Result<Self> {
+    fn new(program: &Program, place: &CaseContext<'_>, turn: Turn) -> anyhow::Result<Self> {
         Ok(Self {
             turn,
             child: execution::start(program, place, turn.case)?,

@@ -103,7 +103,7 @@ pub(super) fn run(
 }
 
 /// A partition and an offset.
-type Place = (u32, u64);
+type RecordPosition = (u32, u64);
 
 /// One line of a program's output.
 #[derive(Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ enum Line {
     /// `= 0 1 2`: the partitions that the program reads from now on.
     Assigned(BTreeSet<u32>),
     /// `2:17`: a record that the program has read or written.
-    Record(Place),
+    Record(RecordPosition),
 }
 
 /// A program's name with one of its lines, or with `None` at the end of its output.
@@ -138,8 +138,8 @@ struct Seen {
     unchanged_since: Option<Instant>,
     /// The time since which some partition has two readers.
     overlapping_since: Option<Instant>,
-    written: BTreeSet<Place>,
-    read: BTreeSet<Place>,
+    written: BTreeSet<RecordPosition>,
+    read: BTreeSet<RecordPosition>,
 }
 
 /// The name of the program that writes. It differs from the names of the members.

@@ -54,7 +54,7 @@ pub(crate) use self::matrix::page;
 use self::{
     cases::Case,
     client::{Build, Client},
-    execution::Place,
+    execution::CaseContext,
     report::{Column, MixedResults, Results},
     script::{Ground, compare::Comparison},
 };
@@ -358,7 +358,7 @@ impl Run {
         for &subject in &self.subjects {
             let begin = Instant::now();
             let logs = logs.join(subject.name());
-            let place = Place {
+            let place = CaseContext {
                 client: &column.client.id,
                 bootstrap: "",
                 logs: &logs,
@@ -369,10 +369,15 @@ impl Run {
                 fs::create_dir_all(&logs)?;
                 let cluster = self.cluster(subject, &["auto.leader.rebalance.enable=false"])?;
                 let bootstrap = &cluster.bootstrap_servers();
-                leader_kill::run_all(cluster, &program, &Place { bootstrap, ..place }, cases)?
+                leader_kill::run_all(
+                    cluster,
+                    &program,
+                    &CaseContext { bootstrap, ..place },
+                    cases,
+                )?
             } else {
                 self.on_a_fresh_broker(subject, &logs, &[], |bootstrap| {
-                    execution::run_all(&program, &Place { bootstrap, ..place }, cases)
+                    execution::run_all(&program, &CaseContext { bootstrap, ..place }, cases)
                 })?
             };
             let id = &column.client.id;

@@ -17,7 +17,7 @@ use regex::Regex;
 use super::{
     Arguments, STOP_LIMIT, cases,
     client::{self, Build, Program},
-    execution::{self, Outcome, Place},
+    execution::{self, CaseContext, Outcome},
 };
 use crate::workspace;
 
@@ -135,7 +135,7 @@ fn check(program: &Program, client: &str, folder: &Path, port: u16) -> anyhow::R
         let name = format!("ops-{client}-{account}");
         let logs = folder.join(&name);
         fs::create_dir(&logs)?;
-        let place = Place {
+        let place = CaseContext {
             client: &name,
             bootstrap: &format!("127.0.0.1:{}", port + SASL),
             logs: &logs,

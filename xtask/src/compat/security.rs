@@ -17,7 +17,7 @@ use super::{
     Arguments, Run, STOP_LIMIT, Subject,
     cases::{self, Case},
     client::{self, Build, Client, Program},
-    execution::{self, Outcome, Place},
+    execution::{self, CaseContext, Outcome},
     remove,
 };
 use crate::{
@@ -147,7 +147,7 @@ impl Ground<'_> {
     ) -> anyhow::Result<()> {
         let logs = self.run.folder.join("logs/security").join(name);
         fs::create_dir_all(&logs)?;
-        let place = Place {
+        let place = CaseContext {
             client: name,
             bootstrap: &format!("127.0.0.1:{}", access.port),
             logs: &logs,

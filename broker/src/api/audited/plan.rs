@@ -12,7 +12,7 @@ use odradek_protocol::{
 use super::target::{Audited, Results, Target};
 use crate::api::{
     CloseConnection, Request,
-    authorize::{self, Guarded, Verdict},
+    authorize::{self, AccessDecision, Guarded},
     context::RequestContext,
 };
 
@@ -42,9 +42,9 @@ impl Plan {
         let image = ctx.services.metadata.image();
         let targets = body.targets(&image);
         let allowed = match authorize::guard(ctx, &mut body) {
-            Verdict::Refuse(_) => BTreeSet::new(),
-            Verdict::Serve => keys(&targets),
-            Verdict::Amend(_) => keys(&body.targets(&image)),
+            AccessDecision::Refuse(_) => BTreeSet::new(),
+            AccessDecision::Serve => keys(&targets),
+            AccessDecision::Amend(_) => keys(&body.targets(&image)),
         };
         Ok(Self {
             targets,

@@ -42,7 +42,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict};
+use super::{AccessDecision, Guarded, Judge};
 
 /// The error message that Kafka's tools print.
 const NOT_ALLOWED: &str = "Cluster authorization failed.";
@@ -51,8 +51,8 @@ const NOT_ALLOWED: &str = "Cluster authorization failed.";
 macro_rules! for_everybody {
     ($( $request:ident => $response:ident; )*) => { $(
         impl Guarded for $request {
-            fn guard(&mut self, _: &Judge) -> Verdict<$response> {
-                Verdict::Serve
+            fn guard(&mut self, _: &Judge) -> AccessDecision<$response> {
+                AccessDecision::Serve
             }
         }
     )* };
@@ -68,11 +68,11 @@ for_everybody! {
 macro_rules! with_right {
     ($( $operation:ident: $request:ident => $response:ident $({ $($field:tt)* })?; )*) => { $(
         impl Guarded for $request {
-            fn guard(&mut self, judge: &Judge) -> Verdict<$response> {
+            fn guard(&mut self, judge: &Judge) -> AccessDecision<$response> {
                 if judge.may_to_cluster(Operation::$operation) {
-                    return Verdict::Serve;
+                    return AccessDecision::Serve;
                 }
-                Verdict::Refuse($response {
+                AccessDecision::Refuse($response {
                     error_code: ErrorCode::ClusterAuthorizationFailed,
                     $($($field)*)?
                     ..Default::default()
@@ -108,9 +108,9 @@ with_right! {
 
 /// Each partition gets the error, too: version 0 has no other place for it.
 impl Guarded for ElectLeadersRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<ElectLeadersResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<ElectLeadersResponse> {
         if judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let error_code = ErrorCode::ClusterAuthorizationFailed;
         let refused = |partition_id| PartitionResult {
@@ -123,7 +123,7 @@ impl Guarded for ElectLeadersRequest {
             topic: topic.topic,
             partition_result: topic.partitions.into_iter().map(refused).collect(),
         });
-        Verdict::Refuse(ElectLeadersResponse {
+        AccessDecision::Refuse(ElectLeadersResponse {
             error_code,
             replica_election_results: results.collect(),
             ..Default::default()
@@ -132,9 +132,9 @@ impl Guarded for ElectLeadersRequest {
 }
 
 impl Guarded for AlterPartitionReassignmentsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AlterPartitionReassignmentsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterPartitionReassignmentsResponse> {
         if judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let error_code = ErrorCode::ClusterAuthorizationFailed;
         let responses = self.topics.drain(..).map(|topic| {
@@ -151,7 +151,7 @@ impl Guarded for AlterPartitionReassignmentsRequest {
                 name: topic.name,
             }
         });
-        Verdict::Refuse(AlterPartitionReassignmentsResponse {
+        AccessDecision::Refuse(AlterPartitionReassignmentsResponse {
             error_code,
             error_message: Some(NOT_ALLOWED.to_owned()),
             responses: responses.collect(),
@@ -161,9 +161,9 @@ impl Guarded for AlterPartitionReassignmentsRequest {
 }
 
 impl Guarded for AlterUserScramCredentialsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AlterUserScramCredentialsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterUserScramCredentialsResponse> {
         if judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let deleted = self.deletions.drain(..).map(|it| it.name);
         let mut users: Vec<_> = deleted
@@ -178,7 +178,7 @@ impl Guarded for AlterUserScramCredentialsRequest {
                 error_code: ErrorCode::ClusterAuthorizationFailed,
                 error_message: Some(NOT_ALLOWED.to_owned()),
             });
-        Verdict::Refuse(AlterUserScramCredentialsResponse {
+        AccessDecision::Refuse(AlterUserScramCredentialsResponse {
             results: results.collect(),
             ..Default::default()
         })
@@ -186,16 +186,16 @@ impl Guarded for AlterUserScramCredentialsRequest {
 }
 
 impl Guarded for AlterClientQuotasRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AlterClientQuotasResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterClientQuotasResponse> {
         if judge.may_to_cluster(Operation::AlterConfigs) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let entries = self.entries.drain(..).map(|entry| EntryResult {
             error_code: ErrorCode::ClusterAuthorizationFailed,
             error_message: Some(NOT_ALLOWED.to_owned()),
             entity: entry.entity,
         });
-        Verdict::Refuse(AlterClientQuotasResponse {
+        AccessDecision::Refuse(AlterClientQuotasResponse {
             entries: entries.collect(),
             ..Default::default()
         })
@@ -203,15 +203,15 @@ impl Guarded for AlterClientQuotasRequest {
 }
 
 impl Guarded for CreateAclsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<CreateAclsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<CreateAclsResponse> {
         if judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let refused = AclCreationResult {
             error_code: ErrorCode::ClusterAuthorizationFailed,
             error_message: Some(NOT_ALLOWED.to_owned()),
         };
-        Verdict::Refuse(CreateAclsResponse {
+        AccessDecision::Refuse(CreateAclsResponse {
             results: vec![refused; self.creations.len()],
             ..Default::default()
         })
@@ -219,16 +219,16 @@ impl Guarded for CreateAclsRequest {
 }
 
 impl Guarded for DeleteAclsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DeleteAclsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DeleteAclsResponse> {
         if judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let refused = DeleteAclsFilterResult {
             error_code: ErrorCode::ClusterAuthorizationFailed,
             error_message: Some(NOT_ALLOWED.to_owned()),
             ..Default::default()
         };
-        Verdict::Refuse(DeleteAclsResponse {
+        AccessDecision::Refuse(DeleteAclsResponse {
             filter_results: vec![refused; self.filters.len()],
             ..Default::default()
         })
@@ -237,10 +237,10 @@ impl Guarded for DeleteAclsRequest {
 
 /// Every client may see the brokers, because it needs their addresses for all other requests.
 impl Guarded for DescribeClusterRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeClusterResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeClusterResponse> {
         // As in Kafka, the list of the controllers is for administrators.
         if self.endpoint_type == CONTROLLERS && !judge.may_to_cluster(Operation::Alter) {
-            return Verdict::Refuse(DescribeClusterResponse {
+            return AccessDecision::Refuse(DescribeClusterResponse {
                 error_code: ErrorCode::ClusterAuthorizationFailed,
                 error_message: Some(NOT_ALLOWED.to_owned()),
                 ..Default::default()
@@ -249,20 +249,20 @@ impl Guarded for DescribeClusterRequest {
         if self.mirrors.is_some()
             && let Some(refusal) = judge.refuse_mirrors_without(Operation::Describe)
         {
-            return Verdict::Refuse(DescribeClusterResponse {
+            return AccessDecision::Refuse(DescribeClusterResponse {
                 mirrors: Some(refusal),
                 ..Default::default()
             });
         }
         if let Some(refusal) = self.backup.as_ref().and_then(|it| judge.refuse_query(it)) {
-            return Verdict::Refuse(DescribeClusterResponse {
+            return AccessDecision::Refuse(DescribeClusterResponse {
                 backup: Some(refusal),
                 ..Default::default()
             });
         }
         let judge = judge.clone();
         let query = self.backup.as_ref().map(|it| it.kind);
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
             if let Some((answer, kind)) = response.backup.as_mut().zip(query) {
@@ -277,7 +277,7 @@ impl Guarded for DescribeClusterRequest {
 
 /// As in Kafka, a client that may write to at least one topic may get a producer id (KIP-679).
 impl Guarded for InitProducerIdRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<InitProducerIdResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<InitProducerIdResponse> {
         let (may, error_code) = if let Some(id) = &self.transactional_id {
             (
                 judge.may(Operation::Write, ResourceType::TransactionalId, id),
@@ -291,9 +291,9 @@ impl Guarded for InitProducerIdRequest {
             )
         };
         if may {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
-        Verdict::Refuse(InitProducerIdResponse {
+        AccessDecision::Refuse(InitProducerIdResponse {
             error_code,
             ..Default::default()
         })
@@ -302,9 +302,9 @@ impl Guarded for InitProducerIdRequest {
 
 /// The response omits transactions that the client may not describe.
 impl Guarded for ListTransactionsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<ListTransactionsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<ListTransactionsResponse> {
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             response.transaction_states.retain(|state| {
                 let id = &state.transactional_id;
                 judge.could(Operation::Describe, ResourceType::TransactionalId, id)

@@ -15,7 +15,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, amended, take_out};
+use super::{AccessDecision, Guarded, Judge, amended, take_out};
 
 /// Kafka's numbers for config resource types.
 const TOPIC: i8 = 2;
@@ -49,7 +49,7 @@ const fn refusal(resource_type: i8) -> (ErrorCode, &'static str) {
 }
 
 impl Guarded for DescribeConfigsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeConfigsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeConfigsResponse> {
         let denied = take_out(&mut self.resources, |it| {
             judge.may_to_config(
                 Operation::DescribeConfigs,
@@ -73,7 +73,7 @@ impl Guarded for DescribeConfigsRequest {
 }
 
 impl Guarded for AlterConfigsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AlterConfigsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterConfigsResponse> {
         let denied = take_out(&mut self.resources, |it| {
             judge.may_to_config(Operation::AlterConfigs, it.resource_type, &it.resource_name)
         });
@@ -92,7 +92,7 @@ impl Guarded for AlterConfigsRequest {
 }
 
 impl Guarded for IncrementalAlterConfigsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<IncrementalAlterConfigsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<IncrementalAlterConfigsResponse> {
         let denied = take_out(&mut self.resources, |it| {
             judge.may_to_config(Operation::AlterConfigs, it.resource_type, &it.resource_name)
         });

@@ -13,7 +13,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, take_out};
+use super::{AccessDecision, Guarded, Judge, take_out};
 use crate::api::context::RequestContext;
 
 /// The test whether a topic may match the client's pattern.
@@ -30,16 +30,16 @@ fn sees(judge: &Judge, topic: &str) -> bool {
 macro_rules! heartbeats {
     ($( $request:ident => $response:ident; )*) => { $(
         impl Guarded for $request {
-            fn guard(&mut self, judge: &Judge) -> Verdict<$response> {
+            fn guard(&mut self, judge: &Judge) -> AccessDecision<$response> {
                 let mut topics = self.subscribed_topic_names.iter().flatten();
                 let error_code = if !judge.may_to_group(Operation::Read, &self.group_id) {
                     ErrorCode::GroupAuthorizationFailed
                 } else if topics.all(|it| judge.may_to_topic(Operation::Describe, it)) {
-                    return Verdict::Serve;
+                    return AccessDecision::Serve;
                 } else {
                     ErrorCode::TopicAuthorizationFailed
                 };
-                Verdict::Refuse($response { error_code, ..Default::default() })
+                AccessDecision::Refuse($response { error_code, ..Default::default() })
             }
         }
     )* };
@@ -54,7 +54,7 @@ heartbeats! {
 macro_rules! descriptions {
     ($( $module:ident: $request:ident => $response:ident, $($assignment:ident),*; )*) => { $(
         impl Guarded for $request {
-            fn guard(&mut self, judge: &Judge) -> Verdict<$response> {
+            fn guard(&mut self, judge: &Judge) -> AccessDecision<$response> {
                 let may = |id: &String| judge.may_to_group(Operation::Describe, id);
                 let denied = take_out(&mut self.group_ids, may);
                 let judge = judge.clone();
@@ -63,7 +63,7 @@ macro_rules! descriptions {
                     error_code,
                     ..Default::default()
                 };
-                Verdict::Amend(Box::new(move |response| {
+                AccessDecision::Amend(Box::new(move |response| {
                     for group in &mut response.groups {
                         let id = &group.group_id;
                         let operations = &mut group.authorized_operations;

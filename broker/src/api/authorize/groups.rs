@@ -32,7 +32,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, amended, take_out};
+use super::{AccessDecision, Guarded, Judge, amended, take_out};
 
 /// The FindCoordinator key type for a transactional id.
 const TRANSACTION: i8 = 1;
@@ -47,11 +47,11 @@ const NONE: i32 = -1;
 macro_rules! of_members {
     ($( $request:ident => $response:ident $({ $($field:tt)* })?; )*) => { $(
         impl Guarded for $request {
-            fn guard(&mut self, judge: &Judge) -> Verdict<$response> {
+            fn guard(&mut self, judge: &Judge) -> AccessDecision<$response> {
                 if judge.may_to_group(Operation::Read, &self.group_id) {
-                    return Verdict::Serve;
+                    return AccessDecision::Serve;
                 }
-                Verdict::Refuse($response {
+                AccessDecision::Refuse($response {
                     error_code: ErrorCode::GroupAuthorizationFailed,
                     $($($field)*)?
                     ..Default::default()
@@ -70,7 +70,7 @@ of_members! {
 }
 
 impl Guarded for FindCoordinatorRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<FindCoordinatorResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<FindCoordinatorResponse> {
         let (resource_type, error_code) = match self.key_type {
             TRANSACTION => (
                 ResourceType::TransactionalId,
@@ -86,9 +86,9 @@ impl Guarded for FindCoordinatorRequest {
         // Older versions have a single `key` field instead of the list.
         if self.coordinator_keys.is_empty() {
             if may(&self.key) {
-                return Verdict::Serve;
+                return AccessDecision::Serve;
             }
-            return Verdict::Refuse(FindCoordinatorResponse {
+            return AccessDecision::Refuse(FindCoordinatorResponse {
                 error_code,
                 node_id: NONE,
                 port: NONE,
@@ -112,12 +112,12 @@ impl Guarded for FindCoordinatorRequest {
 }
 
 impl Guarded for DescribeGroupsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeGroupsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeGroupsResponse> {
         let denied = take_out(&mut self.groups, |id| {
             judge.may_to_group(Operation::Describe, id)
         });
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             for group in &mut response.groups {
                 let operations = group.authorized_operations;
                 let id = &group.group_id;
@@ -137,12 +137,12 @@ impl Guarded for DescribeGroupsRequest {
 /// A client that may describe the cluster sees all groups. Other clients see only the groups that
 /// they may describe.
 impl Guarded for ListGroupsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<ListGroupsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<ListGroupsResponse> {
         if judge.could_to_cluster(Operation::Describe) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             let may = |id: &str| judge.could(Operation::Describe, ResourceType::Group, id);
             response.groups.retain(|group| may(&group.group_id));
         }))
@@ -150,7 +150,7 @@ impl Guarded for ListGroupsRequest {
 }
 
 impl Guarded for DeleteGroupsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DeleteGroupsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DeleteGroupsResponse> {
         let denied = take_out(&mut self.groups_names, |id| {
             judge.may_to_group(Operation::Delete, id)
         });
@@ -182,12 +182,12 @@ fn not_committed(
 }
 
 impl Guarded for OffsetCommitRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<OffsetCommitResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<OffsetCommitResponse> {
         if !judge.may_to_group(Operation::Read, &self.group_id) {
             let topics = self.topics.drain(..);
             let refused =
                 topics.map(|topic| not_committed(topic, ErrorCode::GroupAuthorizationFailed));
-            return Verdict::Refuse(OffsetCommitResponse {
+            return AccessDecision::Refuse(OffsetCommitResponse {
                 topics: refused.collect(),
                 ..Default::default()
             });
@@ -205,9 +205,9 @@ impl Guarded for OffsetCommitRequest {
 }
 
 impl Guarded for OffsetDeleteRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<OffsetDeleteResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<OffsetDeleteResponse> {
         if !judge.may_to_group(Operation::Delete, &self.group_id) {
-            return Verdict::Refuse(OffsetDeleteResponse {
+            return AccessDecision::Refuse(OffsetDeleteResponse {
                 error_code: ErrorCode::GroupAuthorizationFailed,
                 ..Default::default()
             });
@@ -252,7 +252,7 @@ fn not_fetched(topic: OffsetFetchRequestTopic, error_code: ErrorCode) -> OffsetF
 /// Older versions ask for one group, newer ones for several. If the request names no topics, the
 /// response omits the offsets of topics that the client may not describe.
 impl Guarded for OffsetFetchRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<OffsetFetchResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<OffsetFetchResponse> {
         const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
         let may_group = |id: &str| judge.may_to_group(Operation::Describe, id);
         let may_topic =
@@ -260,7 +260,7 @@ impl Guarded for OffsetFetchRequest {
         let is_for_one = self.groups.is_empty();
         if is_for_one && !may_group(&self.group_id) {
             let topics = self.topics.take().unwrap_or_default().into_iter();
-            return Verdict::Refuse(OffsetFetchResponse {
+            return AccessDecision::Refuse(OffsetFetchResponse {
                 error_code: ErrorCode::GroupAuthorizationFailed,
                 topics: topics
                     .map(|topic| not_fetched(topic, ErrorCode::GroupAuthorizationFailed))
@@ -285,7 +285,7 @@ impl Guarded for OffsetFetchRequest {
             }
         }
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response: &mut OffsetFetchResponse| {
+        AccessDecision::Amend(Box::new(move |response: &mut OffsetFetchResponse| {
             let may_see = |topic: &OffsetFetchResponseTopic| {
                 judge.could(Operation::Describe, ResourceType::Topic, &topic.name)
             };

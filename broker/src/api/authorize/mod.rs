@@ -59,11 +59,11 @@ pub(super) use queues::ShareRights;
 /// A request that is authorized before it is served.
 pub(super) trait Guarded: Request {
     /// Removes the denied parts from the request.
-    fn guard(&mut self, judge: &Judge) -> Verdict<Self::Response>;
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<Self::Response>;
 }
 
 /// The result of authorizing a request.
-pub(super) enum Verdict<R> {
+pub(super) enum AccessDecision<R> {
     /// Serve the remaining parts of the request.
     Serve,
     /// Serve the remaining parts, then apply this function to the response.
@@ -83,8 +83,11 @@ pub(super) struct Judge {
 }
 
 /// Checks a request. Without an authorizer everything is allowed.
-pub(super) fn guard<R: Guarded>(ctx: &RequestContext, request: &mut R) -> Verdict<R::Response> {
-    Judge::new(ctx).map_or(Verdict::Serve, |judge| request.guard(&judge))
+pub(super) fn guard<R: Guarded>(
+    ctx: &RequestContext,
+    request: &mut R,
+) -> AccessDecision<R::Response> {
+    Judge::new(ctx).map_or(AccessDecision::Serve, |judge| request.guard(&judge))
 }
 
 /// Whether the client is allowed to act as a broker of this cluster.
@@ -291,9 +294,9 @@ fn take_out_failed<T>(
 fn amended<T: Send + 'static, R>(
     taken_out: Vec<T>,
     tell: impl FnOnce(&mut R, Vec<T>) + Send + 'static,
-) -> Verdict<R> {
+) -> AccessDecision<R> {
     if taken_out.is_empty() {
-        return Verdict::Serve;
+        return AccessDecision::Serve;
     }
-    Verdict::Amend(Box::new(move |response| tell(response, taken_out)))
+    AccessDecision::Amend(Box::new(move |response| tell(response, taken_out)))
 }

@@ -7,7 +7,7 @@ use odradek_protocol::{
     ErrorCode, acl::Operation, messages::share_acknowledge::ShareAcknowledgeRequest,
 };
 
-use super::{Guarded, Judge, Verdict};
+use super::{AccessDecision, Guarded, Judge};
 use crate::{
     api::context::RequestContext,
     coordinator::share_state::{SharePartitionId, wire::StateRequest},
@@ -47,19 +47,19 @@ impl ShareRights {
 
 /// The handler has the same path as ShareFetch, which needs [`ShareRights`].
 impl Guarded for ShareAcknowledgeRequest {
-    fn guard(&mut self, _: &Judge) -> Verdict<Self::Response> {
-        Verdict::Serve
+    fn guard(&mut self, _: &Judge) -> AccessDecision<Self::Response> {
+        AccessDecision::Serve
     }
 }
 
 /// Only brokers may use the stored state.
 impl<R: StateRequest> Guarded for R {
-    fn guard(&mut self, judge: &Judge) -> Verdict<R::Response> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<R::Response> {
         if judge.may_to_cluster(Operation::ClusterAction) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let (_, asked) = self.take();
         let deny = |(id, _)| (id, Err(ErrorCode::ClusterAuthorizationFailed));
-        Verdict::Refuse(R::respond(asked.into_iter().map(deny).collect()))
+        AccessDecision::Refuse(R::respond(asked.into_iter().map(deny).collect()))
     }
 }

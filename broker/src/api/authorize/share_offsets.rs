@@ -23,7 +23,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, amended, take_out};
+use super::{AccessDecision, Guarded, Judge, amended, take_out};
 
 const GROUP_DENIED: ErrorCode = ErrorCode::GroupAuthorizationFailed;
 const TOPIC_DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
@@ -46,7 +46,7 @@ fn not_described(topic: AskedTopic) -> DescribedTopic {
 }
 
 impl Guarded for DescribeShareGroupOffsetsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeShareGroupOffsetsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeShareGroupOffsetsResponse> {
         let denied_groups = take_out(&mut self.groups, |it| {
             judge.may_to_group(Operation::Describe, &it.group_id)
         });
@@ -56,7 +56,7 @@ impl Guarded for DescribeShareGroupOffsetsRequest {
             .map(|topics| topics.map(|it| take_out(it, may)))
             .collect();
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             for (group, denied) in response.groups.iter_mut().zip(denied_topics) {
                 group.topics.retain(|it| {
                     judge.could(Operation::Describe, ResourceType::Topic, &it.topic_name)
@@ -77,9 +77,9 @@ impl Guarded for DescribeShareGroupOffsetsRequest {
 }
 
 impl Guarded for AlterShareGroupOffsetsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AlterShareGroupOffsetsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterShareGroupOffsetsResponse> {
         if !judge.may_to_group(Operation::Read, &self.group_id) {
-            return Verdict::Refuse(AlterShareGroupOffsetsResponse {
+            return AccessDecision::Refuse(AlterShareGroupOffsetsResponse {
                 error_code: GROUP_DENIED,
                 ..Default::default()
             });
@@ -105,9 +105,9 @@ impl Guarded for AlterShareGroupOffsetsRequest {
 }
 
 impl Guarded for DeleteShareGroupOffsetsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DeleteShareGroupOffsetsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DeleteShareGroupOffsetsResponse> {
         if !judge.may_to_group(Operation::Delete, &self.group_id) {
-            return Verdict::Refuse(DeleteShareGroupOffsetsResponse {
+            return AccessDecision::Refuse(DeleteShareGroupOffsetsResponse {
                 error_code: GROUP_DENIED,
                 ..Default::default()
             });

@@ -42,7 +42,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::{Guarded, Judge, Verdict, amended, take_out, take_out_failed};
+use super::{AccessDecision, Guarded, Judge, amended, take_out, take_out_failed};
 
 const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
@@ -94,13 +94,13 @@ fn has_transactional_batch(request: &ProduceRequest) -> bool {
 /// The batch header decides whether a write is transactional, even if the request has no
 /// transactional id.
 impl Guarded for ProduceRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<ProduceResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<ProduceResponse> {
         let transaction = self.transactional_id.as_deref();
         let may_write = |id| judge.may(Operation::Write, ResourceType::TransactionalId, id);
         if has_transactional_batch(self) && !transaction.is_some_and(may_write) {
             let error_code = ErrorCode::TransactionalIdAuthorizationFailed;
             let topics = self.topic_data.drain(..);
-            return Verdict::Refuse(ProduceResponse {
+            return AccessDecision::Refuse(ProduceResponse {
                 responses: topics
                     .map(|topic| not_produced(topic, error_code))
                     .collect(),
@@ -122,7 +122,7 @@ impl Guarded for ProduceRequest {
 /// A missing topic is not auto-created for a client that may not create it. The client gets an
 /// authorization error.
 impl Guarded for MetadataRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<MetadataResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<MetadataResponse> {
         let mut denied = Vec::new();
         if let Some(topics) = &mut self.topics {
             let was_empty = topics.is_empty();
@@ -156,7 +156,7 @@ impl Guarded for MetadataRequest {
         let topics = self.topics.as_ref();
         let names_all = topics.is_none_or(|topics| version == 0 && topics.is_empty());
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
             response.topics.retain(|topic| {
@@ -191,7 +191,7 @@ fn not_described((topic, error_code): (MetadataRequestTopic, ErrorCode)) -> Meta
 /// A request for all topics is rewritten to name only the topics that the client may describe.
 /// Filtering the response is not enough: its cursor could name a hidden topic.
 impl Guarded for DescribeTopicPartitionsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeTopicPartitionsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeTopicPartitionsResponse> {
         let names_all = self.topics.is_empty();
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Describe, &it.name)
@@ -224,13 +224,13 @@ impl Guarded for DescribeTopicPartitionsRequest {
         }
         if self.topics.is_empty() {
             // An empty list would stand for all topics.
-            return Verdict::Refuse(DescribeTopicPartitionsResponse {
+            return AccessDecision::Refuse(DescribeTopicPartitionsResponse {
                 topics: denied,
                 ..Default::default()
             });
         }
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             if names_all {
                 // Omit topics that were deleted in the meantime.
                 let topics = &mut response.topics;
@@ -249,11 +249,11 @@ impl Guarded for DescribeTopicPartitionsRequest {
 /// A client with Create on the cluster needs no right to each topic name. The response has the new
 /// topic's configuration only if the client has DescribeConfigs on the topic.
 impl Guarded for CreateTopicsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<CreateTopicsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<CreateTopicsResponse> {
         if let Some(change) = &self.mirror
             && let Some(refusal) = judge.refuse_mirror_change(change)
         {
-            return Verdict::Refuse(CreateTopicsResponse {
+            return AccessDecision::Refuse(CreateTopicsResponse {
                 mirror: Some(refusal),
                 ..Default::default()
             });
@@ -263,7 +263,7 @@ impl Guarded for CreateTopicsRequest {
             .as_ref()
             .and_then(|it| judge.refuse_restore(it))
         {
-            return Verdict::Refuse(CreateTopicsResponse {
+            return AccessDecision::Refuse(CreateTopicsResponse {
                 restore: Some(refusal),
                 ..Default::default()
             });
@@ -276,7 +276,7 @@ impl Guarded for CreateTopicsRequest {
             })
         };
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response: &mut CreateTopicsResponse| {
+        AccessDecision::Amend(Box::new(move |response: &mut CreateTopicsResponse| {
             for topic in &mut response.topics {
                 let name = &topic.name;
                 if !topic.error_code.is_error()
@@ -301,7 +301,7 @@ impl Guarded for CreateTopicsRequest {
 }
 
 impl Guarded for CreatePartitionsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<CreatePartitionsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<CreatePartitionsResponse> {
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Alter, &it.name)
         });
@@ -318,9 +318,9 @@ impl Guarded for CreatePartitionsRequest {
 }
 
 impl Guarded for DeleteTopicsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DeleteTopicsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DeleteTopicsResponse> {
         if judge.could_to_cluster(Operation::Delete) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         // Older versions have a list of names.
         self.topics
@@ -346,7 +346,7 @@ impl Guarded for DeleteTopicsRequest {
 }
 
 impl Guarded for DeleteRecordsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DeleteRecordsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DeleteRecordsResponse> {
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Delete, &it.name)
         });
@@ -370,10 +370,10 @@ impl Guarded for DeleteRecordsRequest {
 }
 
 impl Guarded for ListOffsetsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<ListOffsetsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<ListOffsetsResponse> {
         // Brokers need these offsets for the lag of groups. PeerHello has checked ClusterAction.
         if judge.ctx.connection.broker.get().is_some() {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Describe, &it.name)
@@ -398,9 +398,9 @@ impl Guarded for ListOffsetsRequest {
 }
 
 impl Guarded for OffsetForLeaderEpochRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<OffsetForLeaderEpochResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<OffsetForLeaderEpochResponse> {
         if judge.could_to_cluster(Operation::ClusterAction) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Describe, &it.topic)
@@ -428,7 +428,7 @@ impl Guarded for OffsetForLeaderEpochRequest {
 }
 
 impl Guarded for DescribeProducersRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeProducersResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeProducersResponse> {
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Read, &it.name)
         });

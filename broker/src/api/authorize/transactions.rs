@@ -28,7 +28,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, amended, take_out, take_out_failed};
+use super::{AccessDecision, Guarded, Judge, amended, take_out, take_out_failed};
 
 impl Judge {
     fn may_to_transaction(&self, operation: Operation, id: &str) -> bool {
@@ -37,12 +37,12 @@ impl Judge {
 }
 
 impl Guarded for AddPartitionsToTxnRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AddPartitionsToTxnResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AddPartitionsToTxnResponse> {
         if Self::BETWEEN_BROKERS_FROM <= judge.ctx.api_version {
             if judge.may_to_cluster(Operation::ClusterAction) {
-                return Verdict::Serve;
+                return AccessDecision::Serve;
             }
-            return Verdict::Refuse(AddPartitionsToTxnResponse {
+            return AccessDecision::Refuse(AddPartitionsToTxnResponse {
                 error_code: ErrorCode::ClusterAuthorizationFailed,
                 ..Default::default()
             });
@@ -55,14 +55,14 @@ impl Guarded for AddPartitionsToTxnRequest {
                 .filter(|name| !judge.may_to_topic(Operation::Write, name))
                 .collect()
         } else {
-            return Verdict::Refuse(refused(self, |_| {
+            return AccessDecision::Refuse(refused(self, |_| {
                 ErrorCode::TransactionalIdAuthorizationFailed
             }));
         };
         if denied.is_empty() {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
-        Verdict::Refuse(refused(self, |name| {
+        AccessDecision::Refuse(refused(self, |name| {
             if denied.contains(name) {
                 ErrorCode::TopicAuthorizationFailed
             } else {
@@ -95,15 +95,15 @@ fn refused(
 }
 
 impl Guarded for AddOffsetsToTxnRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<AddOffsetsToTxnResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AddOffsetsToTxnResponse> {
         let error_code = if !judge.may_to_transaction(Operation::Write, &self.transactional_id) {
             ErrorCode::TransactionalIdAuthorizationFailed
         } else if !judge.may_to_group(Operation::Read, &self.group_id) {
             ErrorCode::GroupAuthorizationFailed
         } else {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         };
-        Verdict::Refuse(AddOffsetsToTxnResponse {
+        AccessDecision::Refuse(AddOffsetsToTxnResponse {
             error_code,
             ..Default::default()
         })
@@ -111,11 +111,11 @@ impl Guarded for AddOffsetsToTxnRequest {
 }
 
 impl Guarded for EndTxnRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<EndTxnResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<EndTxnResponse> {
         if judge.may_to_transaction(Operation::Write, &self.transactional_id) {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
-        Verdict::Refuse(EndTxnResponse {
+        AccessDecision::Refuse(EndTxnResponse {
             error_code: ErrorCode::TransactionalIdAuthorizationFailed,
             ..Default::default()
         })
@@ -123,7 +123,7 @@ impl Guarded for EndTxnRequest {
 }
 
 impl Guarded for TxnOffsetCommitRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<TxnOffsetCommitResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<TxnOffsetCommitResponse> {
         let code = if !judge.may_to_transaction(Operation::Write, &self.transactional_id) {
             ErrorCode::TransactionalIdAuthorizationFailed
         } else if !judge.may_to_group(Operation::Read, &self.group_id) {
@@ -139,7 +139,7 @@ impl Guarded for TxnOffsetCommitRequest {
             });
         };
         let topics = self.topics.drain(..);
-        Verdict::Refuse(TxnOffsetCommitResponse {
+        AccessDecision::Refuse(TxnOffsetCommitResponse {
             topics: topics.map(|topic| not_committed(topic, code)).collect(),
             ..Default::default()
         })
@@ -165,11 +165,11 @@ fn not_committed(
 
 /// For brokers, and for administrators who end a hanging transaction.
 impl Guarded for WriteTxnMarkersRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<WriteTxnMarkersResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<WriteTxnMarkersResponse> {
         let is_allowed = judge.could_to_cluster(Operation::ClusterAction)
             || judge.may_to_cluster(Operation::Alter);
         if is_allowed {
-            return Verdict::Serve;
+            return AccessDecision::Serve;
         }
         let error_code = ErrorCode::ClusterAuthorizationFailed;
         let markers = self.markers.drain(..).map(|marker| {
@@ -190,7 +190,7 @@ impl Guarded for WriteTxnMarkersRequest {
                 topics: topics.collect(),
             }
         });
-        Verdict::Refuse(WriteTxnMarkersResponse {
+        AccessDecision::Refuse(WriteTxnMarkersResponse {
             markers: markers.collect(),
         })
     }
@@ -198,12 +198,12 @@ impl Guarded for WriteTxnMarkersRequest {
 
 /// Topics that may not be described are left out.
 impl Guarded for DescribeTransactionsRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<DescribeTransactionsResponse> {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<DescribeTransactionsResponse> {
         let denied = take_out(&mut self.transactional_ids, |id| {
             judge.may_to_transaction(Operation::Describe, id)
         });
         let judge = judge.clone();
-        Verdict::Amend(Box::new(move |response| {
+        AccessDecision::Amend(Box::new(move |response| {
             for state in &mut response.transaction_states {
                 state.topics.retain(|topic| {
                     judge.could(Operation::Describe, ResourceType::Topic, &topic.topic)

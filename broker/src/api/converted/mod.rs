@@ -20,7 +20,7 @@ use odradek_protocol::{
 
 use super::{
     CloseConnection, Reply, Request, Started, answer,
-    authorize::{self, Verdict},
+    authorize::{self, AccessDecision},
     cluster,
     context::RequestContext,
     groups,
@@ -46,8 +46,8 @@ fn commit_offsets(ctx: RequestContext, reply: Reply, request: &Request) -> Start
     let verdict = authorize::guard(&ctx, &mut body);
     // The right to the group is checked before the topics.
     let code = match verdict {
-        Verdict::Refuse(_) => ErrorCode::GroupAuthorizationFailed,
-        Verdict::Serve | Verdict::Amend(_) => ErrorCode::UnknownTopicId,
+        AccessDecision::Refuse(_) => ErrorCode::GroupAuthorizationFailed,
+        AccessDecision::Serve | AccessDecision::Amend(_) => ErrorCode::UnknownTopicId,
     };
     Ok(Box::pin(async move {
         let handled = groups::offset_commit::handle_resolved(&ctx, body, Some(&*image));
@@ -148,11 +148,11 @@ pub(super) fn for_controller(request: &Request) -> Result<Request, CloseConnecti
 }
 
 /// Runs a handler unless the guard has refused the request.
-async fn obey<R>(verdict: Verdict<R>, handled: impl Future<Output = R>) -> R {
+async fn obey<R>(verdict: AccessDecision<R>, handled: impl Future<Output = R>) -> R {
     match verdict {
-        Verdict::Refuse(response) => response,
-        Verdict::Serve => handled.await,
-        Verdict::Amend(amend) => {
+        AccessDecision::Refuse(response) => response,
+        AccessDecision::Serve => handled.await,
+        AccessDecision::Amend(amend) => {
             let mut response = handled.await;
             amend(&mut response);
             response

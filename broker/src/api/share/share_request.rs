@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use odradek_config::group::QueueConfig;
-use odradek_coordinator::share_partition::settle::{Verdict, verdicts};
+use odradek_coordinator::share_partition::settle::{AcknowledgeType, verdicts};
 use odradek_protocol::{
     ErrorCode,
     messages::{leader_hint::LeaderIdAndEpoch, share_acknowledge::AcknowledgementBatch},
@@ -76,7 +76,8 @@ impl<'a> Caller<'a> {
         let check = |id, batches: &[_]| {
             self.rights.check(id)?;
             let verdicts = verdicts(batches, is_renewal)?;
-            if !self.settings.may_renew && verdicts.iter().any(|it| it.1 == Verdict::Renew) {
+            if !self.settings.may_renew && verdicts.iter().any(|it| it.1 == AcknowledgeType::Renew)
+            {
                 return Err(ShareError::RenewalDisabled);
             }
             Ok(verdicts)

@@ -66,7 +66,7 @@ impl fmt::Display for Doubt {
 
 /// The result of [`Trust::judge`]. Times are in ms since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct ClockAssessment {
     pub(super) doubt: Option<Doubt>,
     /// The latest time that may be right. Without a doubt, the time of the wall clock.
     pub(super) latest_ms: i64,
@@ -120,14 +120,14 @@ impl Trust {
     }
 
     /// Follows the wall clock, and decides whether it is trusted.
-    pub(super) fn judge(&mut self, now: Reading) -> Verdict {
+    pub(super) fn judge(&mut self, now: Reading) -> ClockAssessment {
         self.follow(now);
         let doubt = self.doubt(now);
         let mut latest_ms = now.offset_ms();
         if doubt.is_some() {
             latest_ms = latest_ms.max(self.most_credible_ms());
         }
-        Verdict {
+        ClockAssessment {
             doubt,
             latest_ms: now.monotonic_ms.saturating_add(latest_ms),
             steady_ms: now.monotonic_ms + self.steady_ms,

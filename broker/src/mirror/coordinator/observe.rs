@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     context::Context,
-    discovery::{Fate, fate},
+    discovery::{TopicAction, fate},
     findings::problem,
     observation::{
         Observation, Reports, SourcePartition, SourceTopic, SourceTopics, Stored, Topic,
@@ -94,7 +94,7 @@ pub(super) async fn for_sync(
     let mut topics = list_topics(source, stored, None).await?;
     add_copies(source, stored, &mut topics).await?;
     let is_taken = |name: &String, topic: &mut SourceTopic| {
-        topic.is_odradek && matches!(fate(stored, name, topic), Fate::Skip(_))
+        topic.is_odradek && matches!(fate(stored, name, topic), TopicAction::Skip(_))
     };
     let mut taken = topics.extract_if(.., is_taken).collect();
     add_ends(source, &mut taken, End::HighWatermark).await;

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::{
     access, blank, configs,
     context::Context,
-    discovery::{Fate, fate, shared_access},
+    discovery::{TopicAction, fate, shared_access},
     findings::{Findings, Job, check, condense, problem, unanswered},
     observation::{SourceTopic, SourceTopics, Stored},
     observe,
@@ -162,9 +162,9 @@ pub(super) async fn topics(
     }
     for (name, source) in found.iter().filter(|it| !it.1.partitions.is_empty()) {
         match fate(stored, name, source) {
-            Fate::Follow if stored.topic(name).is_some_and(|it| !it.is_from(source)) => {}
-            Fate::Create | Fate::Follow => followed.push(name.clone()),
-            Fate::Reverse(topic_id) => {
+            TopicAction::Follow if stored.topic(name).is_some_and(|it| !it.is_from(source)) => {}
+            TopicAction::Create | TopicAction::Follow => followed.push(name.clone()),
+            TopicAction::Reverse(topic_id) => {
                 let mirror = ctx.name.clone();
                 let source_topic_id = source.id;
                 round.push(
@@ -176,7 +176,7 @@ pub(super) async fn topics(
                     },
                 );
             }
-            Fate::Replaced | Fate::Outgoing | Fate::Skip(_) => {}
+            TopicAction::Replaced | TopicAction::Outgoing | TopicAction::Skip(_) => {}
         }
     }
     round.commit(ctx, None).await?;

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::{
     context::{Context, PartitionCopy, is_first_copy, is_verified},
     problem::{Failure, Problem, Setback},
-    rules::{self, Asked, Gaps, Question, Verdict},
+    rules::{self, Asked, FetchAction, Gaps, Question},
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -116,8 +116,8 @@ impl Attempt {
         is_full: bool,
     ) -> Result<Step, Setback> {
         let (records, has_gaps) = match rules::judge(&self.asked, data)? {
-            Verdict::Append { records, has_gaps } => (records, has_gaps),
-            Verdict::Ask(question) => return Ok(Step::Ask(question)),
+            FetchAction::Append { records, has_gaps } => (records, has_gaps),
+            FetchAction::Ask(question) => return Ok(Step::Ask(question)),
         };
         let position = &self.position;
         let offset = self.asked.offset;

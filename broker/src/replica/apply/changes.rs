@@ -10,7 +10,7 @@ use odradek_replication::access::Access;
 
 /// A partition with its topic. [`between`] takes the topic from the newer image.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct PartitionOfTopic {
     pub(super) topic: Arc<TopicImage>,
     pub(super) index: i32,
 }
@@ -23,11 +23,11 @@ pub(super) struct Changes {
     /// Topics that are new or have more partitions.
     pub(super) grown: Vec<Arc<TopicImage>>,
     /// Partitions of which this broker gets a replica.
-    pub(super) arriving: Vec<Place>,
+    pub(super) arriving: Vec<PartitionOfTopic>,
     /// Partitions of which this broker loses its replica. The topic still exists.
-    pub(super) leaving: Vec<Place>,
+    pub(super) leaving: Vec<PartitionOfTopic>,
     /// Partitions of this broker with another leader, other replicas or another in-sync set.
-    pub(super) changed: Vec<Place>,
+    pub(super) changed: Vec<PartitionOfTopic>,
     /// Topics that are in both images, and whose configuration or mirror state changed.
     pub(super) reconfigured: Vec<Arc<TopicImage>>,
 }
@@ -95,7 +95,7 @@ impl Changes {
                 (true, true) => &mut self.changed,
                 (false, false) => continue,
             };
-            list.push(Place {
+            list.push(PartitionOfTopic {
                 topic: Arc::clone(after),
                 index,
             });
@@ -142,7 +142,7 @@ mod tests {
         image
     }
 
-    fn indexes(places: &[Place]) -> Vec<i32> {
+    fn indexes(places: &[PartitionOfTopic]) -> Vec<i32> {
         places.iter().map(|place| place.index).collect()
     }
 

@@ -63,7 +63,7 @@ use super::{
     replicas::Replicas,
 };
 use crate::{diagnostics::error_chain::ErrorChain, metadata::publisher::ActedIndex};
-use changes::{Changes, Place};
+use changes::{Changes, PartitionOfTopic};
 use local_log::{DeleteLogError, LogToOpen};
 use opening::open_log;
 use synced::SyncedTopics;
@@ -92,7 +92,7 @@ struct State {
     /// cannot be opened either, it is not deleted again.
     replaced: BTreeSet<(Uuid, i32)>,
     /// The old folders of those logs, until the new copies are in sync.
-    kept: Vec<(Place, String)>,
+    kept: Vec<(PartitionOfTopic, String)>,
     /// Whether the operator knows that the journal waits for an offline log.
     has_warned_of_journal: bool,
 }
@@ -102,8 +102,8 @@ struct State {
 struct LogWork {
     ended: Vec<(TopicPartition, Slot)>,
     /// The ended logs whose folders must be kept.
-    damaged: Vec<Place>,
-    arriving: Vec<Place>,
+    damaged: Vec<PartitionOfTopic>,
+    arriving: Vec<PartitionOfTopic>,
     reconfigured: Vec<Arc<TopicImage>>,
 }
 
@@ -157,7 +157,7 @@ impl Applier {
             let mut catalog = replicas.catalog.write();
             catalog.add_topic(&topic.name, topic.id, topic.partitions.len());
         }
-        for Place { topic, index } in &leaving {
+        for PartitionOfTopic { topic, index } in &leaving {
             let slot = replicas
                 .catalog
                 .write()
@@ -173,7 +173,7 @@ impl Applier {
         for topic in &reconfigured {
             for index in 0..topic.partitions.len() as i32 {
                 let topic = Arc::clone(topic);
-                self.assign(image, &Place { topic, index });
+                self.assign(image, &PartitionOfTopic { topic, index });
             }
         }
         if before.brokers != image.brokers
@@ -211,7 +211,12 @@ impl Applier {
     }
 
     /// Gives partitions their new roles. Busy partitions come first, because clients wait for them.
-    fn change_roles(&self, state: &mut State, image: &MetadataImage, changed: Vec<Place>) {
+    fn change_roles(
+        &self,
+        state: &mut State,
+        image: &MetadataImage,
+        changed: Vec<PartitionOfTopic>,
+    ) {
         let catalog = self.replicas.catalog.read();
         let (busy, idle): (Vec<_>, Vec<_>) = changed.into_iter().partition(|place| {
             let partition = catalog.open(&place.topic.name, place.index);
@@ -257,7 +262,7 @@ impl Applier {
     /// Schedules the replacement of a damaged log that cannot be opened: the log is set aside, and
     /// copied again. Another replica must lead. No committed record is lost: this replica is
     /// neither in sync nor eligible, and the leader has seen no fetch from the damaged log.
-    fn replace_damaged(&self, state: &mut State, place: &Place) {
+    fn replace_damaged(&self, state: &mut State, place: &PartitionOfTopic) {
         let topic = &place.topic;
         let index = place.index;
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
@@ -308,15 +313,15 @@ impl Applier {
         let offline = offline.map(|(name, _)| (image.topic(&name.topic), name.partition));
         for (topic, index) in online.chain(offline) {
             if let Some(topic) = topic.cloned() {
-                self.assign(image, &Place { topic, index });
+                self.assign(image, &PartitionOfTopic { topic, index });
             }
         }
     }
 
     /// Gives an open partition its role. A replica whose log cannot be opened asks to leave the
     /// in-sync set.
-    fn assign(&self, image: &MetadataImage, place: &Place) {
-        let Place { topic, index } = place;
+    fn assign(&self, image: &MetadataImage, place: &PartitionOfTopic) {
+        let PartitionOfTopic { topic, index } = place;
         let slot = self.replicas.catalog.read().slot(&topic.name, *index);
         match slot {
             Some(Slot::Online(partition)) => {
@@ -336,7 +341,7 @@ impl Applier {
     }
 
     /// The replication throttles that apply to a partition.
-    fn limited(&self, image: &MetadataImage, place: &Place) -> Limited {
+    fn limited(&self, image: &MetadataImage, place: &PartitionOfTopic) -> Limited {
         let configs = image.configs.of_topic(&place.topic.name);
         let me = self.replicas.config.node_id;
         let is_named = |key| {
@@ -350,7 +355,7 @@ impl Applier {
     }
 
     /// The role that `image` gives to this broker in a partition; `None` if the partition is gone.
-    fn assignment(&self, image: &MetadataImage, place: &Place) -> Option<Assignment> {
+    fn assignment(&self, image: &MetadataImage, place: &PartitionOfTopic) -> Option<Assignment> {
         let topic = image.topic_by_id(place.topic.id)?;
         let me = FollowerIdentity {
             broker: self.replicas.config.node_id,
@@ -407,7 +412,7 @@ impl Applier {
     /// Opens logs in parallel. Returns how much recovery read in all logs together.
     async fn open(
         self: &Arc<Self>,
-        mut places: Vec<Place>,
+        mut places: Vec<PartitionOfTopic>,
         stored: &StoredByPartition,
     ) -> Recovery {
         let creations = self.turns();
@@ -451,7 +456,11 @@ impl Applier {
 
     /// The arguments for opening the log of a partition, from the latest image; `None` if this
     /// broker has no replica any more.
-    fn log_to_open(&self, place: &Place, stored: &StoredByPartition) -> Option<LogToOpen> {
+    fn log_to_open(
+        &self,
+        place: &PartitionOfTopic,
+        stored: &StoredByPartition,
+    ) -> Option<LogToOpen> {
         let image = Arc::clone(&self.state.lock().image);
         let topic = image.topic_by_id(place.topic.id)?;
         let index = place.index;
@@ -485,8 +494,8 @@ impl Applier {
     /// Makes an opened partition known to requests, in its latest role. If the partition was
     /// deleted or moved away meanwhile, its log is deleted. A partition that has come back since
     /// gets a new log.
-    fn put_into_catalog(&self, place: &Place, slot: Slot) {
-        let Place { topic, index } = place;
+    fn put_into_catalog(&self, place: &PartitionOfTopic, slot: Slot) {
+        let PartitionOfTopic { topic, index } = place;
         let state = &mut *self.state.lock();
         let refused = if state.logs.has_ended(&topic.name, *index) {
             Some(slot)

@@ -4,14 +4,14 @@ use odradek_config::Config;
 use odradek_metadata::{MetadataImage, topic_name::is_internal};
 use odradek_replication::relay::Path;
 
-use super::changes::Place;
+use super::changes::PartitionOfTopic;
 
 /// The path for the broker with this config, which includes the dynamic values.
-pub(super) fn of(image: &MetadataImage, place: &Place, config: &Config) -> Path {
+pub(super) fn of(image: &MetadataImage, place: &PartitionOfTopic, config: &Config) -> Path {
     if_relayed(image, place, config).unwrap_or(Path::Direct)
 }
 
-fn if_relayed(image: &MetadataImage, place: &Place, config: &Config) -> Option<Path> {
+fn if_relayed(image: &MetadataImage, place: &PartitionOfTopic, config: &Config) -> Option<Path> {
     let topic = image.topic_by_id(place.topic.id)?;
     let overrides = image.configs.of_topic(&topic.name);
     if !config.topic_defaults.is_relayed(&overrides) || is_internal(&topic.name) {

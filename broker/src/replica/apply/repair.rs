@@ -12,7 +12,7 @@ use odradek_storage::retention::PendingDeletion;
 
 use super::{
     Applier,
-    changes::Place,
+    changes::PartitionOfTopic,
     local_log::{OpenLogError, rename_to_stray, sync_renames},
     strays,
 };
@@ -49,7 +49,7 @@ impl Applier {
     }
 
     /// Sets the folders of damaged logs aside. Each may have the last sound copy of a batch.
-    pub(super) async fn keep(&self, damaged: Vec<Place>) {
+    pub(super) async fn keep(&self, damaged: Vec<PartitionOfTopic>) {
         for place in damaged {
             let partition = TopicPartition::new(&*place.topic.name, place.index);
             let renamed = self.replicas.blocking(move |replicas| {
@@ -77,7 +77,7 @@ impl Applier {
 
     /// Deletes the [kept](Self::keep) folders of replicas that are in sync again.
     pub(super) async fn release_kept(&self, image: &MetadataImage) {
-        let is_in_sync = |(place, _): &mut (Place, String)| {
+        let is_in_sync = |(place, _): &mut (PartitionOfTopic, String)| {
             let partition = image
                 .topic_by_id(place.topic.id)
                 .and_then(|it| it.partition(place.index));
@@ -133,7 +133,7 @@ impl Applier {
             let Some(topic) = state.image.topic(&partition.topic).cloned() else {
                 continue;
             };
-            let place = Place {
+            let place = PartitionOfTopic {
                 topic,
                 index: partition.partition,
             };
@@ -211,7 +211,7 @@ impl Applier {
             state.logs.end(name, index, open, &AppendError::NotLeader);
         }
         state.replaced.remove(&(topic.id, index));
-        let place = Place { topic, index };
+        let place = PartitionOfTopic { topic, index };
         self.assign(&state.image, &place);
         self.replace_damaged(state, &place);
         self.work.notify_one();

@@ -150,7 +150,9 @@ fn choose(replicas: &Arc<Replicas>) -> Option<Task> {
             chosen = Some(task);
         }
     }
-    replicas.backlog.found(dirty_bytes, ratio_max, now_ms);
+    replicas
+        .compaction_debt
+        .found(dirty_bytes, ratio_max, now_ms);
     chosen
 }
 

@@ -50,7 +50,7 @@ async fn a_log_is_compacted_up_to_its_active_segment_and_a_restart_knows() {
     let before = compacted.view().size_bytes();
     let running = broker.run();
     until(|| compacted.cleaning().cleaned_to() == 9).await;
-    until(|| broker.replicas().backlog().dirty_bytes == 0).await;
+    until(|| broker.replicas().compaction_debt().dirty_bytes == 0).await;
     assert!(compacted.view().size_bytes() < before / 2);
     assert_eq!(deleted.view().size_bytes(), before);
     assert_eq!(deleted.cleaning().cleaned_to(), 0);

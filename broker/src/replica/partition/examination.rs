@@ -24,7 +24,7 @@ use crate::diagnostics::error_chain::ErrorChain;
 
 /// The fate of damaged records that a coordinator needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum RepairOutcome {
     /// The log has them again.
     Restored,
     /// Another replica may have them.
@@ -160,9 +160,9 @@ impl Partition {
     }
 
     /// Decides about damaged records that the coordinator of this partition has met.
-    pub(crate) fn settle_damage(&self, offsets: &Range<i64>) -> Fate {
+    pub(crate) fn settle_damage(&self, offsets: &Range<i64>) -> RepairOutcome {
         if self.restore_headers(offsets) {
-            return Fate::Restored;
+            return RepairOutcome::Restored;
         }
         let permit = || self.state(|it| it.permit_write_off(offsets.clone()));
         if permit().is_none() {
@@ -170,7 +170,7 @@ impl Partition {
             if self.is_alone_in_sync() {
                 self.update(|it| it.ask_bucket(offsets.start));
             }
-            return Fate::Elsewhere;
+            return RepairOutcome::Elsewhere;
         }
         self.report_write_off(offsets);
         // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
@@ -178,7 +178,7 @@ impl Partition {
         if self.replica_counts().is_some_and(|it| 1 < it.replicas) {
             self.repair(|log| permit().map_or(Ok(0), |it| log.write_off(&it)));
         }
-        Fate::Lost
+        RepairOutcome::Lost
     }
 
     /// Restores the headers of corrupt batches that no replica has, or gives them up. Blocks.

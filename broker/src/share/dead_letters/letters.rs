@@ -18,7 +18,7 @@ use odradek_storage::read::ReadRequest;
 
 use super::LetterError;
 use crate::replica::{
-    Fate, Partition,
+    Partition, RepairOutcome,
     cold_cache::{self, Cold},
 };
 
@@ -138,8 +138,10 @@ impl Letters {
             return Ok((BatchRecords::read(batch).ok(), batch.header().next_offset()));
         }
         match chunk.damaged.map(|it| self.source.settle_damage(&it)) {
-            None | Some(Fate::Lost) => Ok((None, offset + 1)),
-            Some(Fate::Restored | Fate::Elsewhere) => Err(LetterError::Unreadable),
+            None | Some(RepairOutcome::Lost) => Ok((None, offset + 1)),
+            Some(RepairOutcome::Restored | RepairOutcome::Elsewhere) => {
+                Err(LetterError::Unreadable)
+            }
         }
     }
 

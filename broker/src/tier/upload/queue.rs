@@ -291,8 +291,8 @@ async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Fo
     let find = move || {
         let each = idle.iter().filter_map(|(led, since)| {
             let log = snapshot::log(&led.partition);
-            let due =
-                snapshot::backlog(&planner, led, &log, *since).map(|it| plan::due(led, &log, &it));
+            let due = snapshot::upload_state(&planner, led, &log, *since)
+                .map(|it| plan::due(led, &log, &it));
             if due.is_err() {
                 planner.note(Work::Uploads, &due);
             }

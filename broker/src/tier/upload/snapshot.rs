@@ -6,7 +6,7 @@ use odradek_metadata::decide::tier::restore::TRANSACTIONS_TOPIC;
 use odradek_protocol::Offset;
 use odradek_tier::plan::{
     change::Change,
-    upload::{self, Backlog, Log, Tiering, Upkeep},
+    upload::{self, Log, Tiering, Upkeep, UploadState},
 };
 
 use crate::{
@@ -60,12 +60,12 @@ pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<Change> 
 }
 
 /// Blocks.
-pub(super) fn backlog(
+pub(super) fn upload_state(
     tier: &Tier,
     led: &Led,
     log: &Log,
     since: Since,
-) -> Result<Backlog, TierError> {
+) -> Result<UploadState, TierError> {
     let pointer = &*led.pointer;
     let image = tier.metadata.image();
     let now_ms = tier.clock.now_ms();
@@ -76,7 +76,7 @@ pub(super) fn backlog(
     let tiering = pointer.is_tiered.then(|| tiering(tier, led, log, since));
     let bytes = led.partition.view().estimate_bytes(pointer.end, log.stable);
     let losses = tier.losses.lock();
-    Ok(Backlog {
+    Ok(UploadState {
         bytes,
         tail_age: Duration::from_millis(tail_age_ms),
         has_lost_tail: losses.tail_of(pointer).is_some(),

@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use super::printing::{Fate, Reader, is_missing, options::PrintOptions};
+use super::printing::{PrintOutcome, Reader, is_missing, options::PrintOptions};
 use crate::{Outcome, connection::ClientOptions, output, usage};
 
 /// The default of both the group and the client id.
@@ -121,11 +121,11 @@ impl Reader for Reading {
         (&record.record, Some(record.delivery_count))
     }
 
-    fn settle(&mut self, records: &[ShareRecord], fates: &[Fate]) {
+    fn settle(&mut self, records: &[ShareRecord], fates: &[PrintOutcome]) {
         for (record, fate) in records.iter().zip(fates) {
             let answer = match fate {
-                Fate::Printed => self.answer,
-                Fate::Skipped => Acknowledgement::Reject,
+                PrintOutcome::Printed => self.answer,
+                PrintOutcome::Skipped => Acknowledgement::Reject,
             };
             self.consumer.acknowledge(record, answer);
         }

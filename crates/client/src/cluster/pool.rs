@@ -42,18 +42,18 @@ pub(crate) enum Readiness {
 pub(crate) struct Pool {
     options: ConnectionOptions,
     backoff: Backoff,
-    places: Mutex<HashMap<(Address, Purpose), Arc<Place>>>,
+    places: Mutex<HashMap<(Address, Purpose), Arc<ConnectionSlot>>>,
 }
 
 /// The slot for one connection to one broker.
 #[derive(Debug, Default)]
-struct Place {
+struct ConnectionSlot {
     /// Locked while connecting, so that other callers wait and share the new connection.
-    state: tokio::sync::Mutex<PlaceState>,
+    state: tokio::sync::Mutex<SlotState>,
 }
 
 #[derive(Debug, Default)]
-struct PlaceState {
+struct SlotState {
     connection: Option<Connection>,
     /// The identity that the broker has confirmed for this connection. A connection to an address
     /// of the bootstrap list has none, and may lead to any broker.
@@ -100,11 +100,11 @@ impl Pool {
         state.was_dialled = true;
         match Connection::open(address, &options).await {
             Ok(connection) => {
-                *state = PlaceState {
+                *state = SlotState {
                     connection: Some(connection.clone()),
                     confirmed: options.expected,
                     was_dialled: true,
-                    ..PlaceState::default()
+                    ..SlotState::default()
                 };
                 Ok(connection)
             }
@@ -133,7 +133,7 @@ impl Pool {
         }
     }
 
-    fn place(&self, address: &Address, purpose: Purpose) -> Arc<Place> {
+    fn place(&self, address: &Address, purpose: Purpose) -> Arc<ConnectionSlot> {
         let mut places = self.places.lock();
         Arc::clone(places.entry((address.clone(), purpose)).or_default())
     }

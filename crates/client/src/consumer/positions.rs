@@ -15,7 +15,7 @@ use super::{
     config::{ConsumerConfig, IsolationLevel, OffsetReset},
     fetcher::Shared,
     group::offsets as group_offsets,
-    validation::{self, EpochEnd, Verdict},
+    validation::{self, EpochEnd, PositionCheck},
 };
 use crate::{
     LeaderEpoch, TopicPartition,
@@ -320,7 +320,7 @@ impl Positions {
                 let topic = &place.topic;
                 let partition = place.partition;
                 tracing::debug!(%topic, partition, %error, "not validated");
-                Verdict::Holds
+                PositionCheck::Holds
             }
             Err(_) => {
                 assigned.whereabouts = Whereabouts::At(position);
@@ -330,8 +330,8 @@ impl Positions {
         };
         assigned.validated_in = Some(in_doubt.leader_epoch);
         assigned.whereabouts = match verdict {
-            Verdict::Holds => Whereabouts::At(position),
-            Verdict::Diverged(diverged_at) => {
+            PositionCheck::Holds => Whereabouts::At(position),
+            PositionCheck::Diverged(diverged_at) => {
                 let topic = Arc::clone(&place.topic);
                 let partition = place.partition;
                 tracing::warn!(

@@ -29,7 +29,7 @@ pub(crate) struct EpochEnd {
 
 /// The result of validating a position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum PositionCheck {
     /// The log is unchanged up to the position.
     Holds,
     /// Records were lost. Contains the position where the log diverges, if it is known.
@@ -37,14 +37,14 @@ pub(crate) enum Verdict {
 }
 
 /// Validates a position against `end`, the end of the epoch of the last record that was read.
-pub(crate) fn judge(position: Position, end: EpochEnd) -> Verdict {
+pub(crate) fn judge(position: Position, end: EpochEnd) -> PositionCheck {
     if end.leader_epoch.is_none() || end.end_offset < 0 {
-        return Verdict::Diverged(None);
+        return PositionCheck::Diverged(None);
     }
     if position.offset <= end.end_offset {
-        return Verdict::Holds;
+        return PositionCheck::Holds;
     }
-    Verdict::Diverged(Some(Position {
+    PositionCheck::Diverged(Some(Position {
         offset: end.end_offset,
         leader_epoch: end.leader_epoch,
     }))
@@ -103,7 +103,7 @@ mod tests {
         }
     }
 
-    fn judged(position: Position, epoch: i32, end_offset: i64) -> Verdict {
+    fn judged(position: Position, epoch: i32, end_offset: i64) -> PositionCheck {
         let end = EpochEnd {
             leader_epoch: LeaderEpoch::from_wire(epoch),
             end_offset,
@@ -113,18 +113,18 @@ mod tests {
 
     #[test]
     fn a_position_up_to_the_end_of_its_epoch_holds() {
-        assert_eq!(judged(at(10, 3), 3, 10), Verdict::Holds);
-        assert_eq!(judged(at(10, 3), 3, 25), Verdict::Holds);
+        assert_eq!(judged(at(10, 3), 3, 10), PositionCheck::Holds);
+        assert_eq!(judged(at(10, 3), 3, 25), PositionCheck::Holds);
     }
 
     #[test]
     fn a_position_behind_the_end_of_its_epoch_goes_back_to_it() {
-        let diverged = Verdict::Diverged(Some(at(8, 2)));
+        let diverged = PositionCheck::Diverged(Some(at(8, 2)));
         assert_eq!(judged(at(10, 3), 2, 8), diverged);
     }
 
     #[test]
     fn of_a_log_that_knows_nothing_so_old_nothing_is_known() {
-        assert_eq!(judged(at(10, 3), -1, -1), Verdict::Diverged(None));
+        assert_eq!(judged(at(10, 3), -1, -1), PositionCheck::Diverged(None));
     }
 }

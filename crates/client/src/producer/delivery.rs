@@ -25,13 +25,13 @@ pub(crate) struct Delivered {
 
 #[derive(Debug, Default)]
 struct Outcome {
-    known: OnceLock<Fate>,
+    known: OnceLock<BatchResult>,
     told: Notify,
 }
 
 /// The final state of a batch.
 #[derive(Debug)]
-enum Fate {
+enum BatchResult {
     Settled(Result<Delivered, Error>),
     /// The batch was split in two. Each record gets the outcome of its part.
     Split {
@@ -42,7 +42,7 @@ enum Fate {
 }
 
 impl Outcome {
-    async fn fate(&self) -> &Fate {
+    async fn fate(&self) -> &BatchResult {
         loop {
             let mut told = std::pin::pin!(self.told.notified());
             // Register before the check, so that no notification is missed.
@@ -102,8 +102,8 @@ impl Promises {
         while let Some(outcome) = outcomes.pop() {
             match outcome.fate().await {
                 // The callers that sent the records get the result.
-                Fate::Settled(_) => {}
-                Fate::Split { parts, .. } => outcomes.extend(parts.iter().cloned()),
+                BatchResult::Settled(_) => {}
+                BatchResult::Split { parts, .. } => outcomes.extend(parts.iter().cloned()),
             }
         }
     }
@@ -122,7 +122,7 @@ impl Promise {
     pub(crate) fn keep(self, outcome: Result<Delivered, Error>) {
         self.promises.note(&outcome);
         // The outcome cannot be set already, because setting it consumes `self`.
-        let _ = self.outcome.known.set(Fate::Settled(outcome));
+        let _ = self.outcome.known.set(BatchResult::Settled(outcome));
     }
 
     /// Two promises in place of this one: for the records before `at`, and for the others.
@@ -130,7 +130,7 @@ impl Promise {
         let promises = [self.promises.make(), self.promises.make()];
         let parts = promises.each_ref().map(|part| Arc::clone(&part.outcome));
         // As in `keep`.
-        let _ = self.outcome.known.set(Fate::Split { at, parts });
+        let _ = self.outcome.known.set(BatchResult::Split { at, parts });
         promises
     }
 
@@ -157,7 +157,7 @@ impl Drop for Promise {
         self.outcome.known.get_or_init(|| {
             let closed = Err(Error::Closed);
             self.promises.note(&closed);
-            Fate::Settled(closed)
+            BatchResult::Settled(closed)
         });
         self.promises.open.lock().outcomes.remove(&self.number);
         self.outcome.told.notify_waiters();
@@ -188,15 +188,15 @@ impl Delivery {
         let mut index = self.index;
         let delivered = loop {
             let part = match outcome.fate().await {
-                Fate::Settled(outcome) => break outcome.clone()?,
-                Fate::Split {
+                BatchResult::Settled(outcome) => break outcome.clone()?,
+                BatchResult::Split {
                     at,
                     parts: [_, second],
                 } if *at <= index => {
                     index -= at;
                     Arc::clone(second)
                 }
-                Fate::Split {
+                BatchResult::Split {
                     parts: [first, _], ..
                 } => Arc::clone(first),
             };

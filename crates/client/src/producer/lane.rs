@@ -34,13 +34,13 @@ pub(crate) struct Identity {
 
 /// Orders the batches of a lane: the batch's number, and for a part of a split batch, the index of
 /// its first record.
-type BatchPlace = (u64, i32);
+type BatchOrder = (u64, i32);
 
 /// A batch that was taken to be sent.
 #[derive(Debug)]
 pub(crate) struct Parcel {
     pub(crate) batch: SealedBatch,
-    place: BatchPlace,
+    place: BatchOrder,
     /// The sequence number of its first record, if it has one.
     sequence: Option<i32>,
     /// How often it failed.
@@ -78,7 +78,7 @@ pub(crate) struct Lane {
     retries: VecDeque<Parcel>,
     /// Failed batches that wait until no batch is in flight.
     failed: Vec<Parcel>,
-    under_way: BTreeSet<BatchPlace>,
+    under_way: BTreeSet<BatchOrder>,
     not_before: Option<Instant>,
     /// The error of the last failed batch. A delivered batch clears it.
     pub(crate) last_error: Option<Error>,

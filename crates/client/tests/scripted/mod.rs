@@ -53,7 +53,7 @@ pub(crate) struct Arrival {
 
 /// How the broker handles a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum Reaction {
     /// Handles it normally.
     Behave,
     Refuse(ErrorCode),
@@ -63,7 +63,7 @@ pub(crate) enum Verdict {
     HangUp,
 }
 
-type Script = Box<dyn FnMut(&Arrival) -> Verdict + Send>;
+type Script = Box<dyn FnMut(&Arrival) -> Reaction + Send>;
 
 /// The state that both brokers share.
 pub(crate) struct State {
@@ -89,7 +89,7 @@ pub(crate) struct Brokers {
 }
 
 impl Brokers {
-    pub(crate) async fn start(script: impl FnMut(&Arrival) -> Verdict + Send + 'static) -> Self {
+    pub(crate) async fn start(script: impl FnMut(&Arrival) -> Reaction + Send + 'static) -> Self {
         let listeners = [
             TcpListener::bind("127.0.0.1:0").await.unwrap(),
             TcpListener::bind("127.0.0.1:0").await.unwrap(),
@@ -260,12 +260,12 @@ impl State {
         let mut answer = PartitionProduceResponse::default();
         let mut node_endpoints = Vec::new();
         match verdict {
-            Verdict::Refuse(code) => answer.error_code = code,
-            Verdict::HandOver(to) => {
+            Reaction::Refuse(code) => answer.error_code = code,
+            Reaction::HandOver(to) => {
                 self.leader = to;
                 self.leader_epoch += 1;
             }
-            Verdict::Behave | Verdict::HangUp => {}
+            Reaction::Behave | Reaction::HangUp => {}
         }
         if answer.error_code.is_error() {
             // The batch was refused above.
@@ -288,7 +288,7 @@ impl State {
             });
         }
         self.arrivals.push(arrival);
-        (verdict != Verdict::HangUp).then(|| ProduceResponse {
+        (verdict != Reaction::HangUp).then(|| ProduceResponse {
             responses: vec![TopicProduceResponse {
                 name: "t".to_owned(),
                 partition_responses: vec![answer],

@@ -9,7 +9,7 @@ use odradek_client::{Error, TopicPartition, admin::group_offsets::ByPartition, u
 
 use super::plan::PINNED;
 use crate::{
-    kafka::topics::{self, Figures, Place, Topic},
+    kafka::topics::{self, Figures, OffsetSpec, Topic},
     show::units::{self, plural},
     visit::Visit,
     web::{params::Params, problem::Problem},
@@ -106,9 +106,9 @@ pub(super) async fn resolve(
     let names = partitions.iter().map(|it| &*it.topic).collect();
     let topics = topics::list(&visit.admin, Some(names)).await?;
     let offsets = |place| topics::offsets(&visit.admin, &topics, place);
-    let (starts, ends) = tokio::join!(offsets(Place::Start), offsets(Place::End));
+    let (starts, ends) = tokio::join!(offsets(OffsetSpec::Start), offsets(OffsetSpec::End));
     let by_time = match target {
-        Target::Time(ms) => offsets(Place::Time(ms)).await,
+        Target::Time(ms) => offsets(OffsetSpec::Time(ms)).await,
         _ => Figures::default(),
     };
     let each = partitions.iter().map(|it| {

@@ -21,7 +21,7 @@ use odradek_protocol::messages::{
 
 use super::{
     ask, check,
-    topics::{self, Place},
+    topics::{self, OffsetSpec},
 };
 use crate::web::problem::Problem;
 
@@ -152,7 +152,7 @@ pub(crate) async fn positions(
         .flat_map(|it| &it.2)
         .map(|it| it.topic.as_str());
     let topics = topics::list(admin, Some(names.collect())).await?;
-    let ends = topics::offsets(admin, &topics, Place::End).await;
+    let ends = topics::offsets(admin, &topics, OffsetSpec::End).await;
     let completed = found.into_iter().map(|(id, is_share, mut positions)| {
         for it in &mut positions {
             it.end = ends.get(&it.topic, it.partition);
@@ -187,7 +187,7 @@ pub(crate) async fn add_assigned(
     };
     let missing: Vec<_> = assigned.filter(is_missing).collect();
     let topics = topics::list(admin, Some(missing.iter().map(|it| it.0).collect())).await?;
-    let ends = topics::offsets(admin, &topics, Place::End).await;
+    let ends = topics::offsets(admin, &topics, OffsetSpec::End).await;
     positions.extend(missing.into_iter().map(|(topic, partition)| Position {
         topic: topic.to_owned(),
         partition,

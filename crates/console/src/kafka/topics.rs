@@ -34,7 +34,7 @@ pub(crate) struct Figures(HashMap<String, BTreeMap<i32, i64>>);
 
 /// A place in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum OffsetSpec {
     Start,
     /// The first record on the leader's disk. Only the bucket has the records before it.
     LocalStart,
@@ -166,14 +166,14 @@ pub(crate) async fn find(admin: &Admin, name: &str) -> Result<Topic, Problem> {
 pub(crate) async fn offsets(
     admin: &Admin,
     topics: impl IntoIterator<Item = &Topic>,
-    place: Place,
+    place: OffsetSpec,
 ) -> Figures {
     let timestamp = match place {
-        Place::Start => EARLIEST_TIMESTAMP,
-        Place::LocalStart => EARLIEST_LOCAL_TIMESTAMP,
-        Place::PendingUpload => EARLIEST_PENDING_UPLOAD_TIMESTAMP,
-        Place::End | Place::StableEnd => LATEST_TIMESTAMP,
-        Place::Time(ms) => ms,
+        OffsetSpec::Start => EARLIEST_TIMESTAMP,
+        OffsetSpec::LocalStart => EARLIEST_LOCAL_TIMESTAMP,
+        OffsetSpec::PendingUpload => EARLIEST_PENDING_UPLOAD_TIMESTAMP,
+        OffsetSpec::End | OffsetSpec::StableEnd => LATEST_TIMESTAMP,
+        OffsetSpec::Time(ms) => ms,
     };
     let mut by_leader = BTreeMap::<i32, BTreeMap<&str, Vec<_>>>::new();
     let partitions = topics.into_iter().flat_map(Topic::named_partitions);
@@ -199,7 +199,7 @@ pub(crate) async fn offsets(
             });
         let request = ListOffsetsRequest {
             topics: topics.collect(),
-            isolation_level: (place == Place::StableEnd).into(),
+            isolation_level: (place == OffsetSpec::StableEnd).into(),
             timeout_ms: ANSWER_TIME_MAX.as_millis() as i32,
             ..Default::default()
         };

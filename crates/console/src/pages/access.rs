@@ -256,7 +256,7 @@ pub(super) async fn why_denied(visit: &Visit<'_>) -> Result<View, Problem> {
         Err(problem) => Finding::new(Tone::Warning, "The question is incomplete")
             .detail(sentence(&problem.message)),
     };
-    view.add(Block::Verdict(verdict));
+    view.add(Block::Summary(verdict));
     view.blocks
         .extend(acls_of_resource(visit).await.map(Block::Table));
     Ok(view)

@@ -75,7 +75,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         is_live: true,
         ..View::new("Overview")
     };
-    view.add(Block::Verdict(verdict(&findings)));
+    view.add(Block::Summary(verdict(&findings)));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
     let mut facts = vec![

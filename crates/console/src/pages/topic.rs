@@ -17,7 +17,7 @@ use crate::{
     broker::Document,
     kafka::{
         groups,
-        topics::{self, Figures, Place, Topic},
+        topics::{self, Figures, OffsetSpec, Topic},
     },
     show::{
         Link,
@@ -89,9 +89,9 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
     let admin = &visit.admin;
     let name = topic.name.as_str();
     let (starts, local_starts, ends, sizes, cluster) = tokio::join!(
-        topics::offsets(admin, [topic], Place::Start),
+        topics::offsets(admin, [topic], OffsetSpec::Start),
         local_starts(visit, topic),
-        topics::offsets(admin, [topic], Place::End),
+        topics::offsets(admin, [topic], OffsetSpec::End),
         topics::sizes(admin, visit.sees_cluster().then_some(topic)),
         visit.document::<ClusterStatus>(Document::Cluster),
     );
@@ -157,7 +157,10 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
 /// `None` unless the topic is tiered. Its configuration would say so too, but needs another right.
 async fn local_starts(visit: &Visit<'_>, topic: &Topic) -> Option<Figures> {
     let offsets = |place| topics::offsets(&visit.admin, [topic], place);
-    let (pending, starts) = tokio::join!(offsets(Place::PendingUpload), offsets(Place::LocalStart));
+    let (pending, starts) = tokio::join!(
+        offsets(OffsetSpec::PendingUpload),
+        offsets(OffsetSpec::LocalStart)
+    );
     let mut indexes = topic.partitions.iter().map(|it| it.partition_index);
     let is_tiered = indexes.any(|it| pending.get(&topic.name, it).is_some_and(|it| 0 <= it));
     is_tiered.then_some(starts)

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     kafka::{
         groups,
-        topics::{self, Figures, Place, Topic},
+        topics::{self, Figures, OffsetSpec, Topic},
     },
     show::{
         table::{Cell, Table},
@@ -118,8 +118,8 @@ impl TopicFigures {
             .iter()
             .filter(|it| visit.may(Operation::DescribeConfigs, ResourceType::Topic, &it.name));
         (self.starts, self.ends, self.configs) = tokio::join!(
-            topics::offsets(admin, page, Place::Start),
-            topics::offsets(admin, page, Place::End),
+            topics::offsets(admin, page, OffsetSpec::Start),
+            topics::offsets(admin, page, OffsetSpec::End),
             topics::config_values(admin, readable, &[POLICY, RETENTION_MS, RETENTION_BYTES]),
         );
     }

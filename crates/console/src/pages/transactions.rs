@@ -9,7 +9,7 @@ use odradek_protocol::acl::{Operation, ResourceType};
 use super::health::LONG_TRANSACTION_MS;
 use crate::{
     kafka::{
-        topics::{self, Figures, Place, Topic},
+        topics::{self, Figures, OffsetSpec, Topic},
         within_limit,
     },
     show::{
@@ -26,7 +26,7 @@ const EXPLAINED_MAX: usize = 5;
 /// `ends` must be older than this call, or new records would look like an open transaction.
 pub(super) async fn holding_back(visit: &Visit<'_>, topic: &Topic, ends: &Figures) -> Vec<Finding> {
     let name = topic.name.as_str();
-    let stable_ends = topics::offsets(&visit.admin, [topic], Place::StableEnd).await;
+    let stable_ends = topics::offsets(&visit.admin, [topic], OffsetSpec::StableEnd).await;
     let held = topic
         .partitions
         .iter()

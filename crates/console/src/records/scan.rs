@@ -29,7 +29,7 @@ use super::{
 use crate::{
     kafka::{
         ask, check,
-        topics::{self, Figures, Place, Topic},
+        topics::{self, Figures, OffsetSpec, Topic},
         within_limit,
     },
     show::text::list,
@@ -112,9 +112,9 @@ async fn ranges(
     query: &Query,
 ) -> Result<(Cursor, BTreeSet<String>), Problem> {
     let offsets = |place| topics::offsets(admin, [topic], place);
-    let (starts, ends) = tokio::join!(offsets(Place::Start), offsets(Place::End));
+    let (starts, ends) = tokio::join!(offsets(OffsetSpec::Start), offsets(OffsetSpec::End));
     let by_time = match (query.start, &query.cursor) {
-        (Start::Time(ms), None) => offsets(Place::Time(ms)).await,
+        (Start::Time(ms), None) => offsets(OffsetSpec::Time(ms)).await,
         _ => Figures::default(),
     };
     let mut cursor = Cursor::default();
@@ -265,7 +265,7 @@ impl Leaders {
         let name = &self.topic.name;
         let mut one = self.topic.clone();
         one.partitions.retain(|it| it.partition_index == partition);
-        let local_starts = topics::offsets(&self.admin, [&one], Place::LocalStart).await;
+        let local_starts = topics::offsets(&self.admin, [&one], OffsetSpec::LocalStart).await;
         let local_start = local_starts.get(name, partition);
         if local_start.ok_or_else(|| no_leader(partition))? <= offset {
             return self.ask(partition, offset, true, 0).await;

@@ -55,7 +55,7 @@ pub(crate) struct View {
 #[derive(Debug)]
 pub(crate) enum Block {
     /// The answer of the page, in one line.
-    Verdict(Finding),
+    Summary(Finding),
     Findings(Vec<Finding>),
     Facts(Vec<(&'static str, Cell)>),
     Table(Table),

@@ -11,7 +11,7 @@ use super::{
 
 /// A member's verdict on records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AcknowledgeType {
     /// The batch has no record at this offset.
     Gap,
     Accept,
@@ -30,14 +30,14 @@ pub enum AcknowledgeError {
     NotHeld,
 }
 
-/// Verdicts on ranges that ascend, and do not overlap.
-pub type Verdicts = Vec<(Range<i64>, Verdict)>;
+/// The ranges ascend, and do not overlap.
+pub type AcknowledgedRanges = Vec<(Range<i64>, AcknowledgeType)>;
 
 /// Checks the form of a request's acknowledgements for one partition.
 pub fn verdicts(
     batches: &[AcknowledgementBatch],
     may_renew: bool,
-) -> Result<Verdicts, AcknowledgeError> {
+) -> Result<AcknowledgedRanges, AcknowledgeError> {
     let mut verdicts = Vec::new();
     let mut next = 0;
     for batch in batches {
@@ -61,11 +61,11 @@ pub fn verdicts(
         next = first;
         for run in types.chunk_by(i8::eq) {
             let verdict = match run.first() {
-                Some(0) => Verdict::Gap,
-                Some(1) => Verdict::Accept,
-                Some(2) => Verdict::Release,
-                Some(3) => Verdict::Reject,
-                Some(4) if may_renew => Verdict::Renew,
+                Some(0) => AcknowledgeType::Gap,
+                Some(1) => AcknowledgeType::Accept,
+                Some(2) => AcknowledgeType::Release,
+                Some(3) => AcknowledgeType::Reject,
+                Some(4) if may_renew => AcknowledgeType::Renew,
                 _ => {
                     return Err(AcknowledgeError::Malformed(
                         "the acknowledge type is not allowed",
@@ -86,7 +86,7 @@ impl Records {
     pub fn acknowledge(
         &mut self,
         holder: Holder,
-        verdicts: &[(Range<i64>, Verdict)],
+        verdicts: &[(Range<i64>, AcknowledgeType)],
         rules: &Rules,
         now: Now,
     ) -> Result<(), AcknowledgeError> {
@@ -121,7 +121,7 @@ impl Records {
         &mut self,
         offsets: Range<i64>,
         lock: Lock,
-        verdict: Verdict,
+        verdict: AcknowledgeType,
         rules: &Rules,
         now: Now,
     ) {
@@ -136,11 +136,11 @@ impl Records {
             }
         };
         let state = match verdict {
-            Verdict::Gap | Verdict::Accept => State::Finished,
-            Verdict::Reject => give_up(Cause::Rejected),
-            Verdict::Release if is_exhausted => give_up(Cause::DeliveryLimit),
-            Verdict::Release => State::returned(deliveries, now.wall_ms, rules),
-            Verdict::Renew => State::Acquired(Lock {
+            AcknowledgeType::Gap | AcknowledgeType::Accept => State::Finished,
+            AcknowledgeType::Reject => give_up(Cause::Rejected),
+            AcknowledgeType::Release if is_exhausted => give_up(Cause::DeliveryLimit),
+            AcknowledgeType::Release => State::returned(deliveries, now.wall_ms, rules),
+            AcknowledgeType::Renew => State::Acquired(Lock {
                 until_ms: rules.expiry_ms(deliveries, now),
                 ..lock
             }),
@@ -165,7 +165,7 @@ impl Records {
     /// Releases the records of a member that has left.
     pub fn release_all(&mut self, holder: Holder, rules: &Rules, now: Now) {
         for (offsets, lock) in self.locks(&ALL, |it| it.holder == holder) {
-            self.settle(offsets, lock, Verdict::Release, rules, now);
+            self.settle(offsets, lock, AcknowledgeType::Release, rules, now);
         }
     }
 
@@ -189,7 +189,7 @@ impl Records {
             return;
         }
         for (offsets, lock) in self.locks(&ALL, |it| it.until_ms < now.monotonic_ms) {
-            self.settle(offsets, lock, Verdict::Release, rules, now);
+            self.settle(offsets, lock, AcknowledgeType::Release, rules, now);
         }
         let expiries = self.states.iter().map(|(_, it)| it.expiry_ms());
         self.next_expiry_ms = expiries.fold(i64::MAX, i64::min);

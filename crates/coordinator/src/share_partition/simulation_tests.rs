@@ -7,7 +7,7 @@ use fastrand::Rng;
 
 use super::{
     acquire::{Room, SessionState},
-    settle::Verdict,
+    settle::AcknowledgeType,
     tests::{ANY, World},
     *,
 };
@@ -74,10 +74,10 @@ impl Run {
             0..20 => self.fetch(holder),
             20..70 => {
                 let verdicts = [
-                    Verdict::Accept,
-                    Verdict::Release,
-                    Verdict::Reject,
-                    Verdict::Renew,
+                    AcknowledgeType::Accept,
+                    AcknowledgeType::Release,
+                    AcknowledgeType::Reject,
+                    AcknowledgeType::Renew,
                 ];
                 let verdict = verdicts[self.random.usize(..4)];
                 let from = self.random.i64(0..10 * BATCHES);
@@ -92,7 +92,7 @@ impl Run {
                 let World { now, rules, .. } = self.world;
                 self.world.records.release_all(holder, &rules, now);
                 for offset in self.held_by(holder) {
-                    self.settle(offset, Verdict::Release);
+                    self.settle(offset, AcknowledgeType::Release);
                 }
             }
             97 if 1 < self.world.log.len() => {
@@ -148,7 +148,7 @@ impl Run {
         }
     }
 
-    fn tell(&mut self, holder: Holder, offsets: Range<i64>, verdict: Verdict) {
+    fn tell(&mut self, holder: Holder, offsets: Range<i64>, verdict: AcknowledgeType) {
         let holds = |offset| self.locks.get(&offset).is_some_and(|it| it.0 == holder);
         let is_held = offsets.clone().all(holds);
         let is_valid = is_held || offsets.end <= self.world.records.start_offset;
@@ -158,31 +158,31 @@ impl Run {
         }
     }
 
-    fn settle(&mut self, offset: i64, verdict: Verdict) {
+    fn settle(&mut self, offset: i64, verdict: AcknowledgeType) {
         let World { now, rules, .. } = self.world;
         let (holder, count, _) = self.locks.remove(&offset).expect("the record is held");
         assert!(count < rules.deliveries_max || self.held_by(holder).is_empty());
         let due_ms = match verdict {
-            Verdict::Renew => {
+            AcknowledgeType::Renew => {
                 self.locks
                     .insert(offset, (holder, count, now.wall_ms + rules.lock_ms));
                 return;
             }
-            Verdict::Release if count < rules.deliveries_max => {
+            AcknowledgeType::Release if count < rules.deliveries_max => {
                 now.wall_ms + (rules.backoff_ms << (count - 1)).min(rules.backoff_ms_max)
             }
             _ => i64::MAX,
         };
         self.promised.insert(offset, due_ms);
         self.excused
-            .extend((verdict == Verdict::Accept).then_some(offset));
+            .extend((verdict == AcknowledgeType::Accept).then_some(offset));
     }
 
     fn wait(&mut self) {
         self.world.wait(self.random.i64(0..300));
         for (offset, (_, _, until_ms)) in self.locks.clone() {
             if until_ms < self.world.now.wall_ms {
-                self.settle(offset, Verdict::Release);
+                self.settle(offset, AcknowledgeType::Release);
             }
         }
     }
@@ -226,7 +226,7 @@ fn every_record_ends_accepted_or_as_a_dead_letter_and_none_comes_early_or_return
             run.wait();
             run.fetch(Holder(0));
             for (offset, (holder, ..)) in run.locks.clone() {
-                run.tell(holder, offset..offset + 1, Verdict::Accept);
+                run.tell(holder, offset..offset + 1, AcknowledgeType::Accept);
             }
             run.write_dead_letters();
             run.write();

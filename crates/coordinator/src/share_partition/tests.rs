@@ -7,7 +7,7 @@ use super::{
     rules::Rules,
     settle::{
         AcknowledgeError,
-        Verdict::{self, *},
+        AcknowledgeType::{self, *},
         verdicts,
     },
     *,
@@ -95,7 +95,12 @@ impl World {
         acquired
     }
 
-    pub(super) fn tell(&mut self, holder: Holder, offsets: Range<i64>, verdict: Verdict) -> bool {
+    pub(super) fn tell(
+        &mut self,
+        holder: Holder,
+        offsets: Range<i64>,
+        verdict: AcknowledgeType,
+    ) -> bool {
         let verdicts = [(offsets, verdict)];
         self.records
             .acknowledge(holder, &verdicts, &self.rules, self.now)
@@ -434,7 +439,7 @@ fn a_backoff_holds_across_brokers_that_store_only_its_end() {
     let mut world = World::new(1);
     world.rules.backoff_ms = 300;
     world.fetch(ANN, ANY);
-    assert!(world.tell(ANN, 0..10, Verdict::Release));
+    assert!(world.tell(ANN, 0..10, AcknowledgeType::Release));
     let (start_offset, mut batches) = world.records.take_changes();
     assert_eq!(batches[0].due_ms, world.now.wall_ms + 301);
     batches[0].failed_ms = -1;

@@ -21,7 +21,7 @@ use super::{
 use crate::Selection;
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum TopicAction {
     /// It gets a copy here.
     Create,
     /// It has a copy here.
@@ -36,24 +36,24 @@ pub enum Fate {
     Skip(MirrorProblem),
 }
 
-pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
+pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> TopicAction {
     let own = stored.topic(name);
     if own.is_some_and(|it| it.record.state.is_mirrored()) {
-        return Fate::Follow;
+        return TopicAction::Follow;
     }
     // This holds even if our topic is deleted: the standby must not bring it back.
     if source.is_outgoing() {
-        return Fate::Outgoing;
+        return TopicAction::Outgoing;
     }
     let Some(local) = stored.image.topic(name) else {
         if stored.mirror.has_retired(name, source.id) {
-            return Fate::Skip(problem(
+            return TopicAction::Skip(problem(
                 RETIRED,
                 "its copy was promoted and then deleted here; exclude it from the mirror, or copy \
                  it again with `odradek mirror recopy`",
             ));
         }
-        return Fate::Create;
+        return TopicAction::Create;
     };
     let is_fenced = stored.image.mirrors.topic(local.id).is_some_and(|it| {
         it.state == TopicState::Fenced && it.fenced_by == stored.mirror.source_cluster_id
@@ -63,16 +63,16 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
         .as_ref()
         .filter(|it| it.source_topic_id == local.id);
     match promoted.map(|it| it.promotion) {
-        Some(promotion::FENCED) if is_fenced => Fate::Reverse(local.id),
+        Some(promotion::FENCED) if is_fenced => TopicAction::Reverse(local.id),
         // After a switch back, the source shows its earlier promotion until it has turned round.
-        Some(promotion::FENCED) | None if own.is_some() => Fate::Replaced,
-        Some(_) => Fate::Skip(problem(
+        Some(promotion::FENCED) | None if own.is_some() => TopicAction::Replaced,
+        Some(_) => TopicAction::Skip(problem(
             DIVERGED,
             "the source has promoted its copy without a planned switch, so this topic may have \
              records that the source lacks; save them with `odradek mirror export`, then use \
              `odradek mirror recopy`",
         )),
-        None => Fate::Skip(problem(
+        None => TopicAction::Skip(problem(
             EXISTS,
             "a topic with this name already exists here, and a mirror replaces only one that never \
              had a record; exclude it from the mirror, or delete it here if you need none of its \
@@ -102,7 +102,8 @@ pub fn replaceable<'a>(
             .partitions
             .iter()
             .any(|it| Some(0) < it.high_watermark);
-    let is_in_the_way = matches!(fate(stored, name, source), Fate::Skip(it) if it.reason == EXISTS);
+    let is_in_the_way =
+        matches!(fate(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
     (stored.has_level_31()
@@ -130,8 +131,8 @@ pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
     };
     for (name, source) in found {
         match (fate(stored, name, source), image.topic(name)) {
-            (Fate::Reverse(_), _) => takeover.topics.push(name.clone()),
-            (Fate::Skip(problem), Some(topic)) if problem.reason == DIVERGED => {
+            (TopicAction::Reverse(_), _) => takeover.topics.push(name.clone()),
+            (TopicAction::Skip(problem), Some(topic)) if problem.reason == DIVERGED => {
                 takeover
                     .topics
                     .extend((!is_taken(image, mirror, topic.id)).then(|| name.clone()));

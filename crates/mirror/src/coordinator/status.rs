@@ -17,7 +17,7 @@ use odradek_protocol::messages::mirror::{
 use tokio::time::Instant;
 
 use super::{
-    discovery::{Fate, fate},
+    discovery::{TopicAction, fate},
     findings::{Findings, condense, problem},
     lag::Lags,
     observation::{
@@ -262,10 +262,12 @@ fn add_progress(status: &mut MirrorTopicStatus, seen: &Observation, topic: Topic
 
 fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopic) {
     match fate(stored, &status.name, source) {
-        Fate::Follow => {}
-        Fate::Create | Fate::Reverse(_) if stored.mirror.is_paused => status.state = state::PAUSED,
-        Fate::Create | Fate::Reverse(_) => status.state = state::UNKNOWN,
-        Fate::Replaced
+        TopicAction::Follow => {}
+        TopicAction::Create | TopicAction::Reverse(_) if stored.mirror.is_paused => {
+            status.state = state::PAUSED
+        }
+        TopicAction::Create | TopicAction::Reverse(_) => status.state = state::UNKNOWN,
+        TopicAction::Replaced
             if stored
                 .topic(&status.name)
                 .is_some_and(|it| !it.is_from(source)) =>
@@ -280,7 +282,7 @@ fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopi
                 status.problems.push(problem(RECREATED, message));
             }
         }
-        Fate::Replaced => {
+        TopicAction::Replaced => {
             let added = (0..).zip(&source.partitions).skip(status.partitions.len());
             status
                 .partitions
@@ -291,7 +293,7 @@ fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopi
                 }));
             status.problems.extend(late_writes(status));
         }
-        Fate::Outgoing => {
+        TopicAction::Outgoing => {
             let is_fenced = stored.image.mirrors.state(status.topic_id) == TopicState::Fenced;
             if is_fenced || status.state != state::PROMOTED {
                 status.state = state::OUTGOING;
@@ -302,7 +304,7 @@ fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopi
                     partition.source_end_offset.min(partition.promoted_offset);
             }
         }
-        Fate::Skip(problem) => {
+        TopicAction::Skip(problem) => {
             status.state = state::SKIPPED;
             status.problems.push(problem);
         }

@@ -24,7 +24,7 @@ use uuid::Uuid;
 
 use super::{
     configs::{SET_ON_TOPIC, compare},
-    discovery::{Fate, fate},
+    discovery::{TopicAction, fate},
     fence::acl_for,
     findings::{Findings, problem},
     lag::Lags,
@@ -326,11 +326,11 @@ fn only_a_planned_switch_turns_our_topic_into_a_copy() {
     };
     assert_eq!(
         fate_of("source", state::PROMOTED, mode::FENCED, OURS),
-        Fate::Reverse(OURS)
+        TopicAction::Reverse(OURS)
     );
     assert_eq!(
         fate_of("source", state::PROMOTING, mode::FENCED, OURS),
-        Fate::Outgoing
+        TopicAction::Outgoing
     );
     for (by, mode, id) in [
         ("third", mode::FENCED, OURS),
@@ -338,7 +338,7 @@ fn only_a_planned_switch_turns_our_topic_into_a_copy() {
         ("source", mode::FENCED, THEIRS),
     ] {
         assert!(
-            matches!(fate_of(by, state::PROMOTED, mode, id), Fate::Skip(_)),
+            matches!(fate_of(by, state::PROMOTED, mode, id), TopicAction::Skip(_)),
             "{by} {mode}"
         );
     }

@@ -36,7 +36,7 @@ pub struct Asked {
 
 /// The meaning of a response.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum FetchAction {
     /// Append these whole batches; perhaps none. `has_gaps` is true if they lack offsets, and no
     /// purge point says whether that matters.
     Append { records: Bytes, has_gaps: bool },
@@ -82,24 +82,28 @@ impl Gaps {
 }
 
 /// See the module's documentation.
-pub fn judge(asked: &Asked, data: &PartitionData) -> Result<Verdict, Setback> {
+pub fn judge(asked: &Asked, data: &PartitionData) -> Result<FetchAction, Setback> {
     if data.error_code == ErrorCode::OffsetOutOfRange {
-        return Ok(Verdict::Ask(Question::Range));
+        return Ok(FetchAction::Ask(Question::Range));
     }
     Problem::check(data.error_code)?;
     if let end @ 0.. = data.diverging_epoch.end_offset {
-        return Ok(Verdict::Ask(Question::Fork(end.min(asked.offset))));
+        return Ok(FetchAction::Ask(Question::Fork(end.min(asked.offset))));
     }
     let records = confirmed_batches(data, asked.offset).ok_or(Problem::Corrupt(asked.offset))?;
     if records.is_empty() || 0 <= data.first_batch_epoch {
         let has_gaps = false;
-        return Ok(Verdict::Append { records, has_gaps });
+        return Ok(FetchAction::Append { records, has_gaps });
     }
     witnessed_batches(asked, &records, data.high_watermark)
 }
 
 /// Takes batches up to the first doubtful one, which then begins the next response.
-fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<Verdict, Setback> {
+fn witnessed_batches(
+    asked: &Asked,
+    records: &Bytes,
+    source_end: i64,
+) -> Result<FetchAction, Setback> {
     let mut offset = asked.offset;
     let mut epoch = asked.last_epoch;
     let mut rest = &records[..];
@@ -135,7 +139,7 @@ fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<
                     break Some(Err(Failure::Misplaced(offset).into()));
                 }
                 Err(_) if header.next_offset() != source_end && asked.confirmed != Some(header) => {
-                    break Some(Ok(Verdict::Ask(Question::Batch(header))));
+                    break Some(Ok(FetchAction::Ask(Question::Batch(header))));
                 }
                 _ => {}
             }
@@ -152,7 +156,7 @@ fn witnessed_batches(asked: &Asked, records: &Bytes, source_end: i64) -> Result<
     let records = records.slice(..records.len() - rest.len());
     match doubt {
         Some(doubt) if records.is_empty() => doubt,
-        _ => Ok(Verdict::Append { records, has_gaps }),
+        _ => Ok(FetchAction::Append { records, has_gaps }),
     }
 }
 
@@ -211,7 +215,7 @@ mod tests {
 
     /// The base offsets of the batches that are taken, and whether they have gaps.
     fn taken(asked: &Asked, data: &PartitionData) -> (Vec<i64>, bool) {
-        let Ok(Verdict::Append { records, has_gaps }) = judge(asked, data) else {
+        let Ok(FetchAction::Append { records, has_gaps }) = judge(asked, data) else {
             panic!("{:?}", judge(asked, data));
         };
         let offsets = Batches::new(records).map(|it| it.unwrap().header().base_offset);
@@ -237,7 +241,7 @@ mod tests {
         let header = BatchHeader::parse(&batches[0]).unwrap();
         assert_eq!(
             judge(&ASKED, &alone),
-            Ok(Verdict::Ask(Question::Batch(header)))
+            Ok(FetchAction::Ask(Question::Batch(header)))
         );
         let confirmed = Some(header);
         assert_eq!(
@@ -306,7 +310,10 @@ mod tests {
         );
         let mut data = response(&[], 99);
         data.diverging_epoch.end_offset = 7;
-        assert_eq!(judge(&ASKED, &data), Ok(Verdict::Ask(Question::Fork(7))));
+        assert_eq!(
+            judge(&ASKED, &data),
+            Ok(FetchAction::Ask(Question::Fork(7)))
+        );
     }
 
     #[test]

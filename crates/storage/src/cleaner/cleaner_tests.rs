@@ -17,7 +17,7 @@ use crate::{
     log::Log,
     producer_state::Confirmation,
     read::{Located, LogView, ReadRequest},
-    test_support::{NOW_MS, Place, append, bytes_of, from_client, read, small_segments},
+    test_support::{LogFixture, NOW_MS, append, bytes_of, from_client, read, small_segments},
 };
 
 const LIMITS: CleanLimits = CleanLimits {
@@ -28,7 +28,7 @@ const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Stops the pass when `bytes_left` is used up, and removes files at once.
 struct Unhurried<'a> {
-    place: &'a Place,
+    place: &'a LogFixture,
     bytes_left: u64,
 }
 
@@ -65,7 +65,7 @@ fn standing(log: &Log, cleaned_to: i64, now_ms: i64) -> Standing {
 }
 
 fn try_clean(
-    place: &Place,
+    place: &LogFixture,
     log: &Log,
     standing: Standing,
     limits: CleanLimits,
@@ -81,7 +81,7 @@ fn try_clean(
 }
 
 /// Cleans everything below the active segment, as if nothing had been cleaned before.
-fn clean(place: &Place, log: &Log, now_ms: i64) -> Cleaned {
+fn clean(place: &LogFixture, log: &Log, now_ms: i64) -> Cleaned {
     try_clean(place, log, standing(log, 0, now_ms), LIMITS).unwrap()
 }
 
@@ -93,7 +93,7 @@ fn put(log: &mut Log, key: &str, value: Option<&str>) -> i64 {
 
 #[test]
 fn a_truncation_reopens_no_transaction_whose_marker_is_purged() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     let mut push = |batch: BatchBuilder, admission| {
         let request = AppendRequest {
@@ -180,7 +180,7 @@ fn large(number: i64) -> String {
 
 #[test]
 fn of_every_key_the_last_record_stays_where_it_was() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     let mut last = BTreeMap::new();
     for number in 0..200 {
@@ -215,7 +215,7 @@ fn of_every_key_the_last_record_stays_where_it_was() {
 
 #[test]
 fn a_log_that_is_clean_is_left_as_it_is() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     for number in 0..100 {
         put(&mut log, &format!("{}", number % 30), Some(&large(number)));
@@ -240,7 +240,7 @@ fn a_log_that_is_clean_is_left_as_it_is() {
 fn a_tombstone_stays_until_its_horizon() {
     let mut config = compacted();
     config.delete_retention_ms = DAY_MS as u64;
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     put(&mut log, "a", Some("1"));
     put(&mut log, "b", Some("2"));
@@ -266,7 +266,7 @@ fn a_tombstone_stays_until_its_horizon() {
 fn what_is_young_unstable_or_active_is_not_touched() {
     let mut config = compacted();
     config.min_compaction_lag_ms = 1000;
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     for _ in 0..3 {
         put(&mut log, "a", Some("1"));
@@ -295,7 +295,7 @@ fn a_record_that_waits_too_long_makes_cleaning_due() {
     let mut config = compacted();
     config.min_cleanable_dirty_ratio = 1.0;
     config.max_compaction_lag_ms = 5000;
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     put(&mut log, "a", Some("1"));
     log.roll(NOW_MS).unwrap();
@@ -310,7 +310,7 @@ fn a_record_that_waits_too_long_makes_cleaning_due() {
 
 #[test]
 fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     let sent = |producer, sequence, value: &str| {
         BatchBuilder::new().producer(producer, 0, sequence).record(
@@ -345,8 +345,8 @@ fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
 
 #[test]
 fn a_copy_of_a_compacted_log_knows_where_each_leader_epoch_begins() {
-    let here = Place::new(compacted());
-    let there = Place::new(compacted());
+    let here = LogFixture::new(compacted());
+    let there = LogFixture::new(compacted());
     let mut leader = here.open();
     let mut follower = there.open();
     let write = |log: &mut Log, records, origin, epoch| {
@@ -384,7 +384,7 @@ fn a_copy_of_a_compacted_log_knows_where_each_leader_epoch_begins() {
 /// librdkafka gives up after a dozen responses without a record.
 #[test]
 fn readers_are_led_past_batches_without_records_while_there_is_more() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     for number in 0..300 {
         put(&mut log, "key", Some(&large(number)));
@@ -420,7 +420,7 @@ fn readers_are_led_past_batches_without_records_while_there_is_more() {
 #[test]
 fn with_little_memory_several_passes_clean_the_log() {
     for compression in Compression::ALL {
-        let place = Place::new(compacted());
+        let place = LogFixture::new(compacted());
         let mut log = place.open();
         let mut expected = BTreeMap::new();
         for round in 0..300_i64 {
@@ -457,7 +457,7 @@ fn with_little_memory_several_passes_clean_the_log() {
 
 #[test]
 fn memory_for_less_than_a_batch_is_an_error_that_says_so() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     let batch = (0..50).fold(BatchBuilder::new(), |batch, number: i32| {
         batch.record(NOW_MS, Some(&number.to_be_bytes()), Some(b"value"))
@@ -477,7 +477,7 @@ fn memory_for_less_than_a_batch_is_an_error_that_says_so() {
 
 #[test]
 fn told_to_stop_it_leaves_the_log_as_it_was() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     for number in 0..100 {
         put(&mut log, "key", Some(&large(number)));
@@ -510,7 +510,7 @@ fn told_to_stop_it_leaves_the_log_as_it_was() {
 
 #[test]
 fn a_damaged_segment_is_named_and_nothing_changes() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     for number in 0..100 {
         put(&mut log, "key", Some(&large(number)));
@@ -533,7 +533,7 @@ fn a_damaged_segment_is_named_and_nothing_changes() {
 fn a_record_without_a_key_goes_when_a_topic_becomes_compacted() {
     let mut config = compacted();
     config.cleanup_compact = false;
-    let place = Place::new(config);
+    let place = LogFixture::new(config);
     let mut log = place.open();
     append(
         &mut log,
@@ -548,7 +548,7 @@ fn a_record_without_a_key_goes_when_a_topic_becomes_compacted() {
 
 #[test]
 fn the_purge_point_follows_the_last_purged_tombstone_and_survives_a_restart() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     put(&mut log, "a", Some("1"));
     let tombstone = put(&mut log, "a", None);
@@ -571,7 +571,7 @@ fn the_purge_point_follows_the_last_purged_tombstone_and_survives_a_restart() {
 
 #[test]
 fn a_pass_that_was_planned_before_a_truncation_stops() {
-    let place = Place::new(compacted());
+    let place = LogFixture::new(compacted());
     let mut log = place.open();
     for _ in 0..3 {
         put(&mut log, "a", Some("1"));

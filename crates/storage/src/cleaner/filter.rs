@@ -72,7 +72,7 @@ impl Aborted {
 
 /// The decision about one batch.
 #[derive(Debug)]
-pub(super) enum Fate {
+pub(super) enum BatchAction {
     /// Keep the batch, byte for byte.
     Keep,
     /// Replace the batch with this one.
@@ -107,10 +107,10 @@ impl Filter<'_> {
         &mut self,
         batch: &RecordBatch,
         ends_segment: bool,
-    ) -> Result<Fate, UnreadableRecords> {
+    ) -> Result<BatchAction, UnreadableRecords> {
         let header = batch.header();
         if self.mapped_to <= header.base_offset {
-            return Ok(Fate::Keep);
+            return Ok(BatchAction::Keep);
         }
         // A follower learns from the batches where each epoch begins (KIP-101).
         let begins_epoch = self.leader_epoch < header.partition_leader_epoch;
@@ -138,7 +138,7 @@ impl Filter<'_> {
         }
         let horizon = self.new_horizon(header).filter(|_| census.kept_tombstones);
         if census.kept == header.record_count && horizon.is_none() {
-            return Ok(Fate::Keep);
+            return Ok(BatchAction::Keep);
         }
         self.rewrite(header, &records, horizon)
     }
@@ -149,13 +149,13 @@ impl Filter<'_> {
         &mut self,
         batch: &RecordBatch,
         is_boundary: bool,
-    ) -> Result<Fate, UnreadableRecords> {
+    ) -> Result<BatchAction, UnreadableRecords> {
         let header = batch.header();
         // A copied marker can be past its horizon while this log still has the records. The next
         // pass drops it: after a crash in this pass, aborted records could look committed.
         let had_records = self.with_records.remove(&header.producer_id);
         if self.open_transactions.remove(&header.producer_id) {
-            return Ok(Fate::Keep);
+            return Ok(BatchAction::Keep);
         }
         let purges = header.record_count != 0 && !had_records && self.may_purge(header);
         if purges {
@@ -166,15 +166,15 @@ impl Filter<'_> {
             return Ok(self.without_records(header, is_boundary));
         }
         let Some(horizon) = self.new_horizon(header) else {
-            return Ok(Fate::Keep);
+            return Ok(BatchAction::Keep);
         };
         let mut rewriter = BatchRewriter::with_delete_horizon(header, horizon);
         for record in &BatchRecords::read(batch)? {
             if rewriter.push(&record?).is_err() {
-                return Ok(Fate::Keep);
+                return Ok(BatchAction::Keep);
             }
         }
-        Ok(Fate::Replace(rewriter.build()))
+        Ok(BatchAction::Replace(rewriter.build()))
     }
 
     fn count(
@@ -231,7 +231,7 @@ impl Filter<'_> {
         header: &BatchHeader,
         records: &BatchRecords,
         horizon: Option<i64>,
-    ) -> Result<Fate, UnreadableRecords> {
+    ) -> Result<BatchAction, UnreadableRecords> {
         let mut rewriter = if let Some(horizon) = horizon {
             BatchRewriter::with_delete_horizon(header, horizon)
         } else {
@@ -246,19 +246,19 @@ impl Filter<'_> {
                 return self.rewrite(header, records, None);
             }
         }
-        Ok(Fate::Replace(rewriter.build()))
+        Ok(BatchAction::Replace(rewriter.build()))
     }
 
     /// `is_boundary`: the batch ends a segment or begins a leader epoch.
-    fn without_records(&self, header: &BatchHeader, is_boundary: bool) -> Fate {
+    fn without_records(&self, header: &BatchHeader, is_boundary: bool) -> BatchAction {
         let is_last_of_producer = header.has_producer_id()
             && self.producers.get(&header.producer_id) == Some(&header.last_offset());
         if !is_boundary && !is_last_of_producer {
-            Fate::Drop
+            BatchAction::Drop
         } else if header.record_count == 0 {
-            Fate::Keep
+            BatchAction::Keep
         } else {
-            Fate::Replace(without_records(header))
+            BatchAction::Replace(without_records(header))
         }
     }
 }

@@ -47,8 +47,8 @@ fn batch(records: &[(&str, Option<&str>)]) -> BatchBuilder {
     })
 }
 
-fn offsets(fate: &Fate) -> Vec<i64> {
-    let Fate::Replace(batch) = fate else {
+fn offsets(fate: &BatchAction) -> Vec<i64> {
+    let BatchAction::Replace(batch) = fate else {
         panic!("{fate:?}");
     };
     let records = BatchRecords::read(batch).unwrap();
@@ -74,7 +74,7 @@ fn a_batch_of_last_records_stays_byte_by_byte() {
     let batch = batch(&[("a", Some("1")), ("c", Some("2"))]).build();
     assert!(matches!(
         filter(&map).apply(&batch, false).unwrap(),
-        Fate::Keep
+        BatchAction::Keep
     ));
 }
 
@@ -91,7 +91,10 @@ fn what_the_map_does_not_reach_is_not_looked_at() {
     let mut filter = filter(&map);
     filter.mapped_to = 10;
     let batch = batch(&[("a", None)]).build();
-    assert!(matches!(filter.apply(&batch, false).unwrap(), Fate::Keep));
+    assert!(matches!(
+        filter.apply(&batch, false).unwrap(),
+        BatchAction::Keep
+    ));
 }
 
 #[test]
@@ -99,7 +102,7 @@ fn a_batch_without_records_stays_only_for_its_producer_or_its_segment() {
     let map = map(&[("a", 50)]);
     let batch = batch(&[("a", Some("1"))]).producer(4, 0, 0).build();
     let fate = |filter: &mut Filter<'_>, ends_segment| filter.apply(&batch, ends_segment).unwrap();
-    assert!(matches!(fate(&mut filter(&map), false), Fate::Drop));
+    assert!(matches!(fate(&mut filter(&map), false), BatchAction::Drop));
     assert_eq!(offsets(&fate(&mut filter(&map), true)), [0; 0]);
     let mut remembered = filter(&map);
     remembered.producers.insert(4, 10);
@@ -107,18 +110,18 @@ fn a_batch_without_records_stays_only_for_its_producer_or_its_segment() {
     assert_eq!(offsets(&emptied), [0; 0]);
 
     // The next pass finds it empty.
-    let Fate::Replace(empty) = emptied else {
+    let BatchAction::Replace(empty) = emptied else {
         panic!("{emptied:?}");
     };
     assert!(matches!(
         remembered.apply(&empty, false).unwrap(),
-        Fate::Keep
+        BatchAction::Keep
     ));
     // It stays until the producer writes another batch, or is forgotten.
     remembered.producers.insert(4, 30);
     assert!(matches!(
         remembered.apply(&empty, false).unwrap(),
-        Fate::Drop
+        BatchAction::Drop
     ));
 }
 
@@ -128,14 +131,17 @@ fn a_tombstone_is_stamped_once_and_goes_after_its_horizon() {
     let original = batch(&[("a", None), ("b", Some("1"))]).build();
     let stamped = filter(&map).apply(&original, false).unwrap();
     assert_eq!(offsets(&stamped), [10, 11]);
-    let Fate::Replace(stamped) = stamped else {
+    let BatchAction::Replace(stamped) = stamped else {
         panic!("{stamped:?}");
     };
     let horizon = NOW_MS + RETENTION_MS as i64;
     assert_eq!(stamped.header().base_timestamp, horizon);
     let mut later = filter(&map);
     later.now_ms = Some(horizon - 1);
-    assert!(matches!(later.apply(&stamped, false).unwrap(), Fate::Keep));
+    assert!(matches!(
+        later.apply(&stamped, false).unwrap(),
+        BatchAction::Keep
+    ));
     later.now_ms = Some(horizon);
     assert_eq!(offsets(&later.apply(&stamped, false).unwrap()), [11]);
 }
@@ -144,13 +150,19 @@ fn a_tombstone_is_stamped_once_and_goes_after_its_horizon() {
 fn without_a_trusted_time_tombstones_and_markers_neither_expire_nor_get_a_horizon() {
     let map = map(&[("a", 10)]);
     for fresh in [batch(&[("a", None)]).build(), marker(4)] {
-        let Fate::Replace(stamped) = filter(&map).apply(&fresh, false).unwrap() else {
+        let BatchAction::Replace(stamped) = filter(&map).apply(&fresh, false).unwrap() else {
             panic!("the batch has no horizon");
         };
         let mut filter = filter(&map);
         filter.now_ms = None;
-        assert!(matches!(filter.apply(&fresh, false).unwrap(), Fate::Keep));
-        assert!(matches!(filter.apply(&stamped, false).unwrap(), Fate::Keep));
+        assert!(matches!(
+            filter.apply(&fresh, false).unwrap(),
+            BatchAction::Keep
+        ));
+        assert!(matches!(
+            filter.apply(&stamped, false).unwrap(),
+            BatchAction::Keep
+        ));
     }
 }
 
@@ -177,22 +189,28 @@ fn the_end_of_a_transaction_stays_as_long_as_its_data() {
     let mut filter = filter(&map);
     assert!(matches!(
         filter.apply(&data.build(), false).unwrap(),
-        Fate::Keep
+        BatchAction::Keep
     ));
     assert!(matches!(
         filter.apply(&marker(4), false).unwrap(),
-        Fate::Keep
+        BatchAction::Keep
     ));
     // That producer's next marker ends a transaction without data.
-    let Fate::Replace(stamped) = filter.apply(&marker(4), false).unwrap() else {
+    let BatchAction::Replace(stamped) = filter.apply(&marker(4), false).unwrap() else {
         panic!("a marker without data is stamped");
     };
     assert!(stamped.header().attributes.is_control());
     filter.now_ms = Some(NOW_MS + RETENTION_MS as i64 - 1);
-    assert!(matches!(filter.apply(&stamped, false).unwrap(), Fate::Keep));
+    assert!(matches!(
+        filter.apply(&stamped, false).unwrap(),
+        BatchAction::Keep
+    ));
     filter.now_ms = Some(NOW_MS + RETENTION_MS as i64);
     assert_eq!(filter.markers_dropped, [0; 0]);
-    assert!(matches!(filter.apply(&stamped, false).unwrap(), Fate::Drop));
+    assert!(matches!(
+        filter.apply(&stamped, false).unwrap(),
+        BatchAction::Drop
+    ));
     assert_eq!(filter.markers_dropped, [20]);
     filter.producers.insert(4, 20);
     assert_eq!(offsets(&filter.apply(&stamped, false).unwrap()), [0; 0]);
@@ -208,13 +226,19 @@ fn records_of_an_aborted_transaction_go_and_the_marker_follows_them() {
         let data = batch(&[("a", Some("1"))]).producer(producer, 0, 0);
         data.transactional().build()
     };
-    assert!(matches!(filter.apply(&data(4), false).unwrap(), Fate::Drop));
+    assert!(matches!(
+        filter.apply(&data(4), false).unwrap(),
+        BatchAction::Drop
+    ));
     // No record of the transaction is left, so its marker may be dropped after its horizon.
     assert!(matches!(
         filter.apply(&marker(4), false).unwrap(),
-        Fate::Replace(_)
+        BatchAction::Replace(_)
     ));
-    assert!(matches!(filter.apply(&data(5), false).unwrap(), Fate::Keep));
+    assert!(matches!(
+        filter.apply(&data(5), false).unwrap(),
+        BatchAction::Keep
+    ));
 }
 
 #[test]
@@ -253,16 +277,25 @@ fn a_purge_is_noted_and_stops_below_the_records_that_a_replica_needs() {
         let end = fresh.header().next_offset();
         let mut filter = filter(&map);
         filter.purgeable_below = end - 1;
-        assert!(matches!(filter.apply(&batch, false).unwrap(), Fate::Keep));
+        assert!(matches!(
+            filter.apply(&batch, false).unwrap(),
+            BatchAction::Keep
+        ));
         assert_eq!(filter.purged_to, None);
         filter.purgeable_below = end;
-        assert!(matches!(filter.apply(&batch, false).unwrap(), Fate::Drop));
+        assert!(matches!(
+            filter.apply(&batch, false).unwrap(),
+            BatchAction::Drop
+        ));
         assert_eq!(filter.purged_to, Some(end));
     }
     // A replica that lacks this tombstone gets the later record.
     let hidden = expired(&batch(&[("hidden", None)]).build());
     let mut filter = filter(&map);
-    assert!(matches!(filter.apply(&hidden, false).unwrap(), Fate::Drop));
+    assert!(matches!(
+        filter.apply(&hidden, false).unwrap(),
+        BatchAction::Drop
+    ));
     assert_eq!(filter.purged_to, None);
 }
 
@@ -275,7 +308,16 @@ fn a_copied_marker_is_not_purged_in_the_same_pass_as_its_records() {
     let data = batch(&[("a", Some("1"))]).producer(4, 0, 0).transactional();
     let data = data.build();
     let marker = expired(&marker(4));
-    assert!(matches!(filter.apply(&data, false).unwrap(), Fate::Drop));
-    assert!(matches!(filter.apply(&marker, false).unwrap(), Fate::Keep));
-    assert!(matches!(filter.apply(&marker, false).unwrap(), Fate::Drop));
+    assert!(matches!(
+        filter.apply(&data, false).unwrap(),
+        BatchAction::Drop
+    ));
+    assert!(matches!(
+        filter.apply(&marker, false).unwrap(),
+        BatchAction::Keep
+    ));
+    assert!(matches!(
+        filter.apply(&marker, false).unwrap(),
+        BatchAction::Drop
+    ));
 }

@@ -38,7 +38,7 @@ use uuid::Uuid;
 
 use self::{
     batches::BatchReader,
-    filter::{Aborted, Fate, Filter},
+    filter::{Aborted, BatchAction, Filter},
     offset_map::OffsetMap,
     output::Output,
     plan::{Cleanable, Portion, Standing, groups},
@@ -418,11 +418,11 @@ impl Pass<'_> {
                 let fate = filter
                     .apply(&batch, ends_segment)
                     .map_err(unreadable(segment, header.base_offset))?;
-                is_needed |= !matches!(fate, Fate::Keep);
+                is_needed |= !matches!(fate, BatchAction::Keep);
                 let written = match fate {
-                    Fate::Keep => batch,
-                    Fate::Replace(other) => other,
-                    Fate::Drop => continue,
+                    BatchAction::Keep => batch,
+                    BatchAction::Replace(other) => other,
+                    BatchAction::Drop => continue,
                 };
                 self.go_on(written.header().total_len())?;
                 output.push(&written, self.config).map_err(LogError::Io)?;

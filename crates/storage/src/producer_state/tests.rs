@@ -44,8 +44,8 @@ impl Partition {
     fn send(&mut self, batch: SequencedBatch) -> Result<i64, SequenceError> {
         let mut pending = PendingProducers::default();
         let offset = match pending.check(&self.state, &batch)? {
-            Verdict::Duplicate { base_offset, .. } => return Ok(base_offset),
-            Verdict::Append => self.next_offset,
+            SequenceCheck::Duplicate { base_offset, .. } => return Ok(base_offset),
+            SequenceCheck::Append => self.next_offset,
         };
         pending.append(&self.state, &batch, offset);
         self.next_offset += i64::from(batch.last_offset_delta) + 1;
@@ -174,13 +174,19 @@ fn an_old_epoch_is_refused() {
 fn batches_of_one_group_follow_each_other() {
     let state = ProducerState::new(limits());
     let mut pending = PendingProducers::default();
-    assert_eq!(pending.check(&state, &batch(0, 0, 2)), Ok(Verdict::Append));
+    assert_eq!(
+        pending.check(&state, &batch(0, 0, 2)),
+        Ok(SequenceCheck::Append)
+    );
     pending.append(&state, &batch(0, 0, 2), 100);
-    assert_eq!(pending.check(&state, &batch(0, 2, 2)), Ok(Verdict::Append));
+    assert_eq!(
+        pending.check(&state, &batch(0, 2, 2)),
+        Ok(SequenceCheck::Append)
+    );
     pending.append(&state, &batch(0, 2, 2), 102);
     assert_eq!(
         pending.check(&state, &batch(0, 0, 2)),
-        Ok(Verdict::Duplicate {
+        Ok(SequenceCheck::Duplicate {
             base_offset: 100,
             last_offset: 101,
             timestamp: 5000
@@ -335,7 +341,7 @@ fn a_snapshot_remembers_all_five_batches() {
     let retry = PendingProducers::default().check(&loaded, &batch(1, 8, 4));
     assert_eq!(
         retry,
-        Ok(Verdict::Duplicate {
+        Ok(SequenceCheck::Duplicate {
             base_offset: 108,
             last_offset: 111,
             timestamp: 5000

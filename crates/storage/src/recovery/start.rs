@@ -87,13 +87,13 @@ mod tests {
     use super::*;
     use crate::{
         config::LogConfig,
-        test_support::{NOW_MS, Place, fill_to},
+        test_support::{LogFixture, NOW_MS, fill_to},
     };
 
     #[test]
     fn only_lost_files_are_missing_also_after_a_second_crash() {
         for (cause, expected) in [("loss", Some(0)), ("retention", None), ("restart", None)] {
-            let place = Place::new(LogConfig::default());
+            let place = LogFixture::new(LogConfig::default());
             let mut log = place.open();
             fill_to(&mut log, 3, 10);
             log.roll(NOW_MS).unwrap();

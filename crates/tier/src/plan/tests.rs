@@ -10,7 +10,7 @@ use super::{
     draft::{Draft, Gap},
     eviction,
     expiry::{self, Limits, Local, Walk},
-    upload::{self, Backlog, Cause, Due, Log, Tiering, Upkeep},
+    upload::{self, Cause, Due, Log, Tiering, Upkeep, UploadState},
 };
 use crate::formats::manifest::{Entry, Manifest};
 
@@ -61,10 +61,10 @@ fn log() -> Log {
     }
 }
 
-fn backlog() -> Backlog {
-    Backlog {
+fn upload_state() -> UploadState {
+    UploadState {
         fold_after: Duration::from_mins(1),
-        ..Backlog::default()
+        ..UploadState::default()
     }
 }
 
@@ -136,7 +136,7 @@ fn a_damaged_log_neither_replaces_nor_drops_its_copy() {
         purged_to: 120,
         ..log()
     };
-    assert_eq!(upload::due(&led, &damaged, &backlog()), None);
+    assert_eq!(upload::due(&led, &damaged, &upload_state()), None);
     assert_eq!(upload::drop_unfit_copy(&led, &damaged, 160), None);
     assert_eq!(upload::drop_unfit_copy(&led, &log(), 50), None);
     assert!(upload::drop_unfit_copy(&led, &log(), 160).is_some());
@@ -144,14 +144,14 @@ fn a_damaged_log_neither_replaces_nor_drops_its_copy() {
 
 #[test]
 fn each_upload_has_its_cause() {
-    let due = |pointer, log, backlog| {
-        upload::due(&led(pointer, Uploads::All), &log, &backlog)
+    let due = |pointer, log, upload_state| {
+        upload::due(&led(pointer, Uploads::All), &log, &upload_state)
             .map(|Due { end, cause }| (end, cause))
     };
-    assert_eq!(due(copy(), log(), backlog()), None);
-    let old = Backlog {
+    assert_eq!(due(copy(), log(), upload_state()), None);
+    let old = UploadState {
         tail_age: Duration::from_mins(1),
-        ..backlog()
+        ..upload_state()
     };
     assert_eq!(due(copy(), log(), old), Some((150, Cause::NewRecords)));
     assert_eq!(
@@ -169,7 +169,7 @@ fn each_upload_has_its_cause() {
         due(
             copy(),
             log(),
-            Backlog {
+            UploadState {
                 has_lost_objects: true,
                 ..old
             }
@@ -183,7 +183,7 @@ fn each_upload_has_its_cause() {
                 purged_to: 110,
                 ..log()
             },
-            backlog()
+            upload_state()
         ),
         Some((150, Cause::Rewrite))
     );
@@ -194,7 +194,7 @@ fn each_upload_has_its_cause() {
                 purged_to: 110,
                 ..log()
             },
-            backlog()
+            upload_state()
         ),
         Some((150, Cause::NewRecords))
     );
@@ -214,9 +214,9 @@ fn the_local_retention_forces_an_upload_only_after_a_pause_or_on_a_full_disk() {
         let due = upload::due(
             &led(tiered(), Uploads::OnlyTiered),
             &log(),
-            &Backlog {
+            &UploadState {
                 tiering,
-                ..backlog()
+                ..upload_state()
             },
         );
         assert_eq!(due.unwrap().end, end);

@@ -43,7 +43,7 @@ pub struct Log {
 
 /// The rest of the snapshot for [`due`].
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Backlog {
+pub struct UploadState {
     /// The stable bytes after the segment objects.
     pub bytes: u64,
     /// The age of the oldest tail that the partition needs.
@@ -198,23 +198,23 @@ fn is_compacted_since(led: &Leadership, log: &Log) -> bool {
 }
 
 /// The upload that is due.
-pub fn due(led: &Leadership, log: &Log, backlog: &Backlog) -> Option<Due> {
+pub fn due(led: &Leadership, log: &Log, state: &UploadState) -> Option<Due> {
     let pointer = &*led.pointer;
     let stable = log.stable;
     let is_copy = !pointer.rules_log_start();
     // A new leader does not know yet that all these records are committed.
     if stable < pointer.end.max(log.purged_to)
-        || !may_be_due(led, log, backlog.has_lost_objects)
+        || !may_be_due(led, log, state.has_lost_objects)
         || is_copy && pointer.end < log.local_start
     {
         return None;
     }
     let due = |end, cause| Some(Due { end, cause });
-    if backlog.has_lost_objects {
+    if state.has_lost_objects {
         return due(stable, Cause::Loss);
     }
     let is_large = 2 * log.bytes + REWRITE_SLACK_BYTES < pointer.bytes as u64;
-    let is_old = backlog.fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= backlog.since_rewrite;
+    let is_old = state.fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= state.since_rewrite;
     let is_stale = is_compacted_since(led, log) && (is_large || is_old);
     if is_copy && (pointer.backup_end() < log.purged_to || is_stale) {
         return due(stable, Cause::Rewrite);
@@ -224,13 +224,12 @@ pub fn due(led: &Leadership, log: &Log, backlog: &Backlog) -> Option<Due> {
         return due(stable, Cause::NewRecords);
     }
     let tiered_end = if pointer.is_tiered {
-        backlog.tiering.end(log)
+        state.tiering.end(log)
     } else {
         0
     };
-    let is_folded = backlog.fold_after <= backlog.tail_age
-        || backlog.has_lost_tail
-        || FOLD_BYTES <= backlog.bytes;
+    let is_folded =
+        state.fold_after <= state.tail_age || state.has_lost_tail || FOLD_BYTES <= state.bytes;
     let end = match led.uploads {
         Uploads::All if pointer.end < tiered_end || is_folded => stable,
         _ => tiered_end,

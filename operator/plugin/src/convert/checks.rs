@@ -9,7 +9,7 @@ use odradek_operator::{
             pools::Roles,
             validate::{OperatorEnvironment, validate},
         },
-        resources::build::{Place, properties, with_example_node},
+        resources::build::{BrokerIdentity, properties, with_example_node},
     },
     crd::cluster::KafkaCluster,
     kubernetes::stored::Stored,
@@ -32,7 +32,7 @@ pub(super) fn cluster(resource: &Value) -> Result<Vec<String>, String> {
     let valid = validate(&cluster, &environment).map_err(|it| it.message)?;
     let brokers: Vec<_> = valid.roster.brokers().map(|it| it.id).collect();
     endpoint_checks::check(valid.startup.network(), &brokers)?;
-    let place = Place {
+    let place = BrokerIdentity {
         pod: "broker",
         id: 0,
         roles: Roles::Combined,

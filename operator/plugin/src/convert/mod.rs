@@ -41,7 +41,7 @@ use serde_json::Value;
 use self::{
     metadata::Target,
     secrets::Copies,
-    source::{Source, Verdict},
+    source::{Severity, Source},
 };
 use crate::{kubectl::Kubectl, output};
 
@@ -121,6 +121,6 @@ fn report(sources: &[Source]) -> usize {
     for finding in &findings {
         output::error(&finding.to_string());
     }
-    findings.retain(|it| it.verdict == Verdict::Refused);
+    findings.retain(|it| it.verdict == Severity::Refused);
     findings.len()
 }

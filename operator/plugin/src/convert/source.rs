@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// The fate of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Verdict {
+pub(super) enum Severity {
     Dropped,
     /// The field is mapped, but works differently.
     Note,
@@ -20,7 +20,7 @@ pub(super) enum Verdict {
 /// One line of the report.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Finding {
-    pub(super) verdict: Verdict,
+    pub(super) verdict: Severity,
     place: String,
     reason: String,
 }
@@ -28,9 +28,9 @@ pub(super) struct Finding {
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verdict = match self.verdict {
-            Verdict::Dropped => "dropped",
-            Verdict::Note => "note",
-            Verdict::Refused => "refused",
+            Severity::Dropped => "dropped",
+            Severity::Note => "note",
+            Severity::Refused => "refused",
         };
         // People copy commands from the report, so a manifest must not add lines to it.
         let line = format!("{verdict}: {}: {}", self.place, self.reason);
@@ -84,7 +84,7 @@ impl Source {
 
     pub(super) fn is_refused(&self) -> bool {
         let findings = self.findings.borrow();
-        findings.iter().any(|it| it.verdict == Verdict::Refused)
+        findings.iter().any(|it| it.verdict == Severity::Refused)
     }
 
     /// The findings of the mappings, and one for each field that they have not read.
@@ -157,7 +157,7 @@ impl<'a> Field<'a> {
 
     pub(super) fn required(self) -> Self {
         if !self.is_set() {
-            self.report(Verdict::Refused, "this field is required");
+            self.report(Severity::Refused, "this field is required");
         }
         self
     }
@@ -222,7 +222,7 @@ impl<'a> Field<'a> {
     pub(super) fn discard(&self, reason: &str) {
         if self.is_set() {
             self.settle();
-            self.report(Verdict::Dropped, reason);
+            self.report(Severity::Dropped, reason);
         }
     }
 
@@ -230,12 +230,12 @@ impl<'a> Field<'a> {
     pub(super) fn refuse(&self, remedy: &str) {
         if self.is_set() {
             self.settle();
-            self.report(Verdict::Refused, remedy);
+            self.report(Severity::Refused, remedy);
         }
     }
 
     pub(super) fn note(&self, text: &str) {
-        self.report(Verdict::Note, text);
+        self.report(Severity::Note, text);
     }
 
     fn open(&self, fits: bool, expected: &str) {
@@ -254,7 +254,7 @@ impl<'a> Field<'a> {
         parsed
     }
 
-    fn report(&self, verdict: Verdict, reason: &str) {
+    fn report(&self, verdict: Severity, reason: &str) {
         let source = self.source;
         let path = self.path.trim_start_matches('.');
         let place = format!("{}/{} {path}", source.kind(), source.name());

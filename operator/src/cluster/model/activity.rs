@@ -15,7 +15,7 @@ pub struct Activity {
     /// Whether the operator must poll, because no Kubernetes object changes when it can go on.
     pub is_silent: bool,
     /// The partitions that still have to move, if they were counted.
-    pub backlog: Option<Backlog>,
+    pub pending_moves: Option<PendingMoves>,
 }
 
 impl Activity {
@@ -25,7 +25,7 @@ impl Activity {
             reason,
             message: message.into(),
             is_silent: true,
-            backlog: None,
+            pending_moves: None,
         }
     }
 }
@@ -66,14 +66,14 @@ impl From<Activity> for Report {
 
 /// Partitions that are moving or wait for their turn.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Backlog {
+pub struct PendingMoves {
     /// Their number.
     pub partitions: usize,
     /// The size of one replica of each.
     pub bytes: u64,
 }
 
-impl Backlog {
+impl PendingMoves {
     /// The next `status.moves`. It changes only with the number of partitions: sizes change all the
     /// time, and each write of the status causes a reconciliation.
     pub fn progress(self, earlier: Option<&Moves>, now: Timestamp) -> Moves {
@@ -100,7 +100,8 @@ mod tests {
     #[test]
     fn the_estimate_follows_the_pace_and_growing_partitions_cause_no_write() {
         let progress = |partitions, bytes, earlier, second| {
-            Backlog { partitions, bytes }.progress(earlier, Timestamp::from_second(second).unwrap())
+            PendingMoves { partitions, bytes }
+                .progress(earlier, Timestamp::from_second(second).unwrap())
         };
         let first = progress(30, 900, None, 0);
         assert_eq!((first.done, first.total, first.seconds_left), (0, 30, None));

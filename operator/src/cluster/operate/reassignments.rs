@@ -20,7 +20,7 @@ use crate::{
     cluster::{
         Context,
         model::{
-            activity::{Activity, Backlog, Report},
+            activity::{Activity, PendingMoves, Report},
             names::Names,
             obstacle::Obstacle,
             task::Task,
@@ -52,7 +52,7 @@ pub(crate) struct Outlook {
     /// first.
     pub(crate) next: BTreeMap<TopicPartition, Vec<i32>>,
     /// Partitions that are moving or still have to move.
-    pub(crate) backlog: Backlog,
+    pub(crate) pending_moves: PendingMoves,
 }
 
 /// The fewest replicas that `__consumer_offsets` should have on this number of brokers. A factor in
@@ -112,7 +112,7 @@ pub(crate) fn outlook(
         .collect();
     let room = MOVES_AT_ONCE.saturating_sub(existing.moving.len());
     Ok(Outlook {
-        backlog: backlog(
+        pending_moves: pending_moves(
             planned.iter().map(|(at, _)| at).chain(&existing.moving),
             sizes,
         ),
@@ -121,16 +121,16 @@ pub(crate) fn outlook(
 }
 
 /// The partitions that have to move before only the `staying` brokers have replicas.
-pub(crate) fn removal_backlog(
+pub(crate) fn removal_moves(
     existing: &Existing,
     sizes: &BTreeMap<TopicPartition, u64>,
     staying: &BTreeSet<i32>,
-) -> Backlog {
+) -> PendingMoves {
     let left = existing.partitions().filter(|(at, partition)| {
         existing.moving.contains(at) || partition.replicas.iter().any(|id| !staying.contains(id))
     });
     let left: Vec<_> = left.map(|(at, _)| at).collect();
-    backlog(left.iter(), sizes)
+    pending_moves(left.iter(), sizes)
 }
 
 /// The obstacle for a refused move. Only the words of the brokers tell whether a person must act.
@@ -168,11 +168,11 @@ pub(crate) async fn throttle<B: Brokers>(
     context.brokers.throttle(&bootstrap, rate).await
 }
 
-fn backlog<'a>(
+fn pending_moves<'a>(
     partitions: impl Iterator<Item = &'a TopicPartition>,
     sizes: &BTreeMap<TopicPartition, u64>,
-) -> Backlog {
-    partitions.fold(Backlog::default(), |sum, at| Backlog {
+) -> PendingMoves {
+    partitions.fold(PendingMoves::default(), |sum, at| PendingMoves {
         partitions: sum.partitions + 1,
         bytes: sum.bytes + sizes.get(at).unwrap_or(&0),
     })
@@ -229,7 +229,7 @@ mod tests {
         let mut looks = 0;
         loop {
             let outlook = outlook(&existing, &BTreeMap::new(), &Space::default(), 3).unwrap();
-            if outlook.backlog.partitions == 0 {
+            if outlook.pending_moves.partitions == 0 {
                 break;
             }
             let topic = existing.topics.get_mut("orders").unwrap();

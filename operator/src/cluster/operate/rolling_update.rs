@@ -61,7 +61,7 @@ pub(crate) async fn roll<B: Brokers>(input: &StageInput<'_, B>) -> Result<Report
         reason: "Rolling",
         message: format!("{}; {}", round.progress(), state.message),
         is_silent: state.is_silent,
-        backlog: None,
+        pending_moves: None,
     };
     let wait = limited_wait(input, &activity.message);
     let wait = wait.filter(|_| state.refusal.is_none() && !roll.is_soaking());

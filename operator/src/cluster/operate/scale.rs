@@ -19,7 +19,7 @@ use serde_json::json;
 use super::{
     leader_balance::BALANCE_LEADERS,
     reassignments::{
-        UNANSWERED, offsets_replicas, outlook, refusal, removal_backlog, throttle, unanswered,
+        UNANSWERED, offsets_replicas, outlook, refusal, removal_moves, throttle, unanswered,
     },
     rebuild, succession,
 };
@@ -347,11 +347,11 @@ impl<B: Brokers> Scaling<'_, B> {
             );
             self.tell("RemovingBroker", &note).await;
         }
-        let backlog = match self.survey().await {
-            Ok((existing, sizes)) => removal_backlog(&existing, &sizes, staying),
+        let pending_moves = match self.survey().await {
+            Ok((existing, sizes)) => removal_moves(&existing, &sizes, staying),
             Err(error) => return Ok(unanswered(activity(&error.to_string()))),
         };
-        if let Err(error) = self.throttle(0 < backlog.partitions).await {
+        if let Err(error) = self.throttle(0 < pending_moves.partitions).await {
             return Ok(unanswered(activity(&error.to_string())));
         }
         let mut awaited = Vec::new();
@@ -360,7 +360,7 @@ impl<B: Brokers> Scaling<'_, B> {
         }
         if let Some(first) = awaited.first() {
             let activity = Activity {
-                backlog: Some(backlog),
+                pending_moves: Some(pending_moves),
                 ..activity(&first.message)
             };
             let lasting = awaited
@@ -471,7 +471,7 @@ impl<B: Brokers> Scaling<'_, B> {
                 });
             }
         };
-        let left = outlook.backlog.partitions;
+        let left = outlook.pending_moves.partitions;
         self.throttle(0 < left).await?;
         let mut obstacles = Vec::new();
         if !outlook.next.is_empty() {
@@ -484,7 +484,7 @@ impl<B: Brokers> Scaling<'_, B> {
             }
         }
         let activity = (0 < left).then(|| Activity {
-            backlog: Some(outlook.backlog),
+            pending_moves: Some(outlook.pending_moves),
             ..Activity::silent(
                 MOVING,
                 format!("{left} partitions still have to move to new brokers"),

@@ -58,8 +58,8 @@ pub fn status(
     findings.extend(reported);
     findings.extend(outcome.warnings.as_deref().map(warnings::finding));
     let status = with_findings(input, findings);
-    let moves = activity.and_then(|activity| match activity.backlog {
-        Some(backlog) => Some(backlog.progress(status.moves.as_ref(), input.now)),
+    let moves = activity.and_then(|activity| match activity.pending_moves {
+        Some(pending_moves) => Some(pending_moves.progress(status.moves.as_ref(), input.now)),
         None => status.moves.clone(),
     });
     let quorum = outcome.quorum.quorum.as_ref();

@@ -210,7 +210,7 @@ fn limit(reason: &str) -> Option<&'static Limit> {
 
 /// The waits of a cluster at one moment.
 #[derive(Debug, Default)]
-pub struct Verdict {
+pub struct CurrentWaits {
     /// The next `status.waits`.
     pub waits: Vec<Wait>,
     /// The first wait that has lasted too long, with its remedy.
@@ -229,8 +229,8 @@ pub fn judge<'a>(
     noted: &[Wait],
     obstacles: impl IntoIterator<Item = &'a Obstacle>,
     now: Timestamp,
-) -> Verdict {
-    let mut verdict = Verdict::default();
+) -> CurrentWaits {
+    let mut verdict = CurrentWaits::default();
     for obstacle in obstacles.into_iter().filter(|it| it.passes) {
         let is_same = |wait: &&Wait| wait.reason == obstacle.reason;
         let (Some(limit), None) = (limit(obstacle.reason), verdict.waits.iter().find(is_same))

@@ -48,7 +48,7 @@ impl Findings {
             reason,
             message,
             is_silent: false,
-            backlog: None,
+            pending_moves: None,
         });
         self.schedule(RETRY);
     }

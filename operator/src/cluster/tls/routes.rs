@@ -72,7 +72,7 @@ pub(super) fn check(input: &TlsInput<'_>, existing: &OptionalObjects, findings: 
                             "{gateway} has not accepted the TLSRoute {name}: check that it exists"
                         ),
                         is_silent: false,
-                        backlog: None,
+                        pending_moves: None,
                     });
                     findings.schedule(RETRY);
                 }
@@ -131,7 +131,7 @@ pub(super) fn waiting_for_router(route: &str) -> Activity {
         reason: "WaitingForRouter",
         message: format!("no router has admitted the Route {route} yet"),
         is_silent: false,
-        backlog: None,
+        pending_moves: None,
     }
 }
 

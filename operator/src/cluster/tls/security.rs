@@ -189,7 +189,7 @@ impl Security {
             reason: "WaitingForLoadBalancer",
             message: format!("the Service {service} has no external address yet"),
             is_silent: false,
-            backlog: None,
+            pending_moves: None,
         })
     }
 }

@@ -13,7 +13,7 @@ use crate::crd::auto_rebalance::{AutoRebalance, PLANNED_MOVES_MAX, PlannedMove};
 const BYTES_MIN: u64 = 1 << 30;
 
 #[derive(Debug)]
-pub(super) enum Verdict {
+pub(super) enum RebalanceAdvice {
     /// Partitions must not move now.
     Wait(String),
     /// A part of the load is unknown.
@@ -30,9 +30,9 @@ pub(super) struct Proposal {
     pub(super) effect: String,
 }
 
-pub(super) fn judge(mut cluster: Cluster, settings: &AutoRebalance) -> Verdict {
+pub(super) fn judge(mut cluster: Cluster, settings: &AutoRebalance) -> RebalanceAdvice {
     if let Some(reason) = objection(&cluster) {
-        return Verdict::Wait(reason);
+        return RebalanceAdvice::Wait(reason);
     }
     for partition in &mut cluster.partitions {
         partition.is_movable &= !settings.excludes(&partition.topic);
@@ -47,7 +47,7 @@ pub(super) fn judge(mut cluster: Cluster, settings: &AutoRebalance) -> Verdict {
     };
     let mut moves = match load::plan(&cluster, options) {
         Ok(moves) => moves,
-        Err(unmeasured) => return Verdict::Unmeasured(unmeasured.to_string()),
+        Err(unmeasured) => return RebalanceAdvice::Unmeasured(unmeasured.to_string()),
     };
     // A few new, unmeasured partitions must not make their brokers' traffic unknown.
     let mut cluster = cluster.clone();
@@ -58,18 +58,18 @@ pub(super) fn judge(mut cluster: Cluster, settings: &AutoRebalance) -> Verdict {
     let best = gains.into_iter().flatten().max_by_key(|it| it.percent);
     let Some(best) = best.filter(|it| u128::from(gain_min) <= it.percent) else {
         let above = load::overloaded(&cluster, &[], options).unwrap_or_default();
-        return Verdict::Balanced(above.first().copied());
+        return RebalanceAdvice::Balanced(above.first().copied());
     };
     moves.sort_by_key(|it| (!it.from.contains(&best.broker), Reverse(it.bytes)));
     moves.truncate(PLANNED_MOVES_MAX);
     // Only a whole plan is sure to be an improvement.
     let Some(gain) = best.resource.gain(&cluster, &moves, options) else {
-        return Verdict::Wait(format!(
+        return RebalanceAdvice::Wait(format!(
             "over {PLANNED_MOVES_MAX} partitions must move together: run kubectl odradek \
              rebalance --by load"
         ));
     };
-    Verdict::Worthwhile(Proposal {
+    RebalanceAdvice::Worthwhile(Proposal {
         plan: moves.into_iter().map(planned).collect(),
         effect: format!(
             "lower the highest {}, now on broker {}, by {} %",

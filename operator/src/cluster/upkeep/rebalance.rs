@@ -8,7 +8,7 @@ use kube::Resource;
 
 use super::{
     execution,
-    proposal::{self, Proposal, Verdict},
+    proposal::{self, Proposal, RebalanceAdvice},
 };
 use crate::{
     brokers::Brokers,
@@ -87,21 +87,21 @@ impl<B: Brokers> Rebalance<'_, B> {
     /// Messages have no measured figures, because each write of the status costs a reconciliation.
     async fn look(&self, settings: &AutoRebalance) -> RebalanceStatus {
         match self.verdict(settings).await {
-            Verdict::Wait(reason) => self.status(Phase::Waiting, &reason),
+            RebalanceAdvice::Wait(reason) => self.status(Phase::Waiting, &reason),
             // Each new topic is unmeasured at first, and must not restart `afterSeconds`.
-            Verdict::Unmeasured(reason) => match self.earlier_in(Phase::Imbalanced) {
+            RebalanceAdvice::Unmeasured(reason) => match self.earlier_in(Phase::Imbalanced) {
                 Some(_) => self.status(Phase::Imbalanced, &reason),
                 None => self.status(Phase::Waiting, &reason),
             },
-            Verdict::Balanced(None) => {
+            RebalanceAdvice::Balanced(None) => {
                 self.status(Phase::Balanced, "no busy broker is above its share")
             }
-            Verdict::Balanced(Some(id)) => {
+            RebalanceAdvice::Balanced(Some(id)) => {
                 let message =
                     format!("broker {id} is above its share, but no plan gains minGainPercent");
                 self.status(Phase::Balanced, &message)
             }
-            Verdict::Worthwhile(proposal) => {
+            RebalanceAdvice::Worthwhile(proposal) => {
                 let message = "a plan would relieve the busiest broker; waiting for afterSeconds";
                 let status = self.status(Phase::Imbalanced, message);
                 if seconds_in(&status, self.now) < i64::from(settings.after_seconds) {
@@ -112,11 +112,11 @@ impl<B: Brokers> Rebalance<'_, B> {
         }
     }
 
-    async fn verdict(&self, settings: &AutoRebalance) -> Verdict {
+    async fn verdict(&self, settings: &AutoRebalance) -> RebalanceAdvice {
         let bootstrap = self.input.cluster.names.bootstrap_host();
         let load = match self.input.context.brokers.load(&bootstrap).await {
             Ok(load) => load,
-            Err(error) => return Verdict::Wait(format!("cannot read the load: {error}")),
+            Err(error) => return RebalanceAdvice::Wait(format!("cannot read the load: {error}")),
         };
         let settings = settings.clone();
         #[expect(
@@ -124,7 +124,7 @@ impl<B: Brokers> Rebalance<'_, B> {
             reason = "a large plan takes seconds of CPU"
         )]
         let planned = tokio::task::spawn_blocking(move || proposal::judge(load, &settings)).await;
-        planned.unwrap_or_else(|error| Verdict::Wait(format!("cannot plan: {error}")))
+        planned.unwrap_or_else(|error| RebalanceAdvice::Wait(format!("cannot plan: {error}")))
     }
 
     async fn begin(&self, Proposal { plan, effect }: Proposal) -> RebalanceStatus {

@@ -18,7 +18,7 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::{Client, World, decode, encode};
-use crate::{faults::Event, history::Place, invariants::consumer_group::Membership};
+use crate::{faults::Event, history::PartitionIncarnation, invariants::consumer_group::Membership};
 
 /// Fewer than the partitions, so each member gets one.
 pub(crate) const MEMBERS: usize = 3;
@@ -56,12 +56,12 @@ enum Asked {
     },
     Leave,
     Commit {
-        place: Place,
+        place: PartitionIncarnation,
         offset: i64,
         has_other_owner: bool,
     },
     Offset {
-        place: Place,
+        place: PartitionIncarnation,
         before: Option<i64>,
     },
 }
@@ -120,7 +120,7 @@ impl Consumer {
         (Asked::Leave, encode(&request, HEARTBEAT_VERSION))
     }
 
-    fn commit(&self, place: Place, world: &mut World) -> (Asked, Bytes) {
+    fn commit(&self, place: PartitionIncarnation, world: &mut World) -> (Asked, Bytes) {
         let offset = world.group.commits(place).send();
         let request = OffsetCommitRequest {
             group_id: GROUP.to_owned(),
@@ -146,7 +146,7 @@ impl Consumer {
         (asked, encode(&request, OFFSETS_VERSION))
     }
 
-    fn ask_for_offset(&self, place: Place, world: &mut World) -> (Asked, Bytes) {
+    fn ask_for_offset(&self, place: PartitionIncarnation, world: &mut World) -> (Asked, Bytes) {
         let request = OffsetFetchRequest {
             groups: vec![OffsetFetchRequestGroup {
                 group_id: GROUP.to_owned(),
@@ -174,7 +174,7 @@ impl Consumer {
     ) -> Result<(), String> {
         let response = decode::<ConsumerGroupHeartbeatRequest>(answer, HEARTBEAT_VERSION)?;
         let assigned = response.assignment.map(|assignment| {
-            let is_assigned = |place: &Place| {
+            let is_assigned = |place: &PartitionIncarnation| {
                 let id = topic_id(*place, world);
                 let mut topics = assignment.topic_partitions.iter();
                 topics.any(|it| it.topic_id == id && it.partitions.contains(&place.partition))
@@ -300,7 +300,7 @@ impl Client for Consumer {
     }
 }
 
-fn topic_id(place: Place, world: &World) -> Uuid {
+fn topic_id(place: PartitionIncarnation, world: &World) -> Uuid {
     let topic = world.metadata.topic(world.history.name(place));
     topic.map_or_else(Uuid::nil, |it| it.id)
 }

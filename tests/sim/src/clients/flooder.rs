@@ -8,7 +8,7 @@ use odradek_protocol::{
 };
 
 use super::{Client, World, decode, encode};
-use crate::{history::Place, host::EPOCH_MS};
+use crate::{history::PartitionIncarnation, host::EPOCH_MS};
 
 const VERSION: i16 = 11;
 
@@ -19,7 +19,7 @@ const VALUE_BYTES: usize = 80_000;
 /// See the module's documentation. The history does not have its records.
 #[derive(Debug)]
 pub(crate) struct Flooder {
-    place: Place,
+    place: PartitionIncarnation,
     in_flight: usize,
 }
 
@@ -27,7 +27,7 @@ impl Flooder {
     /// The default of `request.timeout.ms`.
     pub(crate) const TIMEOUT_MS: u64 = 30_000;
 
-    pub(crate) const fn of(place: Place) -> Self {
+    pub(crate) const fn of(place: PartitionIncarnation) -> Self {
         Self {
             place,
             in_flight: 0,

@@ -37,7 +37,7 @@ use odradek_protocol::{
 use crate::{
     damage::Damage,
     faults::Event,
-    history::{History, Place},
+    history::{History, PartitionIncarnation},
     invariants::{
         Start,
         consumer_group::ConsumerGroup,
@@ -69,7 +69,7 @@ pub(crate) struct World {
     /// The size of the values that were acknowledged to a [`producer::Producer`].
     pub(crate) produced_bytes: usize,
     /// The last request of such a producer that was refused, or got no response.
-    pub(crate) failed_produce: Option<(Place, ErrorCode)>,
+    pub(crate) failed_produce: Option<(PartitionIncarnation, ErrorCode)>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
     /// The running process of each machine, if any.
@@ -87,7 +87,7 @@ pub(crate) struct World {
     /// The broker that the current client talks to.
     pub(crate) asked: usize,
     /// The leader of each partition, as far as clients know.
-    leaders: BTreeMap<Place, usize>,
+    leaders: BTreeMap<PartitionIncarnation, usize>,
     /// Whether the faults have ended, and all brokers should return to service.
     pub(crate) is_healing: bool,
     /// A voter of the metadata quorum that has to be replaced.
@@ -105,9 +105,9 @@ pub(crate) struct World {
     /// The newest metadata.
     pub(crate) metadata: Arc<MetadataImage>,
     /// The partitions without an acknowledged record since the faults ended.
-    pub(crate) unwritten: BTreeSet<Place>,
+    pub(crate) unwritten: BTreeSet<PartitionIncarnation>,
     /// The partitions that the final read has not finished. `None` before the final read.
-    pub(crate) unread: Option<BTreeSet<Place>>,
+    pub(crate) unread: Option<BTreeSet<PartitionIncarnation>>,
     /// The groups whose committed offsets are not yet verified at the end.
     pub(crate) unproven: BTreeSet<String>,
 }
@@ -208,7 +208,9 @@ impl World {
 
     /// The clients learn the leaders from the newest metadata.
     pub(crate) fn refresh_leaders(&mut self) {
-        let leader = |it: Place| Some((it, self.leader_of(self.history.name(it), it.partition)?));
+        let leader = |it: PartitionIncarnation| {
+            Some((it, self.leader_of(self.history.name(it), it.partition)?))
+        };
         self.leaders = self
             .history
             .places()
@@ -255,7 +257,7 @@ impl World {
     }
 
     /// A random partition, usually one that the current broker may lead.
-    fn any_place(&mut self) -> Option<Place> {
+    fn any_place(&mut self) -> Option<PartitionIncarnation> {
         let mut places = self.history.places();
         // Sometimes a client sends its request to the wrong leader.
         if self.random.u32(..30) > 0 {
@@ -265,13 +267,13 @@ impl World {
     }
 
     /// Whether the current broker may lead this partition, as far as clients know.
-    fn may_lead(&self, place: Place) -> bool {
+    fn may_lead(&self, place: PartitionIncarnation) -> bool {
         let leader = self.leaders.get(&place);
         leader.is_none_or(|leader| *leader == self.asked)
     }
 
     /// Updates the known leader of a partition from the error code of a response.
-    fn hear_of(&mut self, place: Place, answer: ErrorCode) {
+    fn hear_of(&mut self, place: PartitionIncarnation, answer: ErrorCode) {
         match answer {
             ErrorCode::None => {
                 self.leaders.insert(place, self.asked);

@@ -10,7 +10,7 @@ use odradek_protocol::{
 };
 
 use super::{Client, World, decode, encode};
-use crate::{history::Place, host::EPOCH_MS};
+use crate::{history::PartitionIncarnation, host::EPOCH_MS};
 
 const VERSION: i16 = 11;
 const IN_FLIGHT_MAX: usize = 4;
@@ -26,26 +26,26 @@ pub(crate) const FILLER: u8 = b'.';
 #[derive(Debug, Default)]
 pub(crate) struct Producer {
     in_flight: VecDeque<Sent>,
-    steady: Option<Place>,
+    steady: Option<PartitionIncarnation>,
 }
 
 #[derive(Debug)]
 struct Sent {
-    place: Place,
+    place: PartitionIncarnation,
     numbers: Vec<u64>,
     value_bytes: usize,
 }
 
 impl Producer {
     /// Writes to one partition at a fixed pace.
-    pub(crate) fn steady(place: Place) -> Self {
+    pub(crate) fn steady(place: PartitionIncarnation) -> Self {
         Self {
             steady: Some(place),
             ..Self::default()
         }
     }
 
-    fn next_place(&self, world: &mut World) -> Option<Place> {
+    fn next_place(&self, world: &mut World) -> Option<PartitionIncarnation> {
         if let Some(place) = self.steady {
             let is_due = world.now_ms.is_multiple_of(STEADY_INTERVAL_MS);
             return (is_due && self.in_flight.len() < STEADY_IN_FLIGHT_MAX).then_some(place);

@@ -10,15 +10,15 @@ use odradek_protocol::{
 };
 
 use super::{Client, World, decode, encode};
-use crate::{history::Place, invariants::read_limits};
+use crate::{history::PartitionIncarnation, invariants::read_limits};
 
 const VERSION: i16 = 12;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
-    positions: BTreeMap<Place, i64>,
-    asked: Option<Place>,
+    positions: BTreeMap<PartitionIncarnation, i64>,
+    asked: Option<PartitionIncarnation>,
     /// Whether this reader takes part in the final read.
     finishes: bool,
 }
@@ -32,7 +32,7 @@ impl Reader {
         }
     }
 
-    fn next_place(&self, world: &mut World) -> Option<Place> {
+    fn next_place(&self, world: &mut World) -> Option<PartitionIncarnation> {
         if self.finishes {
             let mut unread = world.unread.iter().flatten().copied();
             return unread.find(|place| world.may_lead(*place));
@@ -121,7 +121,7 @@ impl Client for Reader {
 
 /// Compares a fetched batch with the history, and adds it.
 pub(super) fn note_batch(
-    place: Place,
+    place: PartitionIncarnation,
     batch: &RecordBatch,
     world: &mut World,
 ) -> Result<(), String> {

@@ -23,8 +23,8 @@ use super::{
 };
 use crate::{
     faults::Event,
-    history::Place,
-    invariants::queue::{DELIVERIES_MAX, Delivery, TOPIC, Verdict},
+    history::PartitionIncarnation,
+    invariants::queue::{AcknowledgeType, DELIVERIES_MAX, Delivery, TOPIC},
 };
 
 const VERSION: i16 = 2;
@@ -40,14 +40,17 @@ pub(crate) struct Worker {
     /// The epoch of the next request; 0 opens a session.
     session_epoch: i32,
     /// The acknowledgements of the unanswered request, or else of the next one.
-    verdicts: Vec<(Delivery, Verdict)>,
+    verdicts: Vec<(Delivery, AcknowledgeType)>,
     asked: Option<Asked>,
     destination: Option<usize>,
 }
 
 #[derive(Debug, Clone, Copy)]
 enum Asked {
-    Fetch { place: Place, sent_ms: u64 },
+    Fetch {
+        place: PartitionIncarnation,
+        sent_ms: u64,
+    },
     Acknowledge,
 }
 
@@ -66,7 +69,7 @@ impl Worker {
 
     /// Stays with a partition for some requests, because a change ends the session. A new session
     /// gets no last attempts, so it stays longer after the faults.
-    fn choose_place(&mut self, world: &mut World) -> Option<Place> {
+    fn choose_place(&mut self, world: &mut World) -> Option<PartitionIncarnation> {
         let assigned = &world.queue.assignments[self.number];
         let requests = if world.is_healing { 200 } else { 20 };
         if !assigned.contains(&self.partition) || world.random.u32(..requests) == 0 {
@@ -148,7 +151,7 @@ impl Worker {
 
     fn take_records(
         &mut self,
-        place: Place,
+        place: PartitionIncarnation,
         data: &PartitionData,
         sent_ms: u64,
         world: &mut World,
@@ -181,7 +184,7 @@ impl Worker {
                 let verdict = if batches.iter().any(|it| it.contains(&offset)) {
                     any_verdict(offset, world)
                 } else if is_damaged {
-                    Some(Verdict::Release)
+                    Some(AcknowledgeType::Release)
                 } else {
                     return Err(format!("the response lacks the batch of {delivery:?}"));
                 };
@@ -193,13 +196,13 @@ impl Worker {
 }
 
 /// `None` leaves the record locked.
-fn any_verdict(offset: i64, world: &mut World) -> Option<Verdict> {
+fn any_verdict(offset: i64, world: &mut World) -> Option<AcknowledgeType> {
     match world.random.u32(..100) {
-        _ if offset % POISON_INTERVAL == 0 => Some(Verdict::Release),
+        _ if offset % POISON_INTERVAL == 0 => Some(AcknowledgeType::Release),
         0 if !world.is_healing => None,
-        1..3 => Some(Verdict::Reject),
-        3..8 => Some(Verdict::Release),
-        _ => Some(Verdict::Accept),
+        1..3 => Some(AcknowledgeType::Reject),
+        3..8 => Some(AcknowledgeType::Release),
+        _ => Some(AcknowledgeType::Accept),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
         producer::{FILLER, Producer},
     },
     faults::{Event, RelayEvent},
-    history::{Place, Standing},
+    history::{PartitionIncarnation, Standing},
     invariants::acknowledged_records,
     outcome::Outcome,
     panics,
@@ -105,7 +105,7 @@ pub(super) fn create_topics(cluster: &mut Cluster) -> Result<(), String> {
     watch(cluster, WARM_UP_MS)
 }
 
-pub(super) fn leader_of(cluster: &Cluster, place: Place) -> Result<usize, String> {
+pub(super) fn leader_of(cluster: &Cluster, place: PartitionIncarnation) -> Result<usize, String> {
     let topic = cluster.world.history.name(place);
     let leader = cluster.world.leader_of(topic, place.partition);
     leader.ok_or_else(|| format!("{topic}-{} has no leader", place.partition))

@@ -5,24 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{History, Place};
+use crate::history::{History, PartitionIncarnation};
 
 /// The group as its members see it.
 #[derive(Debug, Default)]
 pub(crate) struct ConsumerGroup {
     /// Indexed by member number. Empty in a seed without the group.
     pub(crate) members: Vec<Membership>,
-    last_owners: BTreeMap<Place, usize>,
-    commits: BTreeMap<Place, Commits>,
+    last_owners: BTreeMap<PartitionIncarnation, usize>,
+    commits: BTreeMap<PartitionIncarnation, Commits>,
 }
 
 /// The state of one member. The default is that of a member that has to join.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Membership {
     pub(crate) epoch: i32,
-    pub(crate) assigned: BTreeSet<Place>,
+    pub(crate) assigned: BTreeSet<PartitionIncarnation>,
     /// The assigned partitions, and revoked ones that the member still reads.
-    pub(crate) owned: BTreeSet<Place>,
+    pub(crate) owned: BTreeSet<PartitionIncarnation>,
     /// The session cannot end before this time.
     pub(crate) until_ms: u64,
 }
@@ -44,11 +44,15 @@ impl ConsumerGroup {
         self.members = vec![Membership::default(); members];
     }
 
-    pub(crate) fn commits(&mut self, place: Place) -> &mut Commits {
+    pub(crate) fn commits(&mut self, place: PartitionIncarnation) -> &mut Commits {
         self.commits.entry(place).or_default()
     }
 
-    pub(crate) fn owners(&self, place: Place, now_ms: u64) -> impl Iterator<Item = usize> {
+    pub(crate) fn owners(
+        &self,
+        place: PartitionIncarnation,
+        now_ms: u64,
+    ) -> impl Iterator<Item = usize> {
         let owns = move |it: &Membership| now_ms < it.until_ms && it.owned.contains(&place);
         (0..self.members.len()).filter(move |number| owns(&self.members[*number]))
     }

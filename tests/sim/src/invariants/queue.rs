@@ -18,14 +18,14 @@ pub(crate) struct Queue {
     /// The partitions of each member. Empty in a seed without the group.
     pub(crate) assignments: Vec<Vec<i32>>,
     /// By partition and offset.
-    records: BTreeMap<(i32, i64), Fate>,
+    records: BTreeMap<(i32, i64), RecordHistory>,
     /// The partition of each fetch whose response was lost, and the time of the loss.
     lost_fetches: Vec<(i32, u64)>,
 }
 
 /// The acknowledge types of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum AcknowledgeType {
     Accept = 1,
     Release = 2,
     Reject = 3,
@@ -40,13 +40,13 @@ pub(crate) struct Delivery {
 }
 
 #[derive(Debug, Default)]
-struct Fate {
+struct RecordHistory {
     /// The highest delivery count, and the send time of the first fetch that got it.
     deliveries: (i16, u64),
     /// Whether an accept or a reject was sent. It may take effect without a confirmation.
     may_be_finished: bool,
     /// The time, the verdict and the delivery count of each confirmed acknowledgement.
-    confirmed: Vec<(u64, Verdict, i16)>,
+    confirmed: Vec<(u64, AcknowledgeType, i16)>,
 }
 
 impl Queue {
@@ -54,7 +54,7 @@ impl Queue {
         self.assignments = vec![Vec::new(); members];
     }
 
-    fn fate(&mut self, delivery: Delivery) -> &mut Fate {
+    fn fate(&mut self, delivery: Delivery) -> &mut RecordHistory {
         let key = (delivery.partition, delivery.offset);
         self.records.entry(key).or_default()
     }
@@ -66,7 +66,7 @@ impl Queue {
         }
         let fate = self.fate(delivery);
         for &(at_ms, verdict, count) in &fate.confirmed {
-            if at_ms < sent_ms && (verdict != Verdict::Release || delivery.count <= count) {
+            if at_ms < sent_ms && (verdict != AcknowledgeType::Release || delivery.count <= count) {
                 return Err(format!(
                     "the share group gets {delivery:?}, although the {verdict:?} of delivery \
                      {count} was confirmed at {at_ms} ms"
@@ -79,11 +79,16 @@ impl Queue {
         Ok(())
     }
 
-    pub(crate) fn note_sent(&mut self, delivery: Delivery, verdict: Verdict) {
-        self.fate(delivery).may_be_finished |= verdict != Verdict::Release;
+    pub(crate) fn note_sent(&mut self, delivery: Delivery, verdict: AcknowledgeType) {
+        self.fate(delivery).may_be_finished |= verdict != AcknowledgeType::Release;
     }
 
-    pub(crate) fn note_confirmed(&mut self, delivery: Delivery, verdict: Verdict, now_ms: u64) {
+    pub(crate) fn note_confirmed(
+        &mut self,
+        delivery: Delivery,
+        verdict: AcknowledgeType,
+        now_ms: u64,
+    ) {
         let fate = self.fate(delivery);
         fate.confirmed.push((now_ms, verdict, delivery.count));
     }
@@ -99,7 +104,7 @@ impl Queue {
             return Ok(());
         }
         for (partition, log) in (0..).zip(&history.topics[TOPIC].logs) {
-            let is_done = |fate: &Fate| {
+            let is_done = |fate: &RecordHistory| {
                 let (seen, since_ms) = fate.deliveries;
                 let lost = self.lost_fetches.iter();
                 let unseen = lost.filter(|it| it.0 == partition && since_ms <= it.1);

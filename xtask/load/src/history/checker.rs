@@ -17,7 +17,7 @@ pub(super) struct Id {
 
 /// The partition and offset of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct RecordPosition {
     pub(super) partition: i32,
     /// Negative if the producer did not get the offset.
     pub(super) offset: i64,
@@ -28,11 +28,11 @@ pub(super) struct Place {
 pub(super) struct History {
     /// How many records each writer sent.
     pub(super) sent: BTreeMap<u32, u64>,
-    pub(super) acknowledged: Vec<(Id, Place)>,
+    pub(super) acknowledged: Vec<(Id, RecordPosition)>,
     /// The records that the live consumer read during the kills. `None` is a record of no writer.
-    pub(super) shown: Vec<(Option<Id>, Place)>,
+    pub(super) shown: Vec<(Option<Id>, RecordPosition)>,
     /// The final contents of the topic, each partition in offset order.
-    pub(super) log: Vec<(Option<Id>, Place)>,
+    pub(super) log: Vec<(Option<Id>, RecordPosition)>,
 }
 
 /// The count of each kind of anomaly.
@@ -73,9 +73,9 @@ impl Anomalies {
                 Some(_) => {}
             }
         }
-        let log: HashMap<Place, Option<Id>> =
+        let log: HashMap<RecordPosition, Option<Id>> =
             history.log.iter().map(|&(id, at)| (at, id)).collect();
-        let shown: HashMap<Place, Option<Id>> =
+        let shown: HashMap<RecordPosition, Option<Id>> =
             history.shown.iter().map(|&(id, at)| (at, id)).collect();
         for (id, place) in &history.shown {
             if log.get(place) != Some(id) {
@@ -94,7 +94,7 @@ impl Anomalies {
 
     /// Checks the log for phantom, duplicated and reordered records. Returns the first place of
     /// each record.
-    fn check_log(&mut self, history: &History) -> HashMap<Id, Place> {
+    fn check_log(&mut self, history: &History) -> HashMap<Id, RecordPosition> {
         let mut places = HashMap::new();
         let mut last: HashMap<(u32, i32), u64> = HashMap::new();
         for (id, place) in &history.log {
@@ -125,7 +125,7 @@ impl Anomalies {
         places
     }
 
-    fn example(&mut self, what: &str, id: &dyn std::fmt::Debug, place: &Place) {
+    fn example(&mut self, what: &str, id: &dyn std::fmt::Debug, place: &RecordPosition) {
         if self.examples.len() < EXAMPLES_MAX {
             self.examples.push(format!("{what}: {id:?} at {place:?}"));
         }
@@ -194,8 +194,8 @@ const fn id(sequence: u64) -> Id {
     }
 }
 
-const fn place(offset: i64) -> Place {
-    Place {
+const fn place(offset: i64) -> RecordPosition {
+    RecordPosition {
         partition: 0,
         offset,
     }

@@ -21,7 +21,7 @@ use rdkafka::{
 };
 
 use super::{
-    checker::{Id, Place},
+    checker::{Id, RecordPosition},
     writer,
 };
 use crate::{
@@ -33,7 +33,7 @@ use crate::{
 const STANDSTILL_MAX: Duration = Duration::from_secs(20);
 
 /// A record as a consumer sees it.
-type Record = (Option<Id>, Place);
+type Record = (Option<Id>, RecordPosition);
 
 pub(super) struct Reader {
     broker: String,
@@ -126,7 +126,7 @@ fn forward(consumer: &BaseConsumer, outbox: &Sender<Option<Record>>) {
     loop {
         let message = consumer.poll(Duration::from_millis(100));
         let record = message.and_then(Result::ok).map(|message| {
-            let place = Place {
+            let place = RecordPosition {
                 partition: message.partition(),
                 offset: message.offset(),
             };

@@ -18,7 +18,7 @@ use rdkafka::{
     producer::{BaseProducer, BaseRecord, Producer, ProducerContext},
 };
 
-use super::checker::{Id, Place};
+use super::checker::{Id, RecordPosition};
 use crate::client::{self, Detached};
 
 /// Longer than any fault lasts: a record that has no outcome by then is a failure of the brokers.
@@ -36,13 +36,13 @@ const PADDING: &str = ".........................................................
 pub(super) struct Written {
     pub(super) writer: u32,
     pub(super) sent: u64,
-    pub(super) acknowledged: Vec<(Id, Place)>,
+    pub(super) acknowledged: Vec<(Id, RecordPosition)>,
 }
 
 /// The outcomes so far.
 #[derive(Debug, Default)]
 struct Outcomes {
-    acknowledged: Vec<(Id, Place)>,
+    acknowledged: Vec<(Id, RecordPosition)>,
     failure: Option<String>,
 }
 
@@ -69,7 +69,7 @@ impl ProducerContext for Memory {
         let mut outcomes = self.0.lock().expect("no holder panics");
         match result {
             Ok(message) => {
-                let place = Place {
+                let place = RecordPosition {
                     partition: message.partition(),
                     offset: message.offset(),
                 };

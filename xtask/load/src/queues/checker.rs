@@ -14,10 +14,10 @@ pub(super) const BACKOFF_MS: i64 = 200;
 pub(super) const DELIVERIES_MAX: i16 = 5;
 
 /// A partition and an offset of the queue.
-pub(super) type Place = (i32, i64);
+pub(super) type QueuePosition = (i32, i64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum Handling {
     Accept,
     Release,
     Reject,
@@ -40,7 +40,7 @@ pub(super) struct Delivery {
     pub(super) asked_ms: i64,
     /// The broker acquired the record before this time, and got the verdict after it.
     pub(super) arrived_ms: i64,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: Handling,
     /// `None` if it is unknown whether the broker has stored the verdict.
     pub(super) confirmed_ms: Option<i64>,
 }
@@ -63,7 +63,7 @@ pub(super) struct Life {
     pub(super) final_count: i16,
 }
 
-pub(super) type History = BTreeMap<Place, Life>;
+pub(super) type History = BTreeMap<QueuePosition, Life>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Anomaly {
@@ -86,12 +86,12 @@ pub(super) enum Anomaly {
 }
 
 impl Delivery {
-    pub(super) fn is_confirmed(&self, verdict: Verdict) -> bool {
+    pub(super) fn is_confirmed(&self, verdict: Handling) -> bool {
         self.verdict == verdict && self.confirmed_ms.is_some()
     }
 
     fn ends_the_record(&self) -> bool {
-        self.is_confirmed(Verdict::Accept) || self.is_confirmed(Verdict::Reject)
+        self.is_confirmed(Handling::Accept) || self.is_confirmed(Handling::Reject)
     }
 
     /// Whether this delivery was certainly valid at some time after the other one arrived.
@@ -105,16 +105,16 @@ impl Delivery {
 }
 
 impl Life {
-    pub(super) fn has(&self, verdict: Verdict) -> bool {
+    pub(super) fn has(&self, verdict: Handling) -> bool {
         self.deliveries.iter().any(|it| it.verdict == verdict)
     }
 
     /// Whether the record is a dead letter that nobody has rejected.
     pub(super) fn is_exhausted(&self) -> bool {
-        !self.dead_letters.is_empty() && !self.has(Verdict::Reject)
+        !self.dead_letters.is_empty() && !self.has(Handling::Reject)
     }
 
-    pub(super) fn has_confirmed(&self, verdict: Verdict) -> bool {
+    pub(super) fn has_confirmed(&self, verdict: Handling) -> bool {
         self.deliveries.iter().any(|it| it.is_confirmed(verdict))
     }
 
@@ -124,7 +124,7 @@ impl Life {
         let mut accepts = self
             .deliveries
             .iter()
-            .filter(|it| it.verdict == Verdict::Accept);
+            .filter(|it| it.verdict == Handling::Accept);
         accepts.any(|it| it.confirmed_ms.is_some() || is_last(it))
     }
 
@@ -141,7 +141,7 @@ impl Life {
         note(Anomaly::EndedTwice, 1 < ends.count());
         note(
             Anomaly::EndedTwice,
-            is_dead && self.has_confirmed(Verdict::Accept),
+            is_dead && self.has_confirmed(Handling::Accept),
         );
         note(
             Anomaly::GivenUpEarly,
@@ -166,7 +166,7 @@ impl Life {
             }
             for next in self.deliveries.iter().filter(|next| next.follows(it)) {
                 note(Anomaly::Returned, it.ends_the_record());
-                if it.is_confirmed(Verdict::Release) {
+                if it.is_confirmed(Handling::Release) {
                     let due_ms = it.arrived_ms + (BACKOFF_MS << (it.count - 1));
                     note(Anomaly::BeforeItsBackoff, next.arrived_ms < due_ms);
                     note(Anomaly::WrongCount, next.count <= it.count);
@@ -179,18 +179,18 @@ impl Life {
 
 #[cfg(test)]
 mod tests {
-    use super::{Anomaly::*, Verdict::*, *};
+    use super::{Anomaly::*, Handling::*, *};
 
     const VALUE: u64 = 7;
 
-    fn confirmed(count: i16, arrived_ms: i64, verdict: Verdict) -> Delivery {
+    fn confirmed(count: i16, arrived_ms: i64, verdict: Handling) -> Delivery {
         Delivery {
             confirmed_ms: Some(arrived_ms + 10),
             ..doubtful(count, arrived_ms, verdict)
         }
     }
 
-    fn doubtful(count: i16, arrived_ms: i64, verdict: Verdict) -> Delivery {
+    fn doubtful(count: i16, arrived_ms: i64, verdict: Handling) -> Delivery {
         Delivery {
             value: VALUE,
             count,

@@ -38,7 +38,7 @@ use tokio::{
 };
 
 use self::checker::{
-    BACKOFF_MS, DELAY_MS, DELIVERIES_MAX, Delivery, History, Life, Verdict, Written,
+    BACKOFF_MS, DELAY_MS, DELIVERIES_MAX, Delivery, Handling, History, Life, Written,
 };
 
 const GROUP: &str = "workers";
@@ -287,7 +287,8 @@ fn judge(history: &History) -> anyhow::Result<Value> {
     // Its last attempt was alone on its broker, but the worker failed for another reason.
     let is_bystander = |life: &Life| {
         let has_failed = |it: &Delivery| {
-            it.count == DELIVERIES_MAX && matches!(it.verdict, Verdict::Release | Verdict::Abandon)
+            it.count == DELIVERIES_MAX
+                && matches!(it.verdict, Handling::Release | Handling::Abandon)
         };
         life.is_exhausted()
             && life
@@ -297,14 +298,14 @@ fn judge(history: &History) -> anyhow::Result<Value> {
     };
     Ok(json!({
         "written": history.len(),
-        "accepted": count(&|it| it.has_confirmed(Verdict::Accept)),
-        "rejected": count(&|it| !it.dead_letters.is_empty() && it.has(Verdict::Reject)),
+        "accepted": count(&|it| it.has_confirmed(Handling::Accept)),
+        "rejected": count(&|it| !it.dead_letters.is_empty() && it.has(Handling::Reject)),
         "exhausted": count(&Life::is_exhausted),
         "bystanders": count(&is_bystander),
-        "crashed": count(&|it| it.has(Verdict::Crash)),
-        "stalled": count(&|it| it.has(Verdict::Stall)),
-        "released": count(&|it| it.has_confirmed(Verdict::Release)),
-        "abandoned": count(&|it| it.has(Verdict::Abandon)),
+        "crashed": count(&|it| it.has(Handling::Crash)),
+        "stalled": count(&|it| it.has(Handling::Stall)),
+        "released": count(&|it| it.has_confirmed(Handling::Release)),
+        "abandoned": count(&|it| it.has(Handling::Abandon)),
     }))
 }
 

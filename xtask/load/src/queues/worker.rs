@@ -17,7 +17,7 @@ use odradek_client::{
 
 use super::{
     GROUP, LOCK, Run,
-    checker::{Delivery, Verdict},
+    checker::{Delivery, Handling},
     now_ms, number,
 };
 
@@ -35,7 +35,7 @@ pub(super) async fn work(run: Arc<Run>, mut random: fastrand::Rng) -> anyhow::Re
         consumer.subscribe(std::slice::from_ref(&run.topic));
         while !run.is_drained.load(Ordering::Relaxed) && 0 < random.u32(..POLLS_PER_LIFE) {
             match poll(&run, &mut consumer, &mut served_ms, &mut random).await? {
-                Some(Verdict::Stall) => tokio::time::sleep(LOCK + LOCK / 10).await,
+                Some(Handling::Stall) => tokio::time::sleep(LOCK + LOCK / 10).await,
                 Some(_) => break,
                 None => {}
             }
@@ -57,7 +57,7 @@ async fn poll(
     consumer: &mut ShareConsumer,
     served_ms: &mut BTreeMap<i32, i64>,
     random: &mut fastrand::Rng,
-) -> anyhow::Result<Option<Verdict>> {
+) -> anyhow::Result<Option<Handling>> {
     let polled_ms = now_ms();
     let records = consumer.poll(Duration::from_millis(200)).await?;
     let arrived_ms = now_ms();
@@ -66,7 +66,7 @@ async fn poll(
     let failure = values
         .iter()
         .filter_map(|it| poison(*it))
-        .find(|it| *it != Verdict::Release);
+        .find(|it| *it != Handling::Release);
     let mut judged = Vec::new();
     let mut sizes = BTreeMap::<_, usize>::new();
     for (it, value) in records.iter().zip(values) {
@@ -83,7 +83,7 @@ async fn poll(
     for (it, value, verdict) in judged {
         let partition = TopicPartition::new(run.topic.as_str(), it.record.partition);
         let is_confirmed = failure.is_none()
-            && verdict != Verdict::Abandon
+            && verdict != Handling::Abandon
             && matches!(outcomes.get(&partition), Some(Ok(())));
         let life = history.entry((it.record.partition, it.record.offset));
         life.or_default().deliveries.push(Delivery {
@@ -102,29 +102,29 @@ async fn poll(
 
 /// How a record fails at each delivery; `None` for a sound one. A crash or a stall costs the
 /// group seconds, so more of them would only build a backlog.
-pub(super) const fn poison(value: u64) -> Option<Verdict> {
+pub(super) const fn poison(value: u64) -> Option<Handling> {
     match (value % 30_000, value % 500) {
-        (701, _) => Some(Verdict::Crash),
-        (1501, _) => Some(Verdict::Stall),
-        (_, 0) => Some(Verdict::Release),
+        (701, _) => Some(Handling::Crash),
+        (1501, _) => Some(Handling::Stall),
+        (_, 0) => Some(Handling::Release),
         _ => None,
     }
 }
 
-fn choose(random: &mut fastrand::Rng) -> Verdict {
+fn choose(random: &mut fastrand::Rng) -> Handling {
     match random.u16(..1000) {
-        0..2 => Verdict::Abandon,
-        2..30 => Verdict::Reject,
-        30..130 => Verdict::Release,
-        _ => Verdict::Accept,
+        0..2 => Handling::Abandon,
+        2..30 => Handling::Reject,
+        30..130 => Handling::Release,
+        _ => Handling::Accept,
     }
 }
 
-fn acknowledge(consumer: &mut ShareConsumer, record: &ShareRecord, verdict: Verdict) {
+fn acknowledge(consumer: &mut ShareConsumer, record: &ShareRecord, verdict: Handling) {
     match verdict {
-        Verdict::Accept => consumer.acknowledge(record, Acknowledgement::Accept),
-        Verdict::Release => consumer.acknowledge(record, Acknowledgement::Release),
-        Verdict::Reject => consumer.acknowledge(record, Acknowledgement::Reject),
-        Verdict::Abandon | Verdict::Crash | Verdict::Stall => {}
+        Handling::Accept => consumer.acknowledge(record, Acknowledgement::Accept),
+        Handling::Release => consumer.acknowledge(record, Acknowledgement::Release),
+        Handling::Reject => consumer.acknowledge(record, Acknowledgement::Reject),
+        Handling::Abandon | Handling::Crash | Handling::Stall => {}
     }
 }

@@ -14,7 +14,7 @@ use odradek_replication::ReplicaState;
 use super::repair::{NoCopy, Repair};
 
 /// The other replicas' knowledge of a missing record.
-enum Fate {
+enum MissingCause {
     /// A replica has it, or does not answer.
     Unknown,
     /// It was deleted on purpose.
@@ -32,9 +32,9 @@ impl Repair<'_> {
         };
         let fate = self.fate(offsets.end - 1).await;
         match fate {
-            Fate::Unknown => return Some(offsets),
-            Fate::Deleted => self.partition.update(ReplicaState::give_up_start),
-            Fate::Lost => self.partition.update(ReplicaState::replicas_lack_start),
+            MissingCause::Unknown => return Some(offsets),
+            MissingCause::Deleted => self.partition.update(ReplicaState::give_up_start),
+            MissingCause::Lost => self.partition.update(ReplicaState::replicas_lack_start),
         }
         let left = self.partition.missing_start();
         let offsets = offsets.start..left.as_ref().map_or(offsets.end, |it| it.start);
@@ -45,7 +45,7 @@ impl Repair<'_> {
                 "scrub: the first segment files are missing: no replica has them"
             );
         }
-        if matches!(fate, Fate::Lost) {
+        if matches!(fate, MissingCause::Lost) {
             let name = self.partition.identity().name();
             let stop = self.scrub.replicas.log_dir().previous_stop_of(&name);
             self.partition.has_lost_start(stop, offsets);
@@ -54,17 +54,17 @@ impl Repair<'_> {
         left
     }
 
-    async fn fate(&mut self, offset: i64) -> Fate {
-        let mut fate = Fate::Lost;
+    async fn fate(&mut self, offset: i64) -> MissingCause {
+        let mut fate = MissingCause::Lost;
         for peer in self.peers() {
             match self.fetch(peer, offset).await {
-                Err(NoCopy::Deleted(_)) => return Fate::Deleted,
-                Err(NoCopy::OutOfRange) if self.follows(peer) => return Fate::Deleted,
+                Err(NoCopy::Deleted(_)) => return MissingCause::Deleted,
+                Err(NoCopy::OutOfRange) if self.follows(peer) => return MissingCause::Deleted,
                 // The leader decides first. As a later leader, this replica would delete what the
                 // present one has before its hole.
                 Err(NoCopy::Lost(_) | NoCopy::OutOfRange) if !self.follows(peer) => {}
 
-                _ => fate = Fate::Unknown,
+                _ => fate = MissingCause::Unknown,
             }
         }
         fate

@@ -10,7 +10,7 @@ use odradek_client::{
     consumer::record::ConsumerRecord,
 };
 
-use crate::tools::printing::{Fate, Reader, is_missing};
+use crate::tools::printing::{PrintOutcome, Reader, is_missing};
 
 /// The topics or the partition to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl Reader for Reading {
     }
 
     /// Seeks each partition back to its first record without a fate.
-    fn settle(&mut self, records: &[ConsumerRecord], fates: &[Fate]) {
+    fn settle(&mut self, records: &[ConsumerRecord], fates: &[PrintOutcome]) {
         for record in records.iter().skip(fates.len()).rev() {
             // This fails if the partition has moved to another member, which reads the records.
             let _ = self

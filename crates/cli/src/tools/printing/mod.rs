@@ -45,14 +45,14 @@ pub(crate) trait Reader {
     fn content(record: &Self::Record) -> (&ConsumerRecord, Option<i16>);
 
     /// Learns the fates of the first records of a poll. The group must get the other records again.
-    fn settle(&mut self, records: &[Self::Record], fates: &[Fate]);
+    fn settle(&mut self, records: &[Self::Record], fates: &[PrintOutcome]);
 
     async fn close(self) -> Result<(), Error>;
 }
 
 /// The result of handling one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum PrintOutcome {
     Printed,
     /// The record cannot be formatted.
     Skipped,
@@ -175,7 +175,7 @@ impl Printer {
         &self,
         records: &[R::Record],
         lines: &mut Vec<u8>,
-    ) -> (Vec<Fate>, Option<DeserializeError>) {
+    ) -> (Vec<PrintOutcome>, Option<DeserializeError>) {
         let left = self.records_max.map(|max| max - self.count);
         let wanted = left.map_or(usize::MAX, |left| {
             usize::try_from(left).unwrap_or(usize::MAX)
@@ -191,7 +191,7 @@ impl Printer {
                 }
             };
             match written {
-                Ok(()) => fates.push(Fate::Printed),
+                Ok(()) => fates.push(PrintOutcome::Printed),
                 Err(error)
                     if self.skips_errors && !matches!(error, DeserializeError::Registry(_)) =>
                 {
@@ -199,7 +199,7 @@ impl Printer {
                         "ERROR Error processing message, {} this message: {error}",
                         R::SKIPPING
                     ));
-                    fates.push(Fate::Skipped);
+                    fates.push(PrintOutcome::Skipped);
                 }
                 Err(error) => return (fates, Some(error)),
             }

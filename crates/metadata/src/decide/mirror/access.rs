@@ -144,10 +144,10 @@ struct Merge<'a> {
 struct Local {
     value: String,
     /// Its fate if the source deletes it.
-    fate: Fate,
+    fate: EntryChange,
 }
 
-enum Fate {
+enum EntryChange {
     Deleted(Box<Record>),
     /// A promoted topic may need it.
     Outlives,
@@ -175,11 +175,11 @@ impl Merge<'_> {
     fn acls(&mut self, acls: &[AclCreation]) {
         let here = self.image.acls.iter().map(|(pattern, rule)| {
             let fate = if !self.covers(pattern, rule) {
-                Fate::Stays
+                EntryChange::Stays
             } else if self.may_serve_promoted(pattern) {
-                Fate::Outlives
+                EntryChange::Outlives
             } else {
-                Fate::Deleted(Box::new(
+                EntryChange::Deleted(Box::new(
                     AccessRuleRecord {
                         is_removed: true,
                         ..access_rule_record(pattern, rule)
@@ -254,11 +254,11 @@ impl Merge<'_> {
             let parts = entity.to_parts();
             for (kind, limit) in limits {
                 let fate = if self.excludes_user(&parts) {
-                    Fate::Stays
+                    EntryChange::Stays
                 } else if self.promoted.is_empty() {
-                    Fate::Deleted(Box::new(entity.record(*kind, None).into()))
+                    EntryChange::Deleted(Box::new(entity.record(*kind, None).into()))
                 } else {
-                    Fate::Outlives
+                    EntryChange::Outlives
                 };
                 let value = limit.to_string();
                 here.insert(quota_key(&parts, kind.key()), Local { value, fate });
@@ -352,9 +352,11 @@ impl Merge<'_> {
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);
             match unchanged.map(|it| it.fate) {
-                Some(Fate::Stays) => {}
-                Some(Fate::Outlives) => self.merged.outliving += 1,
-                Some(Fate::Deleted(deletion)) => self.write(key.to_owned(), None, vec![*deletion]),
+                Some(EntryChange::Stays) => {}
+                Some(EntryChange::Outlives) => self.merged.outliving += 1,
+                Some(EntryChange::Deleted(deletion)) => {
+                    self.write(key.to_owned(), None, vec![*deletion])
+                }
                 None => self.write(key.to_owned(), None, Vec::new()),
             }
         }

@@ -26,7 +26,7 @@ const SOURCE_EPOCH_MAX: i32 = i32::MAX / 2;
 const CAUSE_CHARS_MAX: usize = 1000;
 
 /// A topic id and a partition's number.
-type Place = (Uuid, i32);
+type PartitionId = (Uuid, i32);
 
 /// Our epoch for a partition that has this one in the source.
 pub(super) fn epoch_above(source_epoch: i32) -> Result<i32, Refusal> {
@@ -39,7 +39,11 @@ pub(super) fn epoch_above(source_epoch: i32) -> Result<i32, Refusal> {
 }
 
 /// Begins the later `epoch`, with the same leader.
-pub(super) fn begin_epoch((id, index): Place, present: &PartitionImage, epoch: i32) -> Record {
+pub(super) fn begin_epoch(
+    (id, index): PartitionId,
+    present: &PartitionImage,
+    epoch: i32,
+) -> Record {
     let mut next = present.clone();
     next.leader_epoch = LeaderEpoch(epoch);
     next.partition_epoch = present.partition_epoch.next();
@@ -53,7 +57,10 @@ pub(super) fn next_epochs(topic: &TopicImage) -> impl Iterator<Item = Record> {
 }
 
 /// The record of a partition, or the defaults.
-pub(super) fn facts(image: &MetadataImage, (topic_id, partition): Place) -> MirrorPartitionRecord {
+pub(super) fn facts(
+    image: &MetadataImage,
+    (topic_id, partition): PartitionId,
+) -> MirrorPartitionRecord {
     let new = || MirrorPartitionRecord {
         topic_id,
         partition,
@@ -65,7 +72,11 @@ pub(super) fn facts(image: &MetadataImage, (topic_id, partition): Place) -> Mirr
         .map_or_else(new, |it| (**it).clone())
 }
 
-pub(super) fn raise_epoch(image: &MetadataImage, place: Place, source_epoch: i32) -> Decision {
+pub(super) fn raise_epoch(
+    image: &MetadataImage,
+    place: PartitionId,
+    source_epoch: i32,
+) -> Decision {
     let present = state(image, place)?;
     if source_epoch < present.leader_epoch.0 {
         return Ok(Vec::new());
@@ -77,7 +88,7 @@ pub(super) fn raise_epoch(image: &MetadataImage, place: Place, source_epoch: i32
     )])
 }
 
-pub(super) fn fail(image: &MetadataImage, place: Place, epoch: i32, cause: &str) -> Decision {
+pub(super) fn fail(image: &MetadataImage, place: PartitionId, epoch: i32, cause: &str) -> Decision {
     report(image, place, epoch, |it| {
         // The source may compact until a person resumes the mirror.
         it.is_verified = false;
@@ -86,13 +97,23 @@ pub(super) fn fail(image: &MetadataImage, place: Place, epoch: i32, cause: &str)
     })
 }
 
-pub(super) fn caught_up(image: &MetadataImage, place: Place, epoch: i32, time_ms: i64) -> Decision {
+pub(super) fn caught_up(
+    image: &MetadataImage,
+    place: PartitionId,
+    epoch: i32,
+    time_ms: i64,
+) -> Decision {
     report(image, place, epoch, |it| {
         it.caught_up_ms = it.caught_up_ms.max(time_ms);
     })
 }
 
-pub(super) fn empty(image: &MetadataImage, place: Place, epoch: i32, offset: i64) -> Decision {
+pub(super) fn empty(
+    image: &MetadataImage,
+    place: PartitionId,
+    epoch: i32,
+    offset: i64,
+) -> Decision {
     report(image, place, epoch, |it| {
         it.empty_at = it.empty_at.max(offset);
     })
@@ -100,7 +121,7 @@ pub(super) fn empty(image: &MetadataImage, place: Place, epoch: i32, offset: i64
 
 pub(super) fn diverge(
     image: &MetadataImage,
-    place: Place,
+    place: PartitionId,
     epoch: i32,
     offsets: OffsetRange,
 ) -> Decision {
@@ -109,31 +130,31 @@ pub(super) fn diverge(
 
 pub(super) fn skip(
     image: &MetadataImage,
-    place: Place,
+    place: PartitionId,
     epoch: i32,
     offsets: OffsetRange,
 ) -> Decision {
     report(image, place, epoch, |it| it.skipped = Some(offsets))
 }
 
-pub(super) fn verify(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
+pub(super) fn verify(image: &MetadataImage, place: PartitionId, epoch: i32) -> Decision {
     report(image, place, epoch, |it| {
         it.is_verified = true;
         it.has_new_gap = false;
     })
 }
 
-pub(super) fn complete(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
+pub(super) fn complete(image: &MetadataImage, place: PartitionId, epoch: i32) -> Decision {
     report(image, place, epoch, |it| it.is_complete = true)
 }
 
-pub(super) fn pass_gap(image: &MetadataImage, place: Place, epoch: i32) -> Decision {
+pub(super) fn pass_gap(image: &MetadataImage, place: PartitionId, epoch: i32) -> Decision {
     report(image, place, epoch, |it| it.has_new_gap = true)
 }
 
 fn report(
     image: &MetadataImage,
-    place: Place,
+    place: PartitionId,
     epoch: i32,
     edit: impl FnOnce(&mut MirrorPartitionRecord),
 ) -> Decision {
@@ -145,7 +166,7 @@ fn report(
     Ok(edited(&facts(image, place), edit))
 }
 
-fn state(image: &MetadataImage, (id, index): Place) -> Result<&PartitionImage, Refusal> {
+fn state(image: &MetadataImage, (id, index): PartitionId) -> Result<&PartitionImage, Refusal> {
     lookup::copy(image, id)?.partition(index).ok_or_else(|| {
         Refusal::new(
             ErrorCode::UnknownTopicOrPartition,

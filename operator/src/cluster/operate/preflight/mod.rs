@@ -107,7 +107,7 @@ pub(super) async fn check<B>(
             .observed
             .claim(name)
             .and_then(|it| it.volume.as_deref());
-        let mut place = node::Place::Same;
+        let mut place = node::NodeChoice::Same;
         let found = node::check(&pods, &admitted, target.of_pool(pool).pod(), volume).await;
         judge(found.map(|it| place = it))?;
         if is_new {

@@ -18,7 +18,7 @@ use crate::{
 
 /// Where the next pod can run.
 #[derive(Debug)]
-pub(super) enum Place {
+pub(super) enum NodeChoice {
     Same,
     /// On another node that meets these terms of the volume's node affinity.
     Elsewhere(Value),
@@ -29,10 +29,10 @@ pub(super) async fn check(
     new: &Value,
     settings: &PodSettings,
     volume: Option<&str>,
-) -> Result<Place, Failure> {
+) -> Result<NodeChoice, Failure> {
     let name = text(&pods.old["spec"]["nodeName"]);
     let Some(document) = pods.get("/api/v1/nodes", name).await? else {
-        return Ok(Place::Same);
+        return Ok(NodeChoice::Same);
     };
     let node = Node::deserialize(&document).map_err(kube::Error::SerdeError)?;
     let fit = Demands::new(settings).fit(&node);
@@ -43,7 +43,7 @@ pub(super) async fn check(
         Fit::Later => "is cordoned or not ready".to_owned(),
         Fit::Now => match shortage(pods, new, &document).await? {
             Some(resource) => format!("has too little free {resource} for spec.resources"),
-            None => return Ok(Place::Same),
+            None => return Ok(NodeChoice::Same),
         },
     };
     let volume = pods
@@ -52,7 +52,7 @@ pub(super) async fn check(
     let volume = volume.unwrap_or_default();
     let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
     if !is_local(terms, &node) {
-        return Ok(Place::Elsewhere(terms.clone()));
+        return Ok(NodeChoice::Elsewhere(terms.clone()));
     }
     let cause = format!("its volume is on the node {name}, which {lack}");
     Err(match fit {

@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Failure, Pods, amounts::containers, items, node::Place, text};
+use super::{Failure, Pods, amounts::containers, items, node::NodeChoice, text};
 use crate::{
     cluster::{input::StageInput, observe::objects, resources::apply::only},
     kubernetes::refusals::is_final,
@@ -15,7 +15,7 @@ use crate::{
 /// The annotation with the pod as it was requested. Admission may change the pod itself.
 const REQUESTED: &str = "kafka.odradek.io/preflight";
 
-pub(super) async fn check(pods: &Pods<'_>, place: &Place) -> Result<(), Failure> {
+pub(super) async fn check(pods: &Pods<'_>, place: &NodeChoice) -> Result<(), Failure> {
     let Some(spec) = spec(&pods.old, &pods.new, place) else {
         return Ok(());
     };
@@ -74,8 +74,8 @@ async fn delete(pods: &Pods<'_>, probe: &Value) -> Result<(), Failure> {
 }
 
 /// `None` if the broker keeps its node and its images.
-fn spec(old: &Value, new: &Value, place: &Place) -> Option<Value> {
-    let moves = matches!(place, Place::Elsewhere(_));
+fn spec(old: &Value, new: &Value, place: &NodeChoice) -> Option<Value> {
+    let moves = matches!(place, NodeChoice::Elsewhere(_));
     let is_unknown = |it: &&Value| moves || containers(old).all(|old| old["image"] != it["image"]);
     let container = |of: &Value| {
         let mut container = pick(of, &["name", "image", "imagePullPolicy", "securityContext"]);
@@ -109,8 +109,8 @@ fn spec(old: &Value, new: &Value, place: &Place) -> Option<Value> {
     spec["restartPolicy"] = "Never".into();
     spec["terminationGracePeriodSeconds"] = 0.into();
     match place {
-        Place::Same => spec["nodeName"] = old["spec"]["nodeName"].clone(),
-        Place::Elsewhere(of_volume) => {
+        NodeChoice::Same => spec["nodeName"] = old["spec"]["nodeName"].clone(),
+        NodeChoice::Elsewhere(of_volume) => {
             let required = "requiredDuringSchedulingIgnoredDuringExecution";
             let own = &new["spec"]["affinity"]["nodeAffinity"][required]["nodeSelectorTerms"];
             if let terms @ Value::Array(_) = both(own, of_volume) {

@@ -15,7 +15,7 @@ use super::{
     CHANGING, Due, Resumed, claims,
     destination::CANNOT_REPLACE,
     forbidden, gate, stalled,
-    verdict::{Facts, Verdict, judge},
+    verdict::{Facts, ReplacementSafety, judge},
     watched,
 };
 use crate::{
@@ -191,19 +191,19 @@ impl<'a, B: Brokers> Replacement<'a, B> {
             safeties: &safeties,
             existing: &existing.with_brokers(&roster.staying_brokers()),
         }) {
-            Verdict::Safe => return Ok(None),
-            Verdict::Move(moves) => return Ok(Some(moves)),
-            Verdict::Wait(awaited) => {
+            ReplacementSafety::Safe => return Ok(None),
+            ReplacementSafety::Move(moves) => return Ok(Some(moves)),
+            ReplacementSafety::Wait(awaited) => {
                 let report = self.blocked(&format!("{name} waits for {awaited}"));
                 return Err(Halt::Needed(report));
             }
-            Verdict::OnlyCopy(at) => format!(
+            ReplacementSafety::OnlyCopy(at) => format!(
                 "it is down, and no other broker has all records of {at}. Bring this broker back, \
                  and the partition moves first. Or give up the records: delete the topic {}, or \
                  elect another replica with kafka-leader-election.sh --election-type unclean",
                 at.topic
             ),
-            Verdict::NoRoom(at) => format!(
+            ReplacementSafety::NoRoom(at) => format!(
                 "{at} needs it for min.insync.replicas, and no other broker can take its replica. \
                  Raise spec.replicas, or lower min.insync.replicas of that topic"
             ),

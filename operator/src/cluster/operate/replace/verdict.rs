@@ -21,7 +21,7 @@ pub(super) struct Facts<'a> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ReplacementSafety {
     /// Each partition has enough in-sync replicas elsewhere, and the quorum holds.
     Safe,
     /// Partitions have to move first. These moves begin now; others may be under way.
@@ -34,7 +34,7 @@ pub(super) enum Verdict {
     NoRoom(String),
 }
 
-pub(super) fn judge(facts: Facts<'_>) -> Verdict {
+pub(super) fn judge(facts: Facts<'_>) -> ReplacementSafety {
     let listed = |list: fn(&RestartSafety) -> &Vec<String>| -> BTreeSet<&String> {
         facts.safeties.iter().flat_map(list).collect()
     };
@@ -58,7 +58,7 @@ pub(super) fn judge(facts: Facts<'_>) -> Verdict {
                 stale = Some(name);
             }
         } else if !facts.serving.contains(&facts.broker) && !has_other_copy {
-            return Verdict::OnlyCopy(at);
+            return ReplacementSafety::OnlyCopy(at);
         } else if facts.existing.moving.contains(&at) {
             is_moving = true;
         } else if partition.replicas.contains(&facts.broker)
@@ -72,16 +72,16 @@ pub(super) fn judge(facts: Facts<'_>) -> Verdict {
     }
     let behind = offline.iter().chain(&under_min_isr).chain(&never_safe);
     if let Some(partition) = behind.copied().chain(&stale).next() {
-        return Verdict::Wait(format!("{partition} to be in sync on other brokers"));
+        return ReplacementSafety::Wait(format!("{partition} to be in sync on other brokers"));
     }
     if facts.safeties.is_empty() || facts.safeties.iter().any(|it| !it.is_safe) {
-        return Verdict::Wait("a majority of the other controllers".to_owned());
+        return ReplacementSafety::Wait("a majority of the other controllers".to_owned());
     }
-    Verdict::Safe
+    ReplacementSafety::Safe
 }
 
 /// Moves the broker's replicas of these partitions to serving brokers. Nothing else moves.
-fn moves_of(partitions: &BTreeSet<TopicPartition>, facts: Facts<'_>) -> Verdict {
+fn moves_of(partitions: &BTreeSet<TopicPartition>, facts: Facts<'_>) -> ReplacementSafety {
     let Facts { existing, .. } = facts;
     let holders = existing.partitions().flat_map(|(_, it)| &it.replicas);
     let ids: BTreeSet<i32> = holders.chain(existing.brokers.keys()).copied().collect();
@@ -111,9 +111,9 @@ fn moves_of(partitions: &BTreeSet<TopicPartition>, facts: Facts<'_>) -> Verdict 
             let room = MOVES_AT_ONCE.saturating_sub(existing.moving.len());
             let next = planned.into_iter().take(room);
             let next = next.map(|it| (TopicPartition::new(it.topic, it.index), it.to));
-            Verdict::Move(next.collect())
+            ReplacementSafety::Move(next.collect())
         }
-        Err(no_room) => Verdict::NoRoom(format!("{}-{}", no_room.topic, no_room.index)),
+        Err(no_room) => ReplacementSafety::NoRoom(format!("{}-{}", no_room.topic, no_room.index)),
     }
 }
 
@@ -129,7 +129,12 @@ mod tests {
     use super::*;
 
     /// The verdict on broker 0, for one partition. Only the second of two brokers objects.
-    fn verdict(serving: &[i32], replicas: &[i32], isr: &[i32], said: RestartSafety) -> Verdict {
+    fn verdict(
+        serving: &[i32],
+        replicas: &[i32],
+        isr: &[i32],
+        said: RestartSafety,
+    ) -> ReplacementSafety {
         let partition = Partition {
             index: 0,
             leader: isr.first().copied(),
@@ -178,8 +183,8 @@ mod tests {
         }
     }
 
-    fn targets(verdict: Verdict) -> BTreeSet<i32> {
-        let Verdict::Move(moves) = verdict else {
+    fn targets(verdict: ReplacementSafety) -> BTreeSet<i32> {
+        let ReplacementSafety::Move(moves) = verdict else {
             panic!("{verdict:?}");
         };
         moves.into_values().flatten().collect()
@@ -189,19 +194,22 @@ mod tests {
 
     #[test]
     fn one_objection_of_one_broker_keeps_the_volume() {
-        assert_eq!(verdict(&ALL, &ALL, &ALL, safe()), Verdict::Safe);
+        assert_eq!(verdict(&ALL, &ALL, &ALL, safe()), ReplacementSafety::Safe);
         for said in [under_min_isr(), RestartSafety::default()] {
-            assert!(matches!(verdict(&ALL, &ALL, &ALL, said), Verdict::Wait(_)));
+            assert!(matches!(
+                verdict(&ALL, &ALL, &ALL, said),
+                ReplacementSafety::Wait(_)
+            ));
         }
         // The objecting broker knows a replica that the list of partitions does not show yet.
         let unknown = verdict(&ALL, &[1], &[1], never_safe());
-        assert!(matches!(unknown, Verdict::Wait(_)));
+        assert!(matches!(unknown, ReplacementSafety::Wait(_)));
     }
 
     #[test]
     fn a_dead_broker_in_the_isr_is_no_copy() {
         let verdict = verdict(&[1, 2], &[0, 1, 3], &[1, 3], safe());
-        assert!(matches!(verdict, Verdict::Wait(_)));
+        assert!(matches!(verdict, ReplacementSafety::Wait(_)));
     }
 
     #[test]
@@ -217,8 +225,11 @@ mod tests {
     #[test]
     fn a_partition_that_cannot_move_is_named() {
         let full = verdict(&ALL, &ALL, &ALL, never_safe());
-        assert_eq!(full, Verdict::NoRoom("t-0".to_owned()));
+        assert_eq!(full, ReplacementSafety::NoRoom("t-0".to_owned()));
         let lost = verdict(&[1, 2], &[0], &[], never_safe());
-        assert_eq!(lost, Verdict::OnlyCopy(TopicPartition::new("t", 0)));
+        assert_eq!(
+            lost,
+            ReplacementSafety::OnlyCopy(TopicPartition::new("t", 0))
+        );
     }
 }

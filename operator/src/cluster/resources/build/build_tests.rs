@@ -224,7 +224,7 @@ fn special_characters_do_not_leave_their_value() {
         "config: {\"a b\": \"c\\\\d\\ne=1\"}, replicas: 1",
     );
     let cluster = cluster(&yaml);
-    let place = Place {
+    let place = BrokerIdentity {
         pod: "demo-broker-0",
         id: 0,
         zone: None,

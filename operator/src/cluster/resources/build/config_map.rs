@@ -25,7 +25,7 @@ const DATA: &str = "/var/lib/odradek/data";
 
 /// The identity and location of one broker in its cluster.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct BrokerIdentity<'a> {
     /// The name of its pod.
     pub pod: &'a str,
     /// `node.id`.
@@ -64,7 +64,7 @@ pub(super) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest 
         let is_voter = voters.contains(node.id);
         // A voter that finds only itself in the list would not look for later voters.
         let has_list = !is_voter || !is_plain && listed != [node];
-        let place = Place {
+        let place = BrokerIdentity {
             pod: &node.pod,
             id: node.id,
             zone: node.zone.as_deref(),
@@ -88,14 +88,14 @@ pub(super) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest 
 }
 
 /// The configuration of one broker.
-pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -> String {
+pub fn properties(cluster: &ValidCluster, startup: &Startup, place: BrokerIdentity<'_>) -> String {
     properties_with(cluster, startup, place, Vec::new())
 }
 
 fn properties_with(
     cluster: &ValidCluster,
     startup: &Startup,
-    place: Place<'_>,
+    place: BrokerIdentity<'_>,
     overrides: Vec<(&'static str, String)>,
 ) -> String {
     let names = &cluster.names;

@@ -48,7 +48,7 @@ pub(crate) use self::{
     stateful_set::stateful_set,
 };
 pub use self::{
-    config_map::{Place, properties},
+    config_map::{BrokerIdentity, properties},
     node_ip::with_example_node,
     secret::{ADMIN_TOKEN, CLUSTER_ID, secret},
 };

@@ -14,7 +14,7 @@ struct Line {
 }
 
 #[derive(Debug)]
-pub(crate) struct Backlog {
+pub(crate) struct PendingLines {
     lines: VecDeque<Line>,
     bytes: usize,
     is_writing: bool,
@@ -23,7 +23,7 @@ pub(crate) struct Backlog {
     gap: u64,
 }
 
-impl Backlog {
+impl PendingLines {
     pub(crate) const fn new() -> Self {
         Self {
             lines: VecDeque::new(),
@@ -91,25 +91,25 @@ mod tests {
 
     #[test]
     fn a_flood_keeps_a_panic_and_the_last_lines_and_is_counted_once() {
-        let mut backlog = Backlog::new();
-        backlog.push(b"panic".to_vec(), true);
+        let mut pending = PendingLines::new();
+        pending.push(b"panic".to_vec(), true);
         for _ in 0..10_000 {
-            backlog.push(vec![b'x'; 1000], false);
+            pending.push(vec![b'x'; 1000], false);
         }
-        backlog.push(b"stopped".to_vec(), false);
+        pending.push(b"stopped".to_vec(), false);
         let mut lines = Vec::new();
         let mut gaps = Vec::new();
-        while let Some(line) = backlog.begin() {
+        while let Some(line) = pending.begin() {
             lines.push(line);
-            gaps.push(backlog.take_gap());
-            assert!(!backlog.is_idle());
-            backlog.finish(true);
+            gaps.push(pending.take_gap());
+            assert!(!pending.is_idle());
+            pending.finish(true);
         }
         assert_eq!(lines[0], b"panic");
         assert_eq!(lines[lines.len() - 1], b"stopped");
-        assert!(lines.concat().len() <= BYTES_MAX && backlog.is_idle());
+        assert!(lines.concat().len() <= BYTES_MAX && pending.is_idle());
         gaps.retain(|it| 0 < *it);
         assert_eq!(gaps, [10_002 - lines.len() as u64]);
-        assert_eq!(gaps, [backlog.dropped()]);
+        assert_eq!(gaps, [pending.dropped()]);
     }
 }
