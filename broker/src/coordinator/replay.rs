@@ -99,19 +99,19 @@ fn read_chunk(
     replay: &mut impl Replay,
     replayed: &mut Replayed,
 ) -> Result<i64, ReplayError> {
-    if partition.awaits_start() {
+    if partition.scrub().awaits_start() {
         return Err(ReplayError::Damaged(offsets.start));
     }
     // The log start offset may have advanced meanwhile.
     let offsets = offsets.start.max(partition.log_start())..offsets.end;
     let chunk = (partition.view())
         .read_verified(&offsets, chunk_bytes as usize)
-        .inspect_err(|_| partition.examine(offsets.start))?;
+        .inspect_err(|_| partition.scrub().examine(offsets.start))?;
     for batch in &chunk.batches {
         give(batch, replay, replayed)?;
     }
     if let Some(damaged) = chunk.damaged {
-        match partition.settle_damage(&damaged) {
+        match partition.scrub().settle_damage(&damaged) {
             RepairOutcome::Restored => return Ok(damaged.start),
             RepairOutcome::Elsewhere => return Err(ReplayError::Damaged(damaged.start)),
             RepairOutcome::Lost => replayed.broken_batches += 1,

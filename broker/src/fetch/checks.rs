@@ -80,7 +80,7 @@ fn first_offset(partition: &Partition, reader: Reader) -> i64 {
 /// The error for an offset that this replica does not serve.
 fn refusal(partition: &Partition, reader: Reader, offset: i64) -> ErrorCode {
     let is_client = matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted);
-    if is_client && partition.is_beyond_source(offset) {
+    if is_client && partition.mirror().is_beyond_source(offset) {
         return ErrorCode::OffsetOutOfRange;
     }
     ErrorCode::NotLeaderOrFollower
@@ -101,7 +101,7 @@ fn serves(partition: &Partition, reader: Reader, nearest: &Nearest, offset: i64)
 
 /// Whether `offset` may be in the history. Only the leader knows where that begins and ends.
 pub(super) fn is_evicted(partition: &Partition, offset: i64) -> bool {
-    offset < partition.local_start().0 && partition.is_tiered()
+    offset < partition.local_start().0 && partition.tier().is_tiered()
 }
 
 /// Records a follower's progress, after its log was found to match ours. Returns whether commits

@@ -101,7 +101,7 @@ impl<'a> Lookup<'a> {
         ) {
             Ok(Some(admitted)) => {
                 if let Reader::Follower(follower) = self.reader
-                    && self.partition.is_relayed()
+                    && self.partition.relay().is_relayed()
                     && relayed::offer(
                         self.partition,
                         follower.broker,
@@ -164,7 +164,7 @@ impl<'a> Lookup<'a> {
             if !partition.is_leader() {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            match partition.read_history(&request) {
+            match partition.tier().read_history(&request) {
                 Cold::Batches(slice, aborted) => {
                     reading.slice = Some(slice);
                     reading.aborted = aborted;
@@ -226,7 +226,7 @@ impl<'a> Lookup<'a> {
     }
 
     fn is_cold(&self, offset: i64) -> bool {
-        self.is_consumer() && self.partition.is_cold(offset)
+        self.is_consumer() && self.partition.tier().is_cold(offset)
     }
 
     /// Eviction may have removed the records, or their aborted transactions, during the lookup.
@@ -271,15 +271,17 @@ impl<'a> Lookup<'a> {
         reading.purge_point = Some(purge_point).filter(|it| offset < it.offset);
         if matches!(self.reader, Reader::Follower(_) | Reader::Mirror) {
             // The purge point would make the follower drop the only sound copy.
-            if reading.purge_point.is_some() && partition.is_damaged_below(offset) {
+            if reading.purge_point.is_some() && partition.scrub().is_damaged_below(offset) {
                 return Err(ErrorCode::KafkaStorageError);
             }
             reading.first_batch_epoch = view.epoch_at(slice.first_offset);
         }
         match self.reader {
             Reader::Follower(_) => {}
-            Reader::Scrub => partition.scrub_reads(offset..slice.end_offset.unwrap_or(i64::MAX)),
-            Reader::ReadUncommitted => partition.consumer_reads(offset),
+            Reader::Scrub => partition
+                .scrub()
+                .scrub_reads(offset..slice.end_offset.unwrap_or(i64::MAX)),
+            Reader::ReadUncommitted => partition.scrub().consumer_reads(offset),
             Reader::ReadCommitted => {
                 let end = slice.end_offset.unwrap_or(reading.last_stable);
                 let aborted = view.aborted_transactions(&(offset..end));
@@ -289,10 +291,10 @@ impl<'a> Lookup<'a> {
                     return Ok(());
                 }
                 reading.aborted = aborted;
-                partition.consumer_reads(offset);
+                partition.scrub().consumer_reads(offset);
             }
             Reader::Mirror => {
-                partition.consumer_reads(offset);
+                partition.scrub().consumer_reads(offset);
                 partition.mirror_reads(offset);
             }
         }
@@ -361,7 +363,7 @@ async fn absence(
     }
     let step = pool.submit(move || view.scrub(&(offset..offset + 1), u64::MAX));
     let damaged = step.await.ok()?.ok()?.corrupt?.offsets();
-    partition.repair_later(damaged.start);
+    partition.scrub().repair_later(damaged.start);
     Some((ErrorCode::CorruptMessage, damaged.end))
 }
 
@@ -408,7 +410,7 @@ async fn locate(
         Ok(Ok(located)) => Ok(located),
         Ok(Err(_)) if partition.is_deleted() => Err(ErrorCode::NotLeaderOrFollower),
         Ok(Err(_)) if reader == Reader::Scrub => {
-            partition.repair_later(request.offset);
+            partition.scrub().repair_later(request.offset);
             Err(ErrorCode::KafkaStorageError)
         }
         Ok(Err(error)) => Err(report(partition, request.offset, &error)),

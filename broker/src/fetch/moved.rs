@@ -20,7 +20,7 @@ pub(super) fn new_start(partition: &Partition, wanted: &Wanted, error: ErrorCode
     if !is_blank && error != ErrorCode::OffsetOutOfRange {
         return None;
     }
-    let tiered_end = partition.pointer()?.history()?.end;
+    let tiered_end = partition.tier().pointer()?.history()?.end;
     let local_start = partition.local_start().0;
     let must_move = match error {
         ErrorCode::None => log.end <= tiered_end,
@@ -42,6 +42,7 @@ pub(super) fn cannot_compare(partition: &Partition, wanted: &Wanted) -> bool {
     end == partition.local_start().0
         && partition.view().epoch_at(end - 1).is_none()
         && partition
+            .tier()
             .pointer()
             .and_then(|it| it.history())
             .is_some_and(|it| it.start < end && end < it.end)
@@ -58,7 +59,7 @@ pub(super) async fn state_at(
         // Eviction may have passed the offset meanwhile. Then the follower asks again.
         Ok(Ok(state)) if partition.local_start().0 <= offset => Ok(state.encode()),
         Ok(Err(_)) => {
-            partition.examine(offset - 1);
+            partition.scrub().examine(offset - 1);
             Err(ErrorCode::KafkaStorageError)
         }
         _ => Err(ErrorCode::KafkaStorageError),

@@ -25,7 +25,7 @@ pub(super) fn offer(
     room: Room,
     reading: &mut Reading,
 ) -> bool {
-    let is_direct = partition.direct_for().is_some();
+    let is_direct = partition.relay().direct_for().is_some();
     if is_direct {
         reading.offer = Offer::Direct(Bypass::Saturation);
     }
@@ -34,7 +34,9 @@ pub(super) fn offer(
         partition.update(|it| it.takes_records(follower));
         return false;
     };
-    reading.offer = partition.offer(follower, epoch, wanted.fetch_offset);
+    reading.offer = partition
+        .relay()
+        .offer(follower, epoch, wanted.fetch_offset);
     if let Offer::Chunks(chunks) = &mut reading.offer {
         // The limit of a partition does not apply: it would allow one MiB for each download.
         let mut bytes = 0;
@@ -56,7 +58,10 @@ pub(crate) fn fields(looked: &[Looked]) -> Option<RelayFetchResponse> {
     let mut direct = Vec::new();
     for (place, Looked { candidate, reading }) in (0..).zip(looked) {
         if reading.offer == Offer::Direct(Bypass::Saturation)
-            && let Ok(Some(left)) = candidate.partition.as_ref().map(|it| it.direct_for())
+            && let Ok(Some(left)) = candidate
+                .partition
+                .as_ref()
+                .map(|it| it.relay().direct_for())
         {
             let duration_ms = left.as_millis() as i32;
             direct.push(DirectPartition { place, duration_ms });

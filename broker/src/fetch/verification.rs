@@ -24,7 +24,7 @@ pub(super) async fn sound_part(
     {
         Ok(Ok(slice)) => Ok(slice),
         Ok(Err(error)) => {
-            partition.examine(offset);
+            partition.scrub().examine(offset);
             // No other broker could help, so the application must learn of it.
             let is_alone = partition
                 .replica_counts()
@@ -71,10 +71,10 @@ pub(super) async fn verify_gaps(
 pub(super) fn report(partition: &Arc<Partition>, offset: i64, error: &ReadError) -> ErrorCode {
     let is_damage = error.is_damage();
     match error {
-        ReadError::Corrupt { .. } => partition.examine(offset),
-        ReadError::Missing { offsets, .. } => partition.examine(offsets.start),
+        ReadError::Corrupt { .. } => partition.scrub().examine(offset),
+        ReadError::Missing { offsets, .. } => partition.scrub().examine(offsets.start),
         ReadError::Io(it) if it.source.kind() == ErrorKind::NotFound => {
-            partition.repair_later(offset);
+            partition.scrub().repair_later(offset);
         }
         ReadError::Io(_) => {}
     }

@@ -79,7 +79,7 @@ impl Downloader {
                     .replicas
                     .replica_by_id(topic_id, data.partition_index)
             {
-                partition.go_directly_for(Duration::from_millis(
+                partition.relay().go_directly_for(Duration::from_millis(
                     direct.duration_ms.unsigned_abs().into(),
                 ));
             }

@@ -168,10 +168,10 @@ impl Relay {
             .replicas
             .online()
             .into_iter()
-            .filter(|it| it.is_relayed());
+            .filter(|it| it.relay().is_relayed());
         let mut open: Vec<_> = relayed.map(|it| (it.view().log_end_offset(), it)).collect();
         for (_, partition) in &open {
-            partition.wake_followers();
+            partition.relay().wake_followers();
         }
         let until = Instant::now() + NOTICE_TIME_MAX;
         while !open.is_empty() && Instant::now() < until {

@@ -82,7 +82,7 @@ impl Object {
 /// Sends the records that were claimed for `object` directly.
 pub(super) fn bypass(partition: &Partition, object: Uuid, reason: Bypass) {
     partition.update(|it| it.upload_ended(object, Err(reason)));
-    partition.wake_followers();
+    partition.relay().wake_followers();
 }
 
 /// The first batches of `offsets` that fit into `room`, and their end. `None` if the log cannot be

@@ -163,6 +163,6 @@ async fn store(
         partition.update(|it| it.upload_ended(id, result));
     }
     for (partition, _) in &object.chunks {
-        partition.wake_followers();
+        partition.relay().wake_followers();
     }
 }

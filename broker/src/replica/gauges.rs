@@ -98,7 +98,7 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 9] {
             value: replicas
                 .online()
                 .iter()
-                .filter(|it| it.is_corrupt())
+                .filter(|it| it.scrub().is_corrupt())
                 .count() as u64
                 + replicas
                     .offline()

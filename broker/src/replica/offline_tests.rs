@@ -100,7 +100,10 @@ async fn a_corrupt_log_opens_with_its_records_once_no_other_replica_is_in_sync()
     for (index, is_corrupt) in [(0, false), (1, true)] {
         let partition = broker.partition("t", index);
         assert_eq!(
-            (partition.view().log_end_offset(), partition.is_corrupt()),
+            (
+                partition.view().log_end_offset(),
+                partition.scrub().is_corrupt()
+            ),
             (2, is_corrupt)
         );
     }

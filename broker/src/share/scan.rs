@@ -113,15 +113,15 @@ impl Scan {
     ) -> Result<Option<Self>, ShareError> {
         let mut request = request(partition, from, hides_aborted);
         loop {
-            if !partition.is_cold(request.offset) {
+            if !partition.tier().is_cold(request.offset) {
                 let scan = Self::read_local(partition, request, hides_aborted, pool).await;
                 // Eviction may have removed the records, or their aborted transactions.
-                if !partition.is_cold(request.offset) {
+                if !partition.tier().is_cold(request.offset) {
                     return Ok(scan?.map(|scan| Self { from, ..scan }));
                 }
             }
             let max_bytes = COLD_BYTES_MAX;
-            match partition.read_history(&ReadRequest {
+            match partition.tier().read_history(&ReadRequest {
                 max_bytes,
                 ..request
             }) {
@@ -185,7 +185,7 @@ impl Scan {
         let read = pool.run(job).await.map_err(|_| ShareError::Unreadable)?;
         read.map_err(|error| {
             tracing::debug!(partition = %partition.identity(), %error, "cannot read batch headers");
-            partition.examine(from);
+            partition.scrub().examine(from);
             ShareError::Unreadable
         })
     }
@@ -254,7 +254,7 @@ impl Scan {
     pub(super) fn serves(&self, partition: &Partition, from: i64, hides_aborted: bool) -> bool {
         (self.from..self.end()).contains(&from)
             && self.hides_aborted == hides_aborted
-            && (self.is_cold || !partition.is_cold(from))
+            && (self.is_cold || !partition.tier().is_cold(from))
     }
 
     /// The batches that end after `offset`.

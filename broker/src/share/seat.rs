@@ -104,7 +104,7 @@ impl Seat {
         let view = queue.partition.view().clone();
         let found = queue.parts.disk.run(move || first_damage(&view, &failed));
         if let Ok(Some(offset)) = found.await {
-            queue.partition.examine(offset);
+            queue.partition.scrub().examine(offset);
             queue.end(ShareError::Unreadable);
         }
         queue.check().map(drop)

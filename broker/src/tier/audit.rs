@@ -130,7 +130,10 @@ async fn audit_tails(tier: &Tier, last: &mut Option<Instant>) -> Result<(), Tier
 
 async fn audit_partitions(tier: &Tier) -> Result<(), TierError> {
     let replicas = tier.replicas.online().into_iter().filter_map(|partition| {
-        let pointer = partition.pointer().filter(|it| it.manifest.is_some())?;
+        let pointer = partition
+            .tier()
+            .pointer()
+            .filter(|it| it.manifest.is_some())?;
         let leads = tier.led(&partition).is_some_and(|it| !it.is_held);
         let has_tiered = pointer
             .history()
@@ -169,7 +172,7 @@ async fn audit_if_due(
         last if Some(began) < last.next => return Ok(()),
         last => (last.suspect, last.repeats),
     };
-    let pointer = || partition.pointer().ok_or(TierError::Outdated);
+    let pointer = || partition.tier().pointer().ok_or(TierError::Outdated);
     let mut audit = Audit::of(bucket, &*pointer()?, suspect).await?;
     if !audit.is_clean() && repeats == 0 {
         // The network can spoil one answer, and the sweeper deletes the objects of an old pointer.

@@ -103,7 +103,10 @@ async fn release_strays(tier: &Tier) -> bool {
 /// `None` unless the objects are there.
 async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
     let offsets = partition.state(|it| it.tiered_offsets(partition.view()));
-    let pointer = partition.pointer().filter(|it| offsets.end <= it.end)?;
+    let pointer = partition
+        .tier()
+        .pointer()
+        .filter(|it| offsets.end <= it.end)?;
     let mut seen_end = offsets.start;
     let look = async {
         let bucket = tier.bucket()?;
@@ -142,7 +145,9 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
 /// The replicas with segments to delete, and the offsets that need evidence.
 async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, Range<i64>)> {
     let online = tier.replicas.online().into_iter();
-    let mut tiered: Vec<_> = online.filter_map(|it| Some((it.pointer()?, it))).collect();
+    let mut tiered: Vec<_> = online
+        .filter_map(|it| Some((it.tier().pointer()?, it)))
+        .collect();
     tiered.retain(|(pointer, it)| eviction::may_be_due(pointer, it.local_start().0));
     if tiered.is_empty() {
         return Vec::new();
@@ -152,7 +157,7 @@ async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, Range<i64>)
         let each = tiered.into_iter().filter_map(|(pointer, partition)| {
             let replica = Replica {
                 // The regular check of retention reports a log that cannot be read.
-                evictable_end: partition.evictable_end().unwrap_or(0),
+                evictable_end: partition.tier().evictable_end().unwrap_or(0),
                 local_start: partition.local_start().0,
                 committed: partition.high_watermark(),
             };

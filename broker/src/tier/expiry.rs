@@ -63,7 +63,9 @@ async fn check(
         retention: led.partition.config().retention(),
         now_ms: tier.clock.now_for_expiry(),
     };
-    if limits.retention == Retention::default() || led.partition.in_bucket().is_retention_held {
+    if limits.retention == Retention::default()
+        || led.partition.tier().in_bucket().is_retention_held
+    {
         return (None, Ok(()));
     }
     let of_local = led.clone();

@@ -136,7 +136,8 @@ impl Repair<'_> {
             let mut batches = self.batches(block.bytes);
             let fits = block.offsets.start <= range.offsets().start;
             batches.retain(|it| range.offsets().start <= it.header().base_offset);
-            let patch = move |it: &Partition| Ok((fits && it.patch(&mut range, &batches)?, range));
+            let patch =
+                move |it: &Partition| Ok((fits && it.scrub().patch(&mut range, &batches)?, range));
             let is_patched;
             (is_patched, range) = self.on_disk(patch).await?;
             if !is_patched || range.is_repaired() {
@@ -150,7 +151,7 @@ impl Repair<'_> {
     /// segments come back first, the newest first, and compaction begins again before them.
     async fn bring_tombstones_back(&self, room: &Range<i64>) -> Result<(), TierError> {
         let view = self.partition.view();
-        if !self.partition.was_compacted() {
+        if !self.partition.tier().was_compacted() {
             return Ok(());
         }
         if !compact_again_from(&self.tier.replicas, self.partition, room.start).await {
@@ -255,7 +256,7 @@ impl Repair<'_> {
         let put = move |partition: &Partition| {
             let epoch = LeaderEpoch::to_wire(partition.view().epoch_at(next - 1));
             new.pad(next, epoch, &partition.config())?;
-            partition.put_restored(new, &transactions.aborted)
+            partition.scrub().put_restored(new, &transactions.aborted)
         };
         Ok((!self.on_disk(put).await?).then_some(room.end))
     }

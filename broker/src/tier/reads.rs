@@ -78,7 +78,7 @@ async fn fulfil(tier: &Tier, wish: Wish) {
     }
     // A second wish for a block that is on its way ends at once, and must wake nobody.
     if matches!(downloaded, Ok(true)) || is_lost == Some(true) {
-        partition.history_has_arrived();
+        partition.tier().history_has_arrived();
     }
 }
 
@@ -87,7 +87,7 @@ async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool
     let bucket = tier.bucket()?;
     let cache = tier.replicas.cold();
     let (folder, offset) = wish.place;
-    let pointer = partition.pointer().filter(|it| it.start <= offset);
+    let pointer = partition.tier().pointer().filter(|it| it.start <= offset);
     let pointer = pointer.ok_or(TierError::Outdated)?;
     let object = bucket.find(&pointer, offset, i64::MIN).await?;
     let object = object.ok_or(TierError::Outdated)?;

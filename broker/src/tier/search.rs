@@ -48,9 +48,11 @@ impl Tier {
             _ => return Ok(local),
         };
         let pointer = partition
+            .tier()
             .pointer()
             .filter(|it| timestamp <= it.max_timestamp);
-        let Some(pointer) = pointer.filter(|_| partition.is_cold(partition.log_start())) else {
+        let Some(pointer) = pointer.filter(|_| partition.tier().is_cold(partition.log_start()))
+        else {
             return Ok(local);
         };
         let (reply, answer) = oneshot::channel();

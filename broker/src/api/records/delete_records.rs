@@ -173,6 +173,7 @@ async fn everywhere(
 ) -> Result<i64, ErrorCode> {
     // In a tiered partition, every replica takes the start from the metadata.
     if partition
+        .tier()
         .pointer()
         .is_some_and(|it| it.rules_log_start() && log_start <= it.start)
     {

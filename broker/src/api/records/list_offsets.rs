@@ -193,7 +193,7 @@ impl Lookup {
     fn find_local(&mut self) {
         let partition = &self.partition;
         let view = self.partition.view();
-        let history = partition.pointer().and_then(|it| it.history());
+        let history = partition.tier().pointer().and_then(|it| it.history());
         let report = |error| {
             tracing::error!(
                 partition = %partition.identity(), error = %ErrorChain(&error),
@@ -203,7 +203,7 @@ impl Lookup {
         };
         self.local = match self.query {
             Query::LatestTiered => Ok(history.map(|it| view.plain_offset(it.end - 1))),
-            Query::EarliestPendingUpload if !partition.is_tiered() => Ok(None),
+            Query::EarliestPendingUpload if !partition.tier().is_tiered() => Ok(None),
             Query::EarliestPendingUpload => {
                 let offset = history.map_or_else(|| partition.log_start(), |it| it.end);
                 Ok(Some(view.plain_offset(offset)))

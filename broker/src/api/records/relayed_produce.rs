@@ -40,7 +40,7 @@ pub(super) fn note_request(ctx: &RequestContext, request: &ProduceRequest) {
 /// Call this before a batch with `acks=all` is enqueued.
 pub(super) fn note_batch(ctx: &RequestContext, partition: &Partition) {
     let config = &ctx.services.config.relay;
-    if !partition.is_relayed() || !config.watches_saturation {
+    if !partition.relay().is_relayed() || !config.watches_saturation {
         return;
     }
     let now = Instant::now();
@@ -49,8 +49,12 @@ pub(super) fn note_batch(ctx: &RequestContext, partition: &Partition) {
     let mut meters = ctx.meter.iter();
     if let Some(until) = direct_until {
         // The partition returns to the relay soon after this producer has left.
-        partition.go_directly_for(config.pause().min(until - now));
-    } else if partition.uses_bucket() && !meters.any(|it| it.is_exceeded(QuotaKind::Produce)) {
+        partition
+            .relay()
+            .go_directly_for(config.pause().min(until - now));
+    } else if partition.relay().uses_bucket()
+        && !meters.any(|it| it.is_exceeded(QuotaKind::Produce))
+    {
         saturation.lock().relayed(now);
     }
 }

@@ -64,7 +64,7 @@ async fn a_batch_at_which_a_consumer_is_stuck_is_repaired() {
     let segment = Path::new("/data/t-0/00000000000000000000.log");
     cluster.disk(1).memory.corrupt(segment, 65, 1).unwrap();
     until(|| {
-        leader.consumer_reads(0);
+        leader.scrub().consumer_reads(0);
         !leader.is_leader()
     })
     .await;

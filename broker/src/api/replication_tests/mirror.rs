@@ -110,7 +110,9 @@ fn copy(
         high_watermark: i64::MAX,
         ..Mirrored::default()
     };
-    leader.append_mirrored(leader.mirror_position().unwrap(), &response)
+    leader
+        .mirror()
+        .append_mirrored(leader.mirror().mirror_position().unwrap(), &response)
 }
 
 async fn write(
@@ -133,11 +135,15 @@ async fn followers_copy_a_start_inside_a_batch_and_huge_and_final_gaps() {
     let far = (1 << 40) + (5 << 30);
     let batches = vec![batch(first..first + 3, 4), batch(far..far + 1, 6)];
     assert_eq!(copy(&leader, first + 1, batches).unwrap(), far + 1);
-    let at = leader.mirror_position().unwrap();
-    let bridge = || leader.append_mirrored(at, &Mirrored::gap(far + 50, LeaderEpoch(6)));
+    let at = leader.mirror().mirror_position().unwrap();
+    let bridge = || {
+        leader
+            .mirror()
+            .append_mirrored(at, &Mirrored::gap(far + 50, LeaderEpoch(6)))
+    };
     assert_eq!(bridge().unwrap(), far + 50);
     assert!(matches!(bridge(), Err(MirrorError::Outdated)));
-    until(|| leader.mirror_position().unwrap().is_settled).await;
+    until(|| leader.mirror().mirror_position().unwrap().is_settled).await;
     copy(&leader, first + 1, Vec::new()).unwrap();
     cluster.agree("t", &ALL).await;
     assert_eq!(cluster.replica(2, "t").log_start(), first + 1);
@@ -171,7 +177,7 @@ async fn only_an_emptied_log_skips_records_and_it_forgets_their_transactions() {
     cluster.agree("t", &ALL).await;
     let skip = || copy(&leader, 9, vec![batch(9..10, 0)]);
     assert!(matches!(skip(), Err(MirrorError::BehindStart { .. })));
-    let at = leader.mirror_position().unwrap();
+    let at = leader.mirror().mirror_position().unwrap();
     assert!(
         empty_mirror(cluster.replicas(1), &leader, at, 1)
             .await
@@ -271,7 +277,7 @@ async fn a_read_only_source_ends_its_transactions_and_turns_into_a_mirror() {
 
     enter(&cluster, TopicState::Copying, 1, None).await;
     assert_eq!(
-        leader.mirror_position().unwrap().last_epoch,
+        leader.mirror().mirror_position().unwrap().last_epoch,
         Some(LeaderEpoch(100))
     );
     copy(&leader, 0, vec![batch(2..4, 150)]).unwrap();

@@ -72,10 +72,14 @@ impl Attempt {
         if let Some(pause) = copy.state.lock().pause(now) {
             return Err(pause);
         }
-        if copy.inquiry.try_lock().is_err() || copy.partition.is_congested() {
+        if copy.inquiry.try_lock().is_err() || copy.partition.mirror().is_congested() {
             return Err(BUSY_PAUSE);
         }
-        let position = copy.partition.mirror_position().ok_or(BUSY_PAUSE)?;
+        let position = copy
+            .partition
+            .mirror()
+            .mirror_position()
+            .ok_or(BUSY_PAUSE)?;
         if position.epoch.0 <= source_epoch {
             context.set_back(copy, Problem::EpochTooLow);
             return Err(BUSY_PAUSE);
@@ -139,7 +143,7 @@ impl Attempt {
             state.floor = start;
             return Ok(Step::Idle);
         }
-        self.copy.partition.source_ends(end, self.began);
+        self.copy.partition.mirror().source_ends(end, self.began);
         let was_behind = state.caught_up_at().is_none();
         state.observe(end, self.began, position.high_watermark);
         if was_behind && state.caught_up_at().is_some() {
@@ -195,8 +199,8 @@ impl Attempt {
             }
         }
         let written = match write {
-            Write::Append { fetched, .. } => partition.append_mirrored(at, &fetched),
-            Write::Bridge { end, epoch } => partition.bridge_gap(at, end, epoch),
+            Write::Append { fetched, .. } => partition.mirror().append_mirrored(at, &fetched),
+            Write::Bridge { end, epoch } => partition.mirror().bridge_gap(at, end, epoch),
         };
         let end = match written {
             Ok(end) => end,

@@ -223,7 +223,7 @@ impl Fetchers {
         let partition = self.local.replicas.partition_by_id(key.0, key.1).ok()?;
         // Once a stopped copy is settled, the facts below no longer change within its epoch.
         let epoch = partition.leads_in()?;
-        let position = partition.mirror_position();
+        let position = partition.mirror().mirror_position();
         let is_settled = position.is_some_and(|it| it.is_settled);
         let has_begun = position.is_none_or(|it| !it.is_blank) || empty_at(image, key).is_some();
         let open = partition

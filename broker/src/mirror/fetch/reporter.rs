@@ -45,7 +45,7 @@ async fn report(context: &Context) -> bool {
     let mut failed = Vec::new();
     let image = metadata.image();
     for copy in context.copies() {
-        let Some(position) = copy.partition.mirror_position() else {
+        let Some(position) = copy.partition.mirror().mirror_position() else {
             continue;
         };
         let (topic_id, partition) = copy.key;
@@ -137,7 +137,11 @@ fn progress(
 
 /// Notes that a copy without records is complete, so that it can fall behind like any other.
 fn emptiness(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
-    let position = copy.partition.mirror_position().filter(|it| it.is_blank)?;
+    let position = copy
+        .partition
+        .mirror()
+        .mirror_position()
+        .filter(|it| it.is_blank)?;
     let is_complete = copy.state.lock().source_end() == Some(position.end);
     (is_complete && empty_at(image, copy.key) < Some(position.end)).then_some(Change::Empty {
         topic_id: copy.key.0,

@@ -327,7 +327,11 @@ impl Applier {
             Some(Slot::Online(partition)) => {
                 if let Some(assignment) = self.assignment(image, place) {
                     partition.limit_copies(self.limited(image, place));
-                    partition.set_path(path::of(image, place, &self.replicas.live_config.now()));
+                    partition.relay().set_path(path::of(
+                        image,
+                        place,
+                        &self.replicas.live_config.now(),
+                    ));
                     partition.assign(&assignment);
                 }
             }

@@ -46,7 +46,7 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 tracing::warn!(%partition, offset, "the disk may have changed the last records");
             }
             if let Some(offset) = recovery.corrupt_from {
-                partition.repair_later(offset);
+                partition.scrub().repair_later(offset);
                 tracing::warn!(
                     partition = %to_open.identity,
                     offset,
@@ -124,11 +124,14 @@ fn tell_of_start(
     recovery: &Recovery,
 ) {
     // An eviction leaves no other trace until the next checkpoint of the log starts.
-    let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
+    let tiered_end = partition.tier().pointer().map_or(0, |it| it.tiered_end);
     let is_evicted = partition.local_start().0 <= tiered_end;
     // Without other replicas to ask, only the checkpoint proves that a backup is expired.
     let is_alone = to_open.assignment.others.is_empty();
-    let backup = partition.pointer().filter(|it| it.start < it.backup_end());
+    let backup = partition
+        .tier()
+        .pointer()
+        .filter(|it| it.start < it.backup_end());
     let in_backup = backup
         .filter(|_| is_alone)
         .map(|it| it.start.max(to_open.stored.log_start));

@@ -19,6 +19,8 @@ pub(super) fn update(replicas: &Replicas, before: &MetadataImage, image: &Metada
     };
     for partition in partitions {
         let topic_id = partition.identity().topic_id;
-        partition.set_in_bucket(InBucket::of(image, topic_id, partition.index()));
+        partition
+            .tier()
+            .set_in_bucket(InBucket::of(image, topic_id, partition.index()));
     }
 }

@@ -163,8 +163,8 @@ fn look(replicas: &Arc<Replicas>, partition: Arc<Partition>, now_ms: i64) -> Opt
     let config = cleaning.config();
     // The bucket may have the values of the tombstones that would go.
     let compacts = config.cleanup_compact
-        && !partition.is_tiered()
-        && !partition.in_bucket().is_retention_held;
+        && !partition.tier().is_tiered()
+        && !partition.tier().in_bucket().is_retention_held;
     if !compacts || partition.failure().is_some() || !cleaning.take() {
         return None;
     }
@@ -239,7 +239,7 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     // Count first, so that the counter includes every attempt that the admin port shows.
     metrics(replicas).cleaner_failures.inc();
     let is_damage = matches!(error, CleanError::Read(it) if it.is_damage());
-    let is_repaired = is_damage && partition.examine_all();
+    let is_repaired = is_damage && partition.scrub().examine_all();
     let failure = partition.cleaning().failed(reason, backoff, now_ms);
     if is_repaired {
         // The examination has reported the damage.

@@ -35,12 +35,12 @@ impl Partition {
                 self.meter.note_role(self.is_leader(), Instant::now());
             }
             Effect::Follow => self.follow(),
-            Effect::Upload => self.upload_later(),
+            Effect::Upload => self.relay().upload_later(),
             Effect::CheckIsr => self.look_at_isr(),
             Effect::Resign => services.resign(partition),
             Effect::Dispute(offset) => self.dispute(offset),
-            Effect::Examine(offset) => self.examine(offset),
-            Effect::Repair(offset) => self.repair_later(offset),
+            Effect::Examine(offset) => self.scrub().examine(offset),
+            Effect::Repair(offset) => self.scrub().repair_later(offset),
             Effect::WarnOfDamage(offset) if self.is_alone_in_sync() => tracing::error!(
                 %partition,
                 offset,

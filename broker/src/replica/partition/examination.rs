@@ -9,7 +9,7 @@
 //!
 //! An examination reads whole segments, so it runs on a thread that may block.
 
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range};
 
 use odradek_metadata::loss::Cause;
 use odradek_protocol::records::RecordBatch;
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::{Partition, guarded_log::GuardedLog};
 use crate::diagnostics::error_chain::ErrorChain;
 
-/// The fate of damaged records that a coordinator needs.
+/// The result of a repair of corrupt records that a coordinator needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RepairOutcome {
     /// The log has them again.
@@ -44,178 +44,15 @@ pub(crate) struct Unrepaired {
     pub(crate) has_task: bool,
 }
 
+/// The part of a partition that finds and repairs corrupt records.
+#[derive(Clone, Copy)]
+pub(crate) struct PartitionScrub<'a> {
+    partition: &'a Partition,
+}
+
 impl Partition {
-    /// Asks for a repair of the damage at `offset`, if there is any.
-    pub(crate) fn repair_later(self: &Arc<Self>, offset: i64) {
-        let mut unrepaired = self.unrepaired.lock();
-        if unrepaired.offsets.len() < UNREPAIRED_MAX {
-            unrepaired.offsets.insert(offset);
-        }
-        if !std::mem::replace(&mut unrepaired.has_task, true) {
-            self.add_to(&self.services.to_repair);
-        }
-    }
-
-    /// Checks records that another replica needs for its repair, on a disk thread.
-    pub(crate) fn scrub_reads(self: &Arc<Self>, offsets: Range<i64>) {
-        let partition = Arc::clone(self);
-        self.services.pool.spawn(move || {
-            if partition.view.verify(&offsets).is_err() {
-                partition.repair_later(offsets.start);
-            }
-        });
-    }
-
-    /// Whether damage is known below `offset`.
-    pub(crate) fn is_damaged_below(&self, offset: i64) -> bool {
-        self.sound_end() < offset
-            || self
-                .unrepaired
-                .lock()
-                .offsets
-                .range(..offset)
-                .next()
-                .is_some()
-    }
-
-    /// Lets readers pass a hole. Returns whether it was still there. Blocks.
-    pub(crate) fn write_off_hole(&self, permit: &WriteOffPermit) -> Result<bool, LogError> {
-        let now_ms = self.services.clock.now_ms();
-        let log = self.lock_log();
-        let was_there = log.map_or(Ok(false), |mut log| log.write_off_hole(permit, now_ms))?;
-        if was_there {
-            self.has_lost(Cause::Corruption, permit.offsets().clone());
-        }
-        Ok(was_there)
-    }
-
-    /// Makes records from the bucket a part of the log. Returns whether they fit. Blocks.
-    pub(crate) fn put_restored(
-        &self,
-        new: RestoredSegment,
-        aborted: &[Aborted],
-    ) -> Result<bool, LogError> {
-        let now_ms = self.services.clock.now_ms();
-        let fits = self
-            .lock_log()
-            .map_or(Ok(false), |mut log| log.put_restored(new, aborted, now_ms))?;
-        self.services.metrics.scrub_repairs.inc_by(fits.into());
-        Ok(fits)
-    }
-
-    /// Keeps new records out of a deleted file. Blocks.
-    pub(crate) fn leave_lost_file(&self) -> Result<(), LogError> {
-        let now_ms = self.services.clock.now_ms();
-        self.lock_log()
-            .map_or(Ok(()), |mut log| log.leave_lost_file(now_ms))
-    }
-
-    /// Checks the batch with `offset` on a disk thread, because a reader had a problem with it.
-    pub(crate) fn examine(self: &Arc<Self>, offset: i64) {
-        let partition = Arc::clone(self);
-        let job = move || partition.look_for_damage(&(offset..offset + 1));
-        self.services.pool.spawn(job);
-    }
-
-    /// Notes that a consumer gets the records at `offset`. If it seems stuck there, checks the
-    /// batch on a disk thread.
-    pub(crate) fn consumer_reads(self: &Arc<Self>, offset: i64) {
-        if !self.rereads.lock().note(offset, Instant::now()) {
-            return;
-        }
-        let partition = Arc::clone(self);
-        let offsets = offset..offset + 1;
-        self.services.pool.spawn(move || {
-            if partition.view.verify(&offsets).is_err() {
-                partition.look_for_damage(&offsets);
-            }
-        });
-    }
-
-    /// Checks the whole log on a disk thread, because a change of the log could not read it.
-    pub(crate) fn examine_all_later(self: &Arc<Self>) {
-        let partition = Arc::clone(self);
-        self.services
-            .pool
-            .spawn(move || _ = partition.examine_all());
-    }
-
-    /// Checks the whole log, because compaction has met damage. Returns whether the damage is
-    /// repaired, or will be repaired from another replica.
-    pub(crate) fn examine_all(&self) -> bool {
-        let offsets = self.local_start().0..self.view.log_end_offset();
-        match self.replica_counts() {
-            Some(counts) if counts.replicas == 1 => return self.restore_headers(&offsets),
-            // There is no leader yet, and this replica may be the only one.
-            None if self.following().is_none() => return false,
-            _ => {}
-        }
-        self.look_for_damage(&offsets);
-        self.sound_end() < offsets.end && !self.is_alone_in_sync()
-    }
-
-    /// Whether the first segments are missing, and the bucket may bring them back.
-    pub(crate) fn awaits_start(&self) -> bool {
-        self.state(|it| it.is_start_in_bucket(&self.view))
-    }
-
-    /// Decides about damaged records that the coordinator of this partition has met.
-    pub(crate) fn settle_damage(&self, offsets: &Range<i64>) -> RepairOutcome {
-        if self.restore_headers(offsets) {
-            return RepairOutcome::Restored;
-        }
-        let permit = || self.state(|it| it.permit_write_off(offsets.clone()));
-        if permit().is_none() {
-            self.look_for_damage(offsets);
-            if self.is_alone_in_sync() {
-                self.update(|it| it.ask_bucket(offsets.start));
-            }
-            return RepairOutcome::Elsewhere;
-        }
-        self.report_write_off(offsets);
-        // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
-        // log without followers stays as it is, and a person can still repair it.
-        if self.replica_counts().is_some_and(|it| 1 < it.replicas) {
-            self.repair(|log| permit().map_or(Ok(0), |it| log.write_off(&it)));
-        }
-        RepairOutcome::Lost
-    }
-
-    /// Restores the headers of corrupt batches that no replica has, or gives them up. Blocks.
-    pub(crate) fn write_off_batches(&self, permit: &WriteOffPermit) -> Result<(), LogError> {
-        if let Some(mut log) = self.lock_log()
-            && log.restore_headers(permit.offsets())? == 0
-            && 0 < log.write_off(permit)?
-        {
-            self.report_write_off(permit.offsets());
-        }
-        Ok(())
-    }
-
-    fn report_write_off(&self, offsets: &Range<i64>) {
-        self.has_lost(Cause::Corruption, offsets.clone());
-        tracing::error!(
-            partition = %self.identity,
-            ?offsets,
-            "records are damaged, and no replica has them: the coordinator goes on without them"
-        );
-    }
-
-    /// Whether the log has known damage.
-    pub(crate) fn is_corrupt(&self) -> bool {
-        self.state(|it| it.health().damaged_from().is_some())
-            || self.missing_start().is_some()
-            || !self.unrepaired.lock().offsets.is_empty()
-    }
-
-    /// Overwrites corrupt batches with those of another replica. Returns whether they fit. Blocks.
-    pub(crate) fn patch(
-        &self,
-        range: &mut CorruptRange,
-        copies: &[RecordBatch],
-    ) -> Result<bool, LogError> {
-        self.lock_log()
-            .map_or(Ok(false), |mut log| log.patch(range, copies))
+    pub(crate) const fn scrub(&self) -> PartitionScrub<'_> {
+        PartitionScrub { partition: self }
     }
 
     /// Whether compaction may have left gaps at `offset`, here or in a log that was copied.
@@ -227,21 +64,213 @@ impl Partition {
     pub(crate) fn is_alone_in_sync(&self) -> bool {
         self.replica_counts().is_some_and(|it| it.in_sync == 1)
     }
+}
 
-    fn look_for_damage(&self, offsets: &Range<i64>) {
+impl PartitionScrub<'_> {
+    /// Asks for a repair of the damage at `offset`, if there is any.
+    pub(crate) fn repair_later(self, offset: i64) {
+        let mut unrepaired = self.partition.unrepaired.lock();
+        if unrepaired.offsets.len() < UNREPAIRED_MAX {
+            unrepaired.offsets.insert(offset);
+        }
+        if !std::mem::replace(&mut unrepaired.has_task, true)
+            && let Some(partition) = self.partition.this.upgrade()
+        {
+            partition.add_to(&partition.services.to_repair);
+        }
+    }
+
+    /// Checks records that another replica needs for its repair, on a disk thread.
+    pub(crate) fn scrub_reads(self, offsets: Range<i64>) {
+        self.on_disk_thread(move |scrub| {
+            if scrub.partition.view.verify(&offsets).is_err() {
+                scrub.repair_later(offsets.start);
+            }
+        });
+    }
+
+    /// Whether damage is known below `offset`.
+    pub(crate) fn is_damaged_below(self, offset: i64) -> bool {
+        let awaits_repair = || {
+            let unrepaired = self.partition.unrepaired.lock();
+            unrepaired.offsets.first().is_some_and(|it| *it < offset)
+        };
+        self.partition.sound_end() < offset || awaits_repair()
+    }
+
+    /// Lets readers pass a hole. Returns whether it was still there. Blocks.
+    pub(crate) fn write_off_hole(self, permit: &WriteOffPermit) -> Result<bool, LogError> {
+        let now_ms = self.partition.services.clock.now_ms();
+        let log = self.partition.lock_log();
+        let was_there = log.map_or(Ok(false), |mut log| log.write_off_hole(permit, now_ms))?;
+        if was_there {
+            self.partition
+                .has_lost(Cause::Corruption, permit.offsets().clone());
+        }
+        Ok(was_there)
+    }
+
+    /// Makes records from the bucket a part of the log. Returns whether they fit. Blocks.
+    pub(crate) fn put_restored(
+        self,
+        new: RestoredSegment,
+        aborted: &[Aborted],
+    ) -> Result<bool, LogError> {
+        let now_ms = self.partition.services.clock.now_ms();
+        let fits = self
+            .partition
+            .lock_log()
+            .map_or(Ok(false), |mut log| log.put_restored(new, aborted, now_ms))?;
+        self.partition
+            .services
+            .metrics
+            .scrub_repairs
+            .inc_by(fits.into());
+        Ok(fits)
+    }
+
+    /// Keeps new records out of a deleted file. Blocks.
+    pub(crate) fn leave_lost_file(self) -> Result<(), LogError> {
+        let now_ms = self.partition.services.clock.now_ms();
+        self.partition
+            .lock_log()
+            .map_or(Ok(()), |mut log| log.leave_lost_file(now_ms))
+    }
+
+    /// Checks the batch with `offset` on a disk thread, because a reader had a problem with it.
+    pub(crate) fn examine(self, offset: i64) {
+        self.on_disk_thread(move |scrub| scrub.look_for_damage(&(offset..offset + 1)));
+    }
+
+    /// Notes that a consumer gets the records at `offset`. If it seems stuck there, checks the
+    /// batch on a disk thread.
+    pub(crate) fn consumer_reads(self, offset: i64) {
+        if !self.partition.rereads.lock().note(offset, Instant::now()) {
+            return;
+        }
+        let offsets = offset..offset + 1;
+        self.on_disk_thread(move |scrub| {
+            if scrub.partition.view.verify(&offsets).is_err() {
+                scrub.look_for_damage(&offsets);
+            }
+        });
+    }
+
+    /// Checks the whole log on a disk thread, because a change of the log could not read it.
+    pub(crate) fn examine_all_later(self) {
+        self.on_disk_thread(|scrub| _ = scrub.examine_all());
+    }
+
+    /// Checks the whole log, because compaction has met damage. Returns whether the damage is
+    /// repaired, or will be repaired from another replica.
+    pub(crate) fn examine_all(self) -> bool {
+        let offsets = self.partition.local_start().0..self.partition.view.log_end_offset();
+        match self.partition.replica_counts() {
+            Some(counts) if counts.replicas == 1 => return self.restore_headers(&offsets),
+            // There is no leader yet, and this replica may be the only one.
+            None if self.partition.following().is_none() => return false,
+            _ => {}
+        }
+        self.look_for_damage(&offsets);
+        self.partition.sound_end() < offsets.end && !self.partition.is_alone_in_sync()
+    }
+
+    /// Whether the first segments are missing, and the bucket may bring them back.
+    pub(crate) fn awaits_start(self) -> bool {
+        self.partition
+            .state(|it| it.is_start_in_bucket(&self.partition.view))
+    }
+
+    /// Decides about damaged records that the coordinator of this partition has met.
+    pub(crate) fn settle_damage(self, offsets: &Range<i64>) -> RepairOutcome {
+        if self.restore_headers(offsets) {
+            return RepairOutcome::Restored;
+        }
+        let permit = || {
+            self.partition
+                .state(|it| it.permit_write_off(offsets.clone()))
+        };
+        if permit().is_none() {
+            self.look_for_damage(offsets);
+            if self.partition.is_alone_in_sync() {
+                self.partition.update(|it| it.ask_bucket(offsets.start));
+            }
+            return RepairOutcome::Elsewhere;
+        }
+        self.report_write_off(offsets);
+        // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
+        // log without followers stays as it is, and a person can still repair it.
+        if self
+            .partition
+            .replica_counts()
+            .is_some_and(|it| 1 < it.replicas)
+        {
+            self.repair(|log| permit().map_or(Ok(0), |it| log.write_off(&it)));
+        }
+        RepairOutcome::Lost
+    }
+
+    /// Restores the headers of corrupt batches that no replica has, or gives them up. Blocks.
+    pub(crate) fn write_off_batches(self, permit: &WriteOffPermit) -> Result<(), LogError> {
+        if let Some(mut log) = self.partition.lock_log()
+            && log.restore_headers(permit.offsets())? == 0
+            && 0 < log.write_off(permit)?
+        {
+            self.report_write_off(permit.offsets());
+        }
+        Ok(())
+    }
+
+    fn report_write_off(self, offsets: &Range<i64>) {
+        self.partition.has_lost(Cause::Corruption, offsets.clone());
+        tracing::error!(
+            partition = %self.partition.identity,
+            ?offsets,
+            "records are damaged, and no replica has them: the coordinator goes on without them"
+        );
+    }
+
+    /// Whether the log has known damage.
+    pub(crate) fn is_corrupt(self) -> bool {
+        self.partition
+            .state(|it| it.health().damaged_from().is_some())
+            || self.partition.missing_start().is_some()
+            || !self.partition.unrepaired.lock().offsets.is_empty()
+    }
+
+    /// Overwrites corrupt batches with those of another replica. Returns whether they fit. Blocks.
+    pub(crate) fn patch(
+        self,
+        range: &mut CorruptRange,
+        copies: &[RecordBatch],
+    ) -> Result<bool, LogError> {
+        self.partition
+            .lock_log()
+            .map_or(Ok(false), |mut log| log.patch(range, copies))
+    }
+
+    fn on_disk_thread(self, job: impl FnOnce(PartitionScrub<'_>) + Send + 'static) {
+        if let Some(partition) = self.partition.this.upgrade() {
+            let pool = &self.partition.services.pool;
+            pool.spawn(move || job(partition.scrub()));
+        }
+    }
+
+    fn look_for_damage(self, offsets: &Range<i64>) {
         let mut found = self.find_damage(offsets);
         if found.is_some() && self.restore_headers(offsets) {
             found = self.find_damage(offsets);
         }
         if let Some(offset) = found {
-            self.update(|it| it.reader_found_damage(offset, &self.view));
+            self.partition
+                .update(|it| it.reader_found_damage(offset, &self.partition.view));
         }
     }
 
-    fn find_damage(&self, offsets: &Range<i64>) -> Option<i64> {
-        let partition = &self.identity;
+    fn find_damage(self, offsets: &Range<i64>) -> Option<i64> {
+        let partition = &self.partition.identity;
         let offset = offsets.start;
-        self.view.find_damage(offsets).unwrap_or_else(|error| {
+        self.partition.view.find_damage(offsets).unwrap_or_else(|error| {
             // Other errors, such as too many open files, say nothing about the records.
             let is_damage = Errno::from_io_error(&error.source) == Some(Errno::IO);
             let error = ErrorChain(&error);
@@ -256,14 +285,14 @@ impl Partition {
 
     /// Returns whether a header was restored. A copy from another replica needs no conclusions from
     /// witnesses, so this is only for a leader that has no substitute.
-    fn restore_headers(&self, offsets: &Range<i64>) -> bool {
-        if !self.is_alone_in_sync() {
+    fn restore_headers(self, offsets: &Range<i64>) -> bool {
+        if !self.partition.is_alone_in_sync() {
             return false;
         }
         let batches = self.repair(|log| log.restore_headers(offsets));
         if 0 < batches {
             tracing::warn!(
-                partition = %self.identity,
+                partition = %self.partition.identity,
                 batches,
                 "the disk has changed base offsets or leader epochs, and the broker has restored them"
             );
@@ -272,12 +301,16 @@ impl Partition {
     }
 
     /// Changes the log of a leader. Returns the number of changed batches.
-    fn repair(&self, change: impl FnOnce(&mut GuardedLog) -> Result<usize, LogError>) -> usize {
-        let Some(mut log) = self.lock_log().filter(|_| self.is_leader()) else {
+    fn repair(self, change: impl FnOnce(&mut GuardedLog) -> Result<usize, LogError>) -> usize {
+        let Some(mut log) = self
+            .partition
+            .lock_log()
+            .filter(|_| self.partition.is_leader())
+        else {
             return 0;
         };
         change(&mut log).unwrap_or_else(|error| {
-            let partition = &self.identity;
+            let partition = &self.partition.identity;
             let error = ErrorChain(&error);
             tracing::warn!(%partition, %error, "cannot repair the log");
             0

@@ -38,42 +38,59 @@ impl From<FollowError> for MirrorError {
     }
 }
 
+/// The part of a partition that serves a mirror.
+#[derive(Clone, Copy)]
+pub(crate) struct PartitionMirror<'a> {
+    partition: &'a Arc<Partition>,
+}
+
 impl Partition {
+    pub(crate) const fn mirror(self: &Arc<Self>) -> PartitionMirror<'_> {
+        PartitionMirror { partition: self }
+    }
+}
+
+impl PartitionMirror<'_> {
     /// `None` unless this replica leads a mirror topic, and the work of earlier epochs is done.
-    pub(crate) fn mirror_position(&self) -> Option<MirrorPosition> {
-        self.state(|it| it.mirror_position(&self.view))
+    pub(crate) fn mirror_position(self) -> Option<MirrorPosition> {
+        self.partition
+            .state(|it| it.mirror_position(&self.partition.view))
     }
 
     /// The source has answered a request of `asked_at` with this high watermark.
-    pub(crate) fn source_ends(&self, end: i64, asked_at: Instant) {
-        self.overshoot
+    pub(crate) fn source_ends(self, end: i64, asked_at: Instant) {
+        self.partition
+            .overshoot
             .lock()
             .get_or_insert_default()
             .source_ends(end, asked_at);
     }
 
     /// Whether a consumer asks the leader of a copy for an offset that its source lacks too.
-    pub(crate) fn is_beyond_source(&self, offset: i64) -> bool {
+    pub(crate) fn is_beyond_source(self, offset: i64) -> bool {
         let Some(at) = self.mirror_position().filter(|it| it.end < offset) else {
             return false;
         };
-        let mut overshoot = self.overshoot.lock();
+        let mut overshoot = self.partition.overshoot.lock();
         overshoot
             .as_mut()
             .is_some_and(|it| it.is_beyond_source(offset, at.end, Instant::now()))
     }
 
     /// Whether the next fetch from the source should wait for the followers, or for the disk.
-    pub(crate) fn is_congested(&self) -> bool {
-        let uncommitted = self.view.estimate_bytes(self.high_watermark(), i64::MAX);
-        let flow = &self.services.flow;
-        let next_turn = || flow.reserve(self.writer(WriterKind::Mirror), 0);
+    pub(crate) fn is_congested(self) -> bool {
+        let uncommitted = self
+            .partition
+            .view
+            .estimate_bytes(self.partition.high_watermark(), i64::MAX);
+        let flow = &self.partition.services.flow;
+        let next_turn = || flow.reserve(self.partition.writer(WriterKind::Mirror), 0);
         UNCOMMITTED_BYTES_MAX < uncommitted || flow.is_pacing() && flow.pause(next_turn()).is_some()
     }
 
     /// Applies the source's response to a fetch from `at`. Returns the log end. Blocks.
     pub(crate) fn append_mirrored(
-        self: &Arc<Self>,
+        self,
         at: MirrorPosition,
         response: &Mirrored,
     ) -> Result<i64, MirrorError> {
@@ -81,29 +98,36 @@ impl Partition {
         let purge_point = response.purge_point;
         let plan = response.plan::<FollowError>(at)?;
         if at.end < plan.from {
-            let permit = self.state(|it| it.permit_first_offset(at.epoch, plan.from));
-            self.truncate(permit.ok_or(MirrorError::Outdated)?, None)?;
+            let permit = self
+                .partition
+                .state(|it| it.permit_first_offset(at.epoch, plan.from));
+            self.partition
+                .truncate(permit.ok_or(MirrorError::Outdated)?, None)?;
             self.log_skip(at.end, plan.from - 1);
         }
-        let log = &mut *self.lock_log().ok_or(MirrorError::Outdated)?;
-        if !self.state(|it| it.mirrors_in(at.epoch)) || self.view.log_end_offset() != plan.from {
+        let log = &mut *self.partition.lock_log().ok_or(MirrorError::Outdated)?;
+        if !self.partition.state(|it| it.mirrors_in(at.epoch))
+            || self.partition.view.log_end_offset() != plan.from
+        {
             return Err(MirrorError::Outdated);
         }
         let appended = self.append_planned(at.epoch, log, plan, purge_point);
         // Some of the records may be in the log even if others failed.
-        let log_end = self.view.log_end_offset();
-        let log_start = self.update(|it| it.mirrored(source_start, log_end, Instant::now()));
+        let log_end = self.partition.view.log_end_offset();
+        let log_start = self
+            .partition
+            .update(|it| it.mirrored(source_start, log_end, Instant::now()));
         // This call frees the memory of ended transactions, also without a consumer.
-        self.last_stable();
-        self.note_flush_ms(log);
+        self.partition.last_stable();
+        self.partition.note_flush_ms(log);
         if log
             .advance_log_start(&log_start)
             .map_err(FollowError::from)?
         {
-            self.assert_offsets_in_order();
+            self.partition.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
-            self.services.wakeups.note_change();
-            self.watchers.notify();
+            self.partition.services.wakeups.note_change();
+            self.partition.watchers.notify();
         }
         appended?;
         Ok(log_end)
@@ -112,7 +136,7 @@ impl Partition {
     /// Takes the log to `end`, if the source has no batch before it. `source_epoch` is the source's
     /// leader epoch at `end - 1`. Blocks.
     pub(crate) fn bridge_gap(
-        self: &Arc<Self>,
+        self,
         at: MirrorPosition,
         end: i64,
         source_epoch: LeaderEpoch,
@@ -121,9 +145,9 @@ impl Partition {
     }
 
     /// A first copy usually starts above 0. A later skip means that the mirror was too late.
-    fn log_skip(&self, first_offset: i64, last_offset: i64) {
+    fn log_skip(self, first_offset: i64, last_offset: i64) {
         const SKIPPED: &str = "the mirror skips offsets that the source has already deleted";
-        let partition = &self.identity;
+        let partition = &self.partition.identity;
         if first_offset == 0 {
             tracing::info!(%partition, first_offset, last_offset, "{SKIPPED}");
         } else {
@@ -132,7 +156,7 @@ impl Partition {
     }
 
     fn append_planned(
-        &self,
+        self,
         epoch: LeaderEpoch,
         log: &mut GuardedLog,
         plan: Plan,
@@ -146,23 +170,23 @@ impl Partition {
             return Err(FollowError::MissedPurge);
         }
         let bytes = plan.appends.iter().map(|it| it.len() as u64).sum();
-        let writer = self.writer(WriterKind::Mirror);
-        self.services.flow.charge(writer, bytes);
+        let writer = self.partition.writer(WriterKind::Mirror);
+        self.partition.services.flow.charge(writer, bytes);
         let mut appends = plan.appends.into_iter();
-        appends.try_for_each(|records| self.append_from_leader(epoch, log, records))
+        appends.try_for_each(|records| self.partition.append_from_leader(epoch, log, records))
     }
 
     /// Parts with the producers of the records below `mirrored_end`. Each leader of a promoted
     /// partition does this before its first append, because the last one's markers may be lost.
     pub(super) fn leave_source(
-        &self,
+        self,
         epoch: LeaderEpoch,
         log: &mut GuardedLog,
         mirrored_end: i64,
     ) -> Result<(), LogError> {
-        self.view.set_mirrored_end(mirrored_end);
-        let partition = &self.identity;
-        let mut open = self.view.open_transactions();
+        self.partition.view.set_mirrored_end(mirrored_end);
+        let partition = &self.partition.identity;
+        let mut open = self.partition.view.open_transactions();
         open.retain(|it| it.transaction_start < Some(mirrored_end));
         if open.is_empty() {
             return Ok(());
@@ -177,12 +201,15 @@ impl Partition {
                 "aborting a transaction that was open at the promotion"
             );
         }
-        let end = self.view.log_end_offset();
-        let now_ms = self.services.clock.now_ms();
-        let appended =
-            self.append_unchanged(epoch, log, aborts(&open, end, epoch.0, now_ms).freeze());
-        let end = self.view.log_end_offset();
-        self.update(|it| it.appended(end, Instant::now()));
+        let end = self.partition.view.log_end_offset();
+        let now_ms = self.partition.services.clock.now_ms();
+        let appended = self.partition.append_unchanged(
+            epoch,
+            log,
+            aborts(&open, end, epoch.0, now_ms).freeze(),
+        );
+        let end = self.partition.view.log_end_offset();
+        self.partition.update(|it| it.appended(end, Instant::now()));
         appended.map_err(|error| {
             tracing::error!(%partition, error = %ErrorChain(&error), "cannot abort a transaction");
             LogError::Offline

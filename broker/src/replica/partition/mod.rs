@@ -226,7 +226,7 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     is_relayed: AtomicBool,
-    /// See [`direct_for`](Self::direct_for).
+    /// See [`PartitionRelay::direct_for`](relaying::PartitionRelay::direct_for).
     direct_until_ms: AtomicI64,
     recent: Recent,
     rereads: Mutex<Rereads>,
@@ -479,7 +479,7 @@ impl Partition {
     /// Applies the role from the metadata, in memory and at once. If a leader epoch ends, its
     /// appends are refused, and requests that wait for a commit in it fail.
     pub(super) fn assign(&self, assignment: &Assignment) {
-        self.set_in_bucket(assignment.in_bucket.clone());
+        self.tier().set_in_bucket(assignment.in_bucket.clone());
         self.update(|it| it.assign(assignment, &self.view, Instant::now()));
         if let Some(partition) = self.this.upgrade().filter(|_| self.lacks_synced_mark()) {
             self.services

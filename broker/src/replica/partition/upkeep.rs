@@ -108,7 +108,7 @@ impl Partition {
             let partition = (self.identity.topic_id, self.identity.index);
             self.services.busy.note(partition, now_ms);
         }
-        if self.is_relayed() && self.is_leader() && self.direct_for().is_none() {
+        if self.relay().is_relayed() && self.is_leader() && self.relay().direct_for().is_none() {
             self.services.outbox.appended(bytes, Instant::now());
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.
@@ -206,7 +206,7 @@ impl Partition {
     /// The end of the segments that retention would delete now. The first look at a segment may
     /// read its batches, so it happens here, without the lock.
     pub(crate) fn expired_end(&self) -> Result<i64, IoError> {
-        self.deletable_end(0)
+        self.tier().deletable_end(0)
     }
 
     /// Deletes segments whose retention is over up to `end`, and forgets inactive producers.
@@ -228,7 +228,10 @@ impl Partition {
             // This call frees the memory of ended transactions. A leader makes the call during
             // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
-            let permit = self.permit_retention(log.config(), seen_end).up_to(end);
+            let permit = self
+                .tier()
+                .permit_retention(log.config(), seen_end)
+                .up_to(end);
             let expired = log.expire(&permit, &self.services.clock)?;
             self.assert_offsets_in_order();
             expired

@@ -261,7 +261,7 @@ impl Partition {
             log.start_leader_epoch(epoch)?;
         }
         if let Beginning::Promoted(mirrored_end) = beginning {
-            self.leave_source(epoch, log, mirrored_end)?;
+            self.mirror().leave_source(epoch, log, mirrored_end)?;
         }
         self.inherit_start(log)?;
         self.update(|it| it.epoch_began(epoch, self.view.log_end_offset()));

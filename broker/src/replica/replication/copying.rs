@@ -283,7 +283,7 @@ fn outcome(followed: &Followed, done: Option<Result<i64, FollowError>>) -> Copie
         Some(Err(error)) => {
             if matches!(&error, FollowError::Log(error) if matches!(**error, LogError::Read(_))) {
                 // Damage may have stopped a truncation.
-                followed.partition.examine_all_later();
+                followed.partition.scrub().examine_all_later();
             }
             failed(followed, &ErrorChain(&error))
         }
@@ -292,7 +292,10 @@ fn outcome(followed: &Followed, done: Option<Result<i64, FollowError>>) -> Copie
 
 /// The leader of a restored topic refuses fetches until it has the records, which needs no warning.
 fn is_restoring(partition: &Partition) -> bool {
-    partition.pointer().is_some_and(|it| it.is_restoring())
+    partition
+        .tier()
+        .pointer()
+        .is_some_and(|it| it.is_restoring())
 }
 
 /// Logs the error, unless the partition's leader or epoch has changed.

@@ -126,7 +126,7 @@ impl Letters {
             return Ok((None, offset + 1));
         }
         let chunk = self.source.view().read_verified(&(offset..offset + 1), 1);
-        if self.source.is_cold(offset) {
+        if self.source.tier().is_cold(offset) {
             return self.read_history(offset);
         }
         let chunk = chunk.map_err(|_| LetterError::Unreadable)?;
@@ -137,7 +137,10 @@ impl Letters {
         {
             return Ok((BatchRecords::read(batch).ok(), batch.header().next_offset()));
         }
-        match chunk.damaged.map(|it| self.source.settle_damage(&it)) {
+        match chunk
+            .damaged
+            .map(|it| self.source.scrub().settle_damage(&it))
+        {
             None | Some(RepairOutcome::Lost) => Ok((None, offset + 1)),
             Some(RepairOutcome::Restored | RepairOutcome::Elsewhere) => {
                 Err(LetterError::Unreadable)
@@ -152,7 +155,7 @@ impl Letters {
             max_bytes: 0,
             at_least_one: true,
         };
-        let slice = match self.source.read_history(&request) {
+        let slice = match self.source.tier().read_history(&request) {
             Cold::Batches(slice, _) => slice,
             Cold::Pending => return Err(LetterError::Tiered),
             Cold::Empty | Cold::Lost | Cold::Gap => return Ok((None, offset + 1)),

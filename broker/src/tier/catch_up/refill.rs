@@ -344,6 +344,7 @@ impl Refill {
         let last_epoch = self.led.pointer.backup_epoch();
         self.fill(tier, end, last_epoch).await?;
         let open = partition
+            .tier()
             .in_bucket()
             .inherited_transactions(partition.view());
         let mut notes = Vec::new();

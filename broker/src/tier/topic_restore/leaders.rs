@@ -73,7 +73,7 @@ async fn round(tier: &Tier) -> bool {
 fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<Proposal> {
     let problem = tier.problems.first().filter(|_| led.is_held);
     let report = RestoreReport {
-        is_done: !led.is_held && led.partition.in_sync_replicas_have(origin.end),
+        is_done: !led.is_held && led.partition.tier().in_sync_replicas_have(origin.end),
         problem: problem.map(|it| it.message).unwrap_or_default(),
         ..Default::default()
     };

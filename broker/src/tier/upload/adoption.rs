@@ -21,7 +21,7 @@ pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Chan
         return Ok(enable);
     }
     // The copy of a compacted log may have values that the log has lost.
-    if partition.was_compacted() && !pointer.rules_log_start() {
+    if partition.tier().was_compacted() && !pointer.rules_log_start() {
         return drop_copy(led);
     }
     tier.new_id(0, 0)?;

@@ -24,7 +24,7 @@ pub(super) fn read(
     let mut next = offsets.start;
     while next < end && bytes < bytes_max {
         let chunk = view.read_verified(&(next..end), bytes_max - bytes);
-        let mut chunk = chunk.inspect_err(|_| partition.examine(next))?;
+        let mut chunk = chunk.inspect_err(|_| partition.scrub().examine(next))?;
         // After a gap, the next batch may be above the range.
         chunk
             .batches
@@ -36,7 +36,7 @@ pub(super) fn read(
             .sum::<usize>();
         batches.append(&mut chunk.batches);
         if let Some(damaged) = chunk.damaged {
-            partition.examine(damaged.start);
+            partition.scrub().examine(damaged.start);
             if batches.is_empty() {
                 return Err(TierError::Damaged(
                     partition.identity().to_string(),

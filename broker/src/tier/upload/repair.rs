@@ -75,7 +75,7 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
     }
     tier.check_place().await?;
     let is_copy = !pointer.rules_log_start();
-    if is_copy && (partition.config().cleanup_compact || partition.was_compacted()) {
+    if is_copy && (partition.config().cleanup_compact || partition.tier().was_compacted()) {
         return Ok(Repaired::NeedsRewrite);
     }
     let new_id = || objects::new_id(tier, led);

@@ -45,7 +45,9 @@ pub(super) fn upkeep(tier: &Tier, led: &Led, has_orphans: bool) -> Upkeep {
             .state(|it| it.permit_decided_start(partition.view()))
             .into(),
         local_start: partition.decided_start(),
-        is_replicated: partition.in_sync_replicas_have(led.pointer.backup_end()),
+        is_replicated: partition
+            .tier()
+            .in_sync_replicas_have(led.pointer.backup_end()),
         has_store: tier.bucket.is_some(),
         has_orphans,
     }

@@ -155,7 +155,7 @@ impl Scrub<'_> {
                     .unwrap_or_default();
                 for (partition, lost) in partitions.iter().zip(lost) {
                     for offset in lost {
-                        partition.repair_later(offset);
+                        partition.scrub().repair_later(offset);
                     }
                 }
             }
@@ -188,13 +188,13 @@ impl Scrub<'_> {
         match step {
             Ok(step) => {
                 if let Some(range) = step.corrupt {
-                    partition.repair_later(range.offsets().start);
+                    partition.scrub().repair_later(range.offsets().start);
                 }
                 return Some(step.next_offset);
             }
             // Other errors, such as too many open files, say nothing about the records.
             Err(ReadError::Io(error)) if Errno::from_io_error(&error.source) == Some(Errno::IO) => {
-                partition.repair_later(offset);
+                partition.scrub().repair_later(offset);
             }
             Err(_) if partition.is_deleted() => {}
             Err(error) => {

@@ -145,7 +145,7 @@ impl Repair<'_> {
     }
 
     fn is_compacted(&self) -> bool {
-        self.partition.config().cleanup_compact || self.partition.was_compacted()
+        self.partition.config().cleanup_compact || self.partition.tier().was_compacted()
     }
 
     pub(super) async fn fetch(&mut self, peer: BrokerId, offset: i64) -> Result<Copies, NoCopy> {

@@ -271,7 +271,7 @@ impl Repair<'_> {
             match finding {
                 Finding::Corrupt(range) => self.patch(range, &problem).await,
                 Finding::Hole(hole) => self.write_off(hole).await,
-                Finding::Unreadable(_) => self.on_disk(Partition::leave_lost_file).await,
+                Finding::Unreadable(_) => self.on_disk(|it| it.scrub().leave_lost_file()).await,
             };
         }
     }
@@ -280,8 +280,9 @@ impl Repair<'_> {
         for from in self.peers() {
             let mut fits = true;
             while fits && let Ok(copies) = self.fetch(from, range.offsets().start).await {
-                let patch =
-                    move |it: &Partition| Ok((it.patch(&mut range, &copies.batches)?, range));
+                let patch = move |it: &Partition| {
+                    Ok((it.scrub().patch(&mut range, &copies.batches)?, range))
+                };
                 (fits, range) = self.on_disk(patch).await?;
                 if range.is_repaired() {
                     let partition = self.partition.identity();
@@ -302,7 +303,7 @@ impl Repair<'_> {
                 .permit_write_off(offsets.clone())
                 .await
                 .filter(|it| *it.offsets() == offsets)?;
-            self.on_disk(move |it| it.write_off_batches(&permit))
+            self.on_disk(move |it| it.scrub().write_off_batches(&permit))
                 .await?;
         }
         None
@@ -327,7 +328,10 @@ impl Repair<'_> {
         hole.start = ends.filter(|it| *it < hole.end).fold(hole.start, i64::max);
         let permit = self.permit_write_off(hole).await?;
         let problem = Finding::Hole(permit.offsets().clone());
-        if self.on_disk(move |it| it.write_off_hole(&permit)).await? {
+        if self
+            .on_disk(move |it| it.scrub().write_off_hole(&permit))
+            .await?
+        {
             tracing::error!(
                 partition = %self.partition.identity(),
                 "scrub: {problem}: no replica has them, so consumers skip them from now on. \
