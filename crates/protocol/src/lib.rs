@@ -20,7 +20,8 @@
 //! - [`transaction_records`]: the records in which the transaction coordinator stores its state
 //! - [`records`]: record batches, the unit of produce, storage, replication and fetch
 //!
-//! Two modules have common types and no encoding:
+//! Three modules have common types and no encoding:
+//! - [`fetch_session`]: the id and the epoch of a client's fetch session
 //! - [`numbers`]: [`BrokerId`], [`LeaderEpoch`], [`PartitionEpoch`], [`Offset`]
 //! - [`topic_partition`] has [`TopicPartition`]: a topic and one of its partitions.
 //!
@@ -33,6 +34,7 @@ pub mod api_key;
 pub mod consumer_protocol;
 pub mod dead_letter;
 pub mod error_code;
+pub mod fetch_session;
 pub mod frame;
 pub mod group_records;
 pub mod header;

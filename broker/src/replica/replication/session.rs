@@ -12,7 +12,7 @@
 //!   session.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet},
     ops::Bound::{Excluded, Unbounded},
     sync::Arc,
     time::Duration,
@@ -20,6 +20,7 @@ use std::{
 
 use odradek_protocol::{
     LeaderEpoch,
+    fetch_session::SessionPosition,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic},
 };
 use odradek_replication::state::follow::Following;
@@ -58,10 +59,7 @@ pub(super) struct Followed {
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(super) struct FetchSession {
-    /// The id of the session; 0 if there is none.
-    id: i32,
-    /// The number of the next request in the session; 0 begins a new session.
-    epoch: i32,
+    position: SessionPosition,
     followed: BTreeMap<Key, Followed>,
     /// Partitions that the next request must name.
     changed: BTreeSet<Key>,
@@ -231,7 +229,7 @@ impl FetchSession {
     /// Notes that the session is lost. The next request begins a new session, and names all
     /// partitions that are not paused.
     pub(super) fn restart(&mut self) {
-        self.epoch = 0;
+        self.position.restart();
         self.forgotten.clear();
         let active = self.followed.keys();
         let active = active.filter(|key| !self.paused.contains_key(*key));
@@ -240,15 +238,9 @@ impl FetchSession {
 
     /// Notes a response with this session id. The id is 0 if the leader keeps no session.
     pub(super) fn answered(&mut self, id: i32) {
-        self.id = id;
+        self.position.advance(id);
         if id == 0 {
             self.restart();
-        } else {
-            self.epoch = if self.epoch == i32::MAX {
-                1
-            } else {
-                self.epoch + 1
-            };
         }
     }
 
@@ -297,8 +289,8 @@ impl FetchSession {
         }
         self.order_released(&mut topics);
         FetchRequest {
-            session_id: self.id,
-            session_epoch: self.epoch,
+            session_id: self.position.id(),
+            session_epoch: self.position.epoch(),
             topics,
             forgotten_topics_data: self.forget(),
             ..Default::default()
@@ -323,12 +315,7 @@ impl FetchSession {
     fn forget(&mut self) -> Vec<ForgottenTopic> {
         let mut topics = BTreeMap::<Uuid, Vec<i32>>::new();
         for (topic_id, index) in std::mem::take(&mut self.forgotten) {
-            match topics.entry(topic_id) {
-                Entry::Occupied(topic) => topic.into_mut().push(index),
-                Entry::Vacant(topic) => {
-                    topic.insert(vec![index]);
-                }
-            }
+            topics.entry(topic_id).or_default().push(index);
         }
         let each = topics
             .into_iter()

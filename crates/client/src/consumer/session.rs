@@ -8,13 +8,11 @@ use std::collections::BTreeMap;
 
 use odradek_protocol::{
     Uuid,
+    fetch_session::SessionPosition,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic},
 };
 
 use crate::{LeaderEpoch, TopicPartition, by_topic::by_topic};
-
-/// The epoch of a request that begins a session.
-const INITIAL_EPOCH: i32 = 0;
 
 /// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,8 +27,7 @@ pub(crate) struct Wanted {
 /// The session with one broker.
 #[derive(Debug, Default)]
 pub(crate) struct FetchSession {
-    id: i32,
-    epoch: i32,
+    position: SessionPosition,
     /// The partitions and positions that the broker has in the session.
     known: BTreeMap<TopicPartition, Wanted>,
 }
@@ -42,17 +39,17 @@ impl FetchSession {
         wanted: &BTreeMap<TopicPartition, Wanted>,
         request: &mut FetchRequest,
     ) {
-        let is_new = self.epoch == INITIAL_EPOCH;
+        let is_new = self.position.needs_full_fetch();
         let changed = wanted
             .iter()
-            .filter(|(place, now)| is_new || self.known.get(place) != Some(now));
-        request.session_id = self.id;
-        request.session_epoch = self.epoch;
+            .filter(|(partition, now)| is_new || self.known.get(partition) != Some(now));
+        request.session_id = self.position.id();
+        request.session_epoch = self.position.epoch();
         request.topics = topics(changed);
-        let gone = self.known.iter().filter(|(place, known)| {
+        let gone = self.known.iter().filter(|(partition, known)| {
             // A topic that was created again has a new id. Remove the old id from the session.
             wanted
-                .get(*place)
+                .get(*partition)
                 .is_none_or(|now| now.topic_id != known.topic_id)
         });
         request.forgotten_topics_data = forgotten(gone);
@@ -64,9 +61,7 @@ impl FetchSession {
         if id == 0 {
             return self.lost();
         }
-        self.id = id;
-        // The epoch wraps around to 1, because 0 would begin a new session.
-        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
+        self.position.advance(id);
     }
 
     /// Resets the session, because the broker does not know it or its state there is unknown.
@@ -79,7 +74,7 @@ impl FetchSession {
         let mut known = self.known.iter();
         known
             .find(|(_, wanted)| wanted.topic_id == id)
-            .map(|(place, _)| place)
+            .map(|(partition, _)| partition)
     }
 }
 
@@ -106,7 +101,8 @@ fn topics<'a>(changed: impl Iterator<Item = (&'a TopicPartition, &'a Wanted)>) -
 fn forgotten<'a>(
     gone: impl Iterator<Item = (&'a TopicPartition, &'a Wanted)>,
 ) -> Vec<ForgottenTopic> {
-    let each = gone.map(|(place, known)| ((&place.topic, known.topic_id), place.partition));
+    let each =
+        gone.map(|(partition, known)| ((&partition.topic, known.topic_id), partition.partition));
     by_topic(each)
         .map(|((topic, topic_id), partitions)| ForgottenTopic {
             topic: topic.to_string(),

@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_protocol::{
     ErrorCode,
+    fetch_session::SessionPosition,
     messages::fetch::{
         FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData,
     },
@@ -25,10 +26,7 @@ pub struct SourcePartition {
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub struct FetchSession {
-    /// 0 if the source keeps no session.
-    id: i32,
-    /// 0 begins a new session.
-    epoch: i32,
+    position: SessionPosition,
     /// The number of requests so far.
     round: usize,
     members: BTreeMap<SourcePartition, Member>,
@@ -46,7 +44,7 @@ struct Member {
 impl FetchSession {
     /// Makes the next request a full one, which also closes the old session.
     pub fn restart(&mut self) {
-        self.epoch = 0;
+        self.position.restart();
         self.members.clear();
     }
 
@@ -69,7 +67,7 @@ impl FetchSession {
         let first = self
             .round
             .checked_rem(changed.len())
-            .filter(|_| self.epoch == 0);
+            .filter(|_| self.position.needs_full_fetch());
         changed.rotate_left(first.unwrap_or(0));
         let topics = changed
             .chunk_by(|a, b| a.0.topic == b.0.topic)
@@ -79,8 +77,8 @@ impl FetchSession {
                 partitions: run.iter().map(|(_, request)| request.clone()).collect(),
             });
         FetchRequest {
-            session_id: self.id,
-            session_epoch: self.epoch,
+            session_id: self.position.id(),
+            session_epoch: self.position.epoch(),
             topics: topics.collect(),
             forgotten_topics_data: self.forget_unwanted(),
             ..FetchRequest::default()
@@ -145,9 +143,8 @@ impl FetchSession {
             }
         }
         drop(news);
-        self.id = response.session_id;
-        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
-        if self.id == 0 {
+        self.position.advance(response.session_id);
+        if response.session_id == 0 {
             self.restart();
         }
         Ok(results)
