@@ -1,6 +1,11 @@
-//! Each broker looks at the owner objects, and uploads only while its cluster owns the prefix.
+//! Checks periodically, on each broker, that this cluster still owns its prefix in the bucket. A
+//! broker uploads only after a recent check, so it stops once a restored cluster has taken over.
 //!
-//! The look also shows a store that is down, or wrong credentials, while there is nothing to write.
+//! The check reads the [owner objects](odradek_tier::owners), and compares them with the cluster's
+//! *claim*: the metadata record of its ownership. It also detects an unreachable store or wrong
+//! credentials while there is nothing to upload.
+//!
+//! [`Tier::unless_lost`] tells a lost object from one bad response or a wrong prefix.
 
 use std::time::Duration;
 
@@ -17,11 +22,11 @@ use super::{
     problems::{Reason, TierError, Work},
 };
 
-/// A look allows uploads for twice this long.
-const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// A successful check allows uploads for twice this long.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
-/// A short interval of the backup must not make looks expire while a slow store answers them.
-const LOOK_VALID_MIN: Duration = Duration::from_secs(5);
+/// With a short `tier.backup.interval.ms`, a check must not expire before a slow store answers it.
+const CHECK_VALID_MIN: Duration = Duration::from_secs(5);
 
 /// The pause before the second read of an object that seems lost.
 pub(super) const REREAD_PAUSE: Duration = Duration::from_millis(200);
@@ -32,13 +37,14 @@ pub(super) async fn run(tier: &Tier) {
         let image = tier.metadata.image();
         let state = image.tier.bucket().map(|it| (it.claim, it.phase));
         let is_fresh = |(seen, at): (_, Instant)| {
-            let has_doubt = image.tier.phase() == Some(Phase::Owner) && tier.owned.lock().is_none();
-            seen == state && at.elapsed() < tier.look_interval() && !has_doubt
+            let is_unconfirmed =
+                image.tier.phase() == Some(Phase::Owner) && tier.owned.lock().is_none();
+            seen == state && at.elapsed() < tier.ownership_check_interval() && !is_unconfirmed
         };
         if let Some(claim) = image.tier.bucket().filter(|_| !last.is_some_and(is_fresh)) {
             let began = Instant::now();
-            let looked = look(tier, claim, began).await;
-            tier.note(Work::Access, &looked);
+            let checked = check_ownership(tier, claim, began).await;
+            tier.note(Work::Access, &checked);
             let error = tier
                 .bucket
                 .as_ref()
@@ -46,14 +52,18 @@ pub(super) async fn run(tier: &Tier) {
             let error = error.map(|it| TierError::Refused(Reason::BadCredentials, it));
             tier.note(Work::Credentials, &error.map_or(Ok(()), Err));
             // Only a store that fails is asked again soon.
-            let is_settled = looked.map_or_else(|it| !it.stops_all(), |()| true);
+            let is_settled = checked.map_or_else(|it| !it.stops_all(), |()| true);
             last = (is_settled && claim.phase() != Phase::Claiming).then_some((state, began));
         }
         sleep(tier.tick()).await;
     }
 }
 
-async fn look(tier: &Tier, claim: &BucketRecord, began: Instant) -> Result<(), TierError> {
+async fn check_ownership(
+    tier: &Tier,
+    claim: &BucketRecord,
+    began: Instant,
+) -> Result<(), TierError> {
     if tier.bucket.is_none() && !tier.metadata.image().tier.is_in_use() {
         return Ok(());
     }
@@ -118,13 +128,13 @@ pub(super) fn not_restored() -> TierError {
 }
 
 impl Tier {
-    fn look_interval(&self) -> Duration {
-        LOOK_INTERVAL_MAX.min(3 * self.config.tier.interval)
+    fn ownership_check_interval(&self) -> Duration {
+        CHECK_INTERVAL_MAX.min(3 * self.config.tier.interval)
     }
 
-    /// Whether a recent look has shown that the cluster with this claim owns the prefix.
+    /// Whether a recent check has shown that the cluster with this claim owns the prefix.
     pub(super) fn may_write(&self, claim: &BucketRecord) -> bool {
-        let valid = LOOK_VALID_MIN.max(2 * self.look_interval());
+        let valid = CHECK_VALID_MIN.max(2 * self.ownership_check_interval());
         let is_recent = |(id, at): (_, Instant)| id == claim.claim && at.elapsed() < valid;
         claim.phase() == Phase::Owner && self.owned.lock().is_some_and(is_recent)
     }
@@ -140,22 +150,22 @@ impl Tier {
 
     /// Checks that a write has gone to the cluster's prefix. A write to a share that is not mounted
     /// succeeds too, in a folder that disappears later.
-    pub(super) async fn check_place(&self) -> Result<(), TierError> {
+    pub(super) async fn check_prefix(&self) -> Result<(), TierError> {
         let image = self.metadata.image();
         let claim = image.tier.bucket().ok_or(TierError::Outdated)?;
         match owners::read(&**self.bucket()?.store(), claim.generation).await {
             Ok(owner) if owner.claim == claim.claim => Ok(()),
             Err(error) if !error.is_loss() => Err(error.into()),
             _ => {
-                // The next look reports the problem.
+                // The next ownership check reports the problem.
                 *self.owned.lock() = None;
                 Err(TierError::Outdated)
             }
         }
     }
 
-    /// Turns the loss of an object into `None`. A proxy or the network can spoil one answer, so
-    /// two reads must show the loss.
+    /// Runs `read`, and returns `None` if the object is missing or corrupt. A proxy or the network
+    /// can corrupt one response, so two reads must agree on that.
     pub(super) async fn unless_lost<T, Read>(
         &self,
         read: impl Fn() -> Read,

@@ -1,8 +1,9 @@
-//! Compares the bucket with the metadata: soon after a start or an election, after a failed read,
-//! and every `tier.backup.fold.ms`. That costs a listing and a read for each partition.
+//! Detects missing and corrupt objects, by comparing the bucket with the metadata. A partition is
+//! audited soon after a broker start or a leader election, after a failed read, and every
+//! `tier.backup.fold.ms`. Each audit costs a listing and a read.
 //!
-//! A leader reports each loss, and asks for a [`repair`]. A follower audits only while it has
-//! tiered records, which its leader may lack, and uploads them if their loss lasts.
+//! A leader reports each loss, and schedules a [`repair`]. A follower audits only while its disk
+//! has tiered records, which the leader may have deleted. If the loss persists, it uploads them.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -21,29 +22,30 @@ use super::{
 };
 use crate::replica::Partition;
 
-/// The pause between two passes, in intervals of the backup.
+/// The pause between two passes over the partitions, in units of `tier.backup.interval.ms`.
 const PAUSE_INTERVALS: u32 = 3;
 
-/// Tails and old losses are looked at this many times in `tier.backup.fold.ms`.
-const LOOKS_PER_FOLD: u32 = 12;
+/// Tails (backup objects with the newest records of many partitions) and persistent losses are
+/// checked this many times per `tier.backup.fold.ms`.
+const CHECKS_PER_FOLD: u32 = 12;
 
 /// A follower leaves a loss to its leader for this many passes.
 const FOLLOWER_PASSES: u32 = 2;
 
-/// The problem names this many objects.
+/// The problem message names at most this many objects.
 const NAMES_MAX: usize = 3;
 
 /// The results of the audits.
 #[derive(Debug, Default)]
 pub(super) struct Losses {
-    partitions: BTreeMap<Folder, Audited>,
+    partitions: BTreeMap<Folder, LastAudit>,
     /// The number and the key of the newest lost tail.
     tail: Option<(i64, String)>,
 }
 
 /// The last audit of one partition.
 #[derive(Debug, Default)]
-struct Audited {
+struct LastAudit {
     /// When the next one is due; `None` for at once.
     next: Option<Instant>,
     as_leader: bool,
@@ -51,7 +53,7 @@ struct Audited {
     suspect: Option<i64>,
     /// How many audits in a row have found a loss.
     repeats: u32,
-    /// The first lost objects, for people. Only a leader has them.
+    /// The first lost objects, for the problem message. Empty on a follower.
     names: Vec<String>,
     wants_repair: bool,
 }
@@ -105,7 +107,7 @@ pub(super) async fn run(tier: &Tier) {
 }
 
 async fn audit_tails(tier: &Tier, last: &mut Option<Instant>) -> Result<(), TierError> {
-    let period = tier.config.tier.fold_after / LOOKS_PER_FOLD;
+    let period = tier.config.tier.fold_after / CHECKS_PER_FOLD;
     if last.is_some_and(|it| it.elapsed() < period)
         || tier.all_led().iter().all(|it| it.pointer.tails.is_empty())
     {
@@ -114,7 +116,7 @@ async fn audit_tails(tier: &Tier, last: &mut Option<Instant>) -> Result<(), Tier
     let lost = audit::lost_tail(tier.bucket()?, &tier.metadata.image()).await?;
     if lost.is_some() {
         // A wrong prefix lacks every object.
-        tier.check_place().await?;
+        tier.check_prefix().await?;
     }
     let losses = &mut *tier.losses.lock();
     if losses.tail < lost {
@@ -134,7 +136,7 @@ async fn audit_partitions(tier: &Tier) -> Result<(), TierError> {
             .tier()
             .pointer()
             .filter(|it| it.manifest.is_some())?;
-        let leads = tier.led(&partition).is_some_and(|it| !it.is_held);
+        let leads = tier.led(&partition).is_some_and(|it| !it.is_catching_up);
         let has_tiered = pointer
             .history()
             .is_some_and(|it| partition.local_start().0 < it.end);
@@ -175,14 +177,15 @@ async fn audit_if_due(
     let pointer = || partition.tier().pointer().ok_or(TierError::Outdated);
     let mut audit = Audit::of(bucket, &*pointer()?, suspect).await?;
     if !audit.is_clean() && repeats == 0 {
-        // The network can spoil one answer, and the sweeper deletes the objects of an old pointer.
+        // One response can be corrupt, and the sweep may have deleted the objects of an old
+        // pointer.
         audit = Audit::of(bucket, &*pointer()?, suspect).await?;
-        tier.check_place().await?;
+        tier.check_prefix().await?;
     }
     let config = &tier.config.tier;
     let has_loss = !audit.is_clean();
     let repeats = if has_loss { repeats + 1 } else { 0 };
-    let audited = Audited {
+    let audited = LastAudit {
         next: Some(began + pause(repeats, config.interval, config.fold_after)),
         as_leader: leads,
         suspect: suspect.filter(|_| has_loss),
@@ -205,7 +208,7 @@ async fn audit_if_due(
 fn pause(repeats: u32, interval: Duration, fold_after: Duration) -> Duration {
     match repeats {
         0 => fold_after,
-        _ => (interval.saturating_mul(repeats) / 2).min(fold_after / LOOKS_PER_FOLD),
+        _ => (interval.saturating_mul(repeats) / 2).min(fold_after / CHECKS_PER_FOLD),
     }
 }
 
@@ -226,7 +229,7 @@ fn names(partition: &Partition, folder: Folder, audit: &Audit) -> Vec<String> {
     objects.chain(manifests).take(NAMES_MAX).collect()
 }
 
-/// The losses of the led partitions.
+/// Fails with a message that names the lost objects of the partitions that this broker leads.
 fn report(tier: &Tier) -> Result<(), TierError> {
     let led = tier.all_led();
     let mut names = Vec::new();

@@ -1,11 +1,14 @@
-//! The clock on which brokers compare the progress of their backups.
+//! The *cluster clock*: one time base for all nodes, on which the age of the backup is measured.
+//! Brokers use it for the reports in which they tell the controller how far they have uploaded.
 //!
-//! It begins at the wall time of the first controller, and then runs on monotonic clocks. Each
-//! broker asks the active controller before a report, so the next controller continues the same
-//! time. A wrong wall clock thus changes neither the age of the backup nor the order of reports.
+//! It starts at the wall time of the first controller, and then runs on monotonic clocks. Each
+//! broker asks the active controller for the time before a report, so the next controller can
+//! continue it. A wrong wall clock thus changes neither the age of the backup nor the order of
+//! reports.
 //!
-//! A controller that leads right after its start, and has never reported, can only guess the time.
-//! It says so, and the next node that knows the time corrects it. A guess gives no age.
+//! A controller that is elected right after its start, and has never reported, can only guess the
+//! time. It marks the time as a guess, and the next node that knows better corrects it. No backup
+//! age is derived from a guess.
 
 use odradek_metadata::tier_records::BucketRecord;
 use odradek_protocol::messages::alter_tier::AlterTierRequest;
@@ -30,12 +33,13 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    /// The cluster clock showed this time at `instant`, or a later one.
+    /// A lower bound of the cluster clock at `instant`.
     pub(super) fn earliest_ms(&self, instant: Instant) -> i64 {
         self.time_ms + floor_ms(self.answered, instant)
     }
 
-    /// The cluster clock showed an earlier time at `instant`. Both summands are rounded down.
+    /// An upper bound of the cluster clock at `instant`. It adds 2 ms, because both summands are
+    /// rounded down.
     pub(super) fn latest_ms(&self, instant: Instant) -> i64 {
         self.time_ms + floor_ms(self.asked, instant) + 2
     }
@@ -110,7 +114,7 @@ impl Tier {
             || claim.reports.iter().any(|it| it.broker_id == me)
     }
 
-    /// Whether no report has brought a recent reading.
+    /// Whether the last reading is too old. Normally each progress report renews it.
     pub(super) fn needs_time(&self) -> bool {
         let age_max = 2 * self.config.tier.interval;
         self.reading

@@ -1,4 +1,8 @@
-//! Deletes uploaded segments from the disk, on leaders and followers alike.
+//! Applies `local.retention.*`: deletes (*evicts*) uploaded segments from the disk, on leaders and
+//! followers alike.
+//!
+//! It also checks the bucket before a follower drops tiered records in order to rejoin its leader,
+//! and before a stray log with tiered records is deleted.
 //!
 //! **Invariant:** a replica evicts by its own local retention, and only after this broker has just
 //! read from each object that replaces the segments, and from the manifest that lists them.
@@ -47,7 +51,7 @@ pub(super) async fn run(tier: &Tier) {
                         end,
                     },
                 )| async move {
-                    let seen = see(tier, &pointer, &mut seen_end, end).await;
+                    let seen = verify_objects(tier, &pointer, &mut seen_end, end).await;
                     if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
                         tier.losses.lock().suspect(folder_of(&pointer), seen_end);
                     }
@@ -68,22 +72,25 @@ pub(super) async fn run(tier: &Tier) {
     }
 }
 
-/// Looks for the objects that returning followers await. The audit uploads the lost ones again.
+/// A follower that is behind its leader's local log start offset must drop its tiered records. This
+/// checks first that the bucket has them. The audit uploads lost ones again.
 pub(super) async fn release_followers(tier: &Tier) {
     loop {
         sleep(tier.tick()).await;
         let mut waiting = tier.replicas.online();
         waiting.retain(|it| it.state(ReplicaState::awaits_objects));
-        let looks: Vec<_> = waiting.iter().map(|it| release(tier, it)).collect();
-        let released: Vec<_> = stream::iter(looks).buffered(EVICTIONS_MAX).collect().await;
+        let checks: Vec<_> = waiting
+            .iter()
+            .map(|it| release_follower(tier, it))
+            .collect();
+        let released: Vec<_> = stream::iter(checks).buffered(EVICTIONS_MAX).collect().await;
         if !(release_strays(tier).await && released.iter().all(Option::is_some)) {
             sleep(TICKS_AFTER_FAILURE * tier.tick()).await;
         }
     }
 }
 
-/// Deletes the logs that were set aside, if the bucket has their tiered records. Returns whether
-/// none is left.
+/// Deletes stray logs, if the bucket has their tiered records. Returns whether none is left.
 async fn release_strays(tier: &Tier) -> bool {
     let mut are_gone = true;
     for stray in tiered_strays(&tier.replicas, tier.metadata.image()).await {
@@ -91,7 +98,9 @@ async fn release_strays(tier: &Tier) -> bool {
         let end = stray.offsets.end;
         let is_seen = stray.is_spare
             && tier.is_owner()
-            && see(tier, &stray.pointer, &mut seen_end, end).await.is_ok();
+            && verify_objects(tier, &stray.pointer, &mut seen_end, end)
+                .await
+                .is_ok();
         are_gone &= is_seen;
         if is_seen {
             stray.delete(&tier.replicas).await;
@@ -100,15 +109,15 @@ async fn release_strays(tier: &Tier) -> bool {
     are_gone
 }
 
-/// `None` unless the objects are there.
-async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
+/// Checks the objects for one follower, and tells it the result. `None` unless they all exist.
+async fn release_follower(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
     let offsets = partition.state(|it| it.tiered_offsets(partition.view()));
     let pointer = partition
         .tier()
         .pointer()
         .filter(|it| offsets.end <= it.end)?;
     let mut seen_end = offsets.start;
-    let look = async {
+    let check = async {
         let bucket = tier.bucket()?;
         let mut next = partition.high_watermark().max(offsets.start);
         while next < offsets.end
@@ -118,7 +127,7 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
             partition.update(|it| it.found_uploaded(object.end, epoch, partition.view()));
             next = object.end;
         }
-        see(
+        verify_objects(
             tier,
             &pointer,
             &mut seen_end,
@@ -126,8 +135,8 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
         )
         .await
     };
-    let looked = look.await;
-    let objects = match looked {
+    let checked = check.await;
+    let objects = match checked {
         Ok(()) => Objects::Seen,
         Err(TierError::Store(error)) if error.is_loss() => {
             tier.losses.lock().suspect(folder_of(&pointer), seen_end);
@@ -142,7 +151,7 @@ async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
     (objects == Objects::Seen).then_some(())
 }
 
-/// The replicas with segments to delete, and the offsets that need evidence.
+/// The replicas with segments to delete, and the offsets whose objects must be verified first.
 async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, Range<i64>)> {
     let online = tier.replicas.online().into_iter();
     let mut tiered: Vec<_> = online
@@ -169,8 +178,9 @@ async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, Range<i64>)
     tier.disk.upkeep(find).await.unwrap_or_default()
 }
 
-/// Moves `seen_end` over the objects that exist, until it reaches `end`.
-async fn see(
+/// Reads the manifest and the footer of each object, and advances `seen_end` over the intact ones
+/// until it reaches `end`.
+async fn verify_objects(
     tier: &Tier,
     pointer: &Pointer,
     seen_end: &mut i64,

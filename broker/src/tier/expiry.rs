@@ -1,4 +1,9 @@
-//! Carries out [retention over both tiers](odradek_tier::plan::expiry).
+//! Applies `retention.ms` and `retention.bytes` to the tiered partitions that this broker leads,
+//! over their remote and local segments together.
+//!
+//! It gathers the facts for [`odradek_tier::plan::expiry`], and commits the new log start offset to
+//! the partition's *pointer*, the metadata record that names its objects. It deletes nothing
+//! itself.
 
 use std::{collections::BTreeMap, ops::ControlFlow};
 
@@ -21,8 +26,8 @@ use super::{
     problems::{TierError, Work},
 };
 
-/// The oldest object of a partition, and the start for which it was found. With it, most checks
-/// need no request.
+/// The oldest object of each partition, and the log start offset for which it was found. With it,
+/// most checks need no request.
 type Oldest = BTreeMap<Folder, (i64, Entry)>;
 
 pub(super) async fn run(tier: &Tier) {
@@ -30,7 +35,7 @@ pub(super) async fn run(tier: &Tier) {
     loop {
         sleep(tier.config.storage.retention_check_interval).await;
         let mut led = tier.all_led();
-        led.retain(|it| it.pointer.rules_log_start() && !it.is_held);
+        led.retain(|it| it.pointer.rules_log_start() && !it.is_catching_up);
         let mut known = std::mem::take(&mut oldest);
         let mut changes = Vec::new();
         let mut result = Ok(());
@@ -85,7 +90,7 @@ async fn check(
     )
 }
 
-/// Blocks.
+/// Evaluates retention on the local log. Blocks.
 fn local(led: &Led, limits: Limits) -> Result<Local, TierError> {
     let view = led.partition.view();
     let committed = Offset(led.partition.high_watermark());
@@ -97,7 +102,7 @@ fn local(led: &Led, limits: Limits) -> Result<Local, TierError> {
     })
 }
 
-/// `None` if the oldest object is known to stay.
+/// Walks over the expired objects, oldest first. `None` if the oldest is known not to be expired.
 async fn walk(
     tier: &Tier,
     led: &Led,

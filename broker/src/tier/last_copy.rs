@@ -1,7 +1,8 @@
-//! Repairs a log from the bucket, if the scrub has found no other replica with its records.
+//! Repairs a corrupt local log from the bucket, if the scrub (the background check of checksums)
+//! has found no other replica with the records.
 //!
 //! Corrupt batches are overwritten in place if the bucket's batches fit. Otherwise a new segment
-//! fills the hole, or replaces the damaged segment.
+//! fills the offset gap, or replaces the corrupt segment.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
@@ -81,15 +82,16 @@ impl Drop for Repair<'_> {
 }
 
 impl Repair<'_> {
-    /// Answers the replica's question about `offset`, unless the store or the disk fails.
+    /// Repairs the log at `offset`, or tells the replica that the bucket lacks these records too.
+    /// Fails if the store or the disk does.
     async fn at(&self, offset: i64) -> Result<(), TierError> {
         let partition = self.partition;
         let view = self.partition.view();
         let lost_end = if self.patch(offset).await? {
             None
-        } else if let Some(room) = view.restorable(offset) {
-            self.bring_tombstones_back(&room).await?;
-            self.restore(room).await?
+        } else if let Some(offsets) = view.restorable(offset) {
+            self.restore_tombstones(&offsets).await?;
+            self.restore(offsets).await?
         } else {
             Some(offset + 1)
         };
@@ -118,7 +120,7 @@ impl Repair<'_> {
         Ok(done.map_err(|_| TierError::Outdated)??)
     }
 
-    /// Returns whether the damage at `offset` is gone.
+    /// Overwrites corrupt batches in place. Returns whether the corruption at `offset` is gone.
     async fn patch(&self, offset: i64) -> Result<bool, TierError> {
         if offset < self.partition.local_start().0 {
             return Ok(false);
@@ -147,17 +149,18 @@ impl Repair<'_> {
         Ok(false)
     }
 
-    /// The bucket may have a value in `room` whose tombstone this log has purged. So the later
-    /// segments come back first, the newest first, and compaction begins again before them.
-    async fn bring_tombstones_back(&self, room: &Range<i64>) -> Result<(), TierError> {
+    /// The bucket may have a value in `offsets` whose tombstone compaction has removed from this
+    /// log. So the later segments are restored first, newest first, and are compacted again.
+    async fn restore_tombstones(&self, offsets: &Range<i64>) -> Result<(), TierError> {
         let view = self.partition.view();
         if !self.partition.tier().was_compacted() {
             return Ok(());
         }
-        if !compact_again_from(&self.tier.replicas, self.partition, room.start).await {
+        if !compact_again_from(&self.tier.replicas, self.partition, offsets.start).await {
             return Err(TierError::Checkpoints);
         }
-        let later = std::iter::successors(view.restorable(room.end), |it| view.restorable(it.end));
+        let later =
+            std::iter::successors(view.restorable(offsets.end), |it| view.restorable(it.end));
         let purged_to = view.purge_point().offset;
         let later: Vec<_> = later.take_while(|it| it.start < purged_to).collect();
         for segment in later.into_iter().rev() {
@@ -207,16 +210,16 @@ impl Repair<'_> {
         Ok(transactions)
     }
 
-    /// Puts the bucket's records into `room`. After a failure, returns the next offset that the
-    /// bucket may have.
-    async fn restore(&self, room: Range<i64>) -> Result<Option<i64>, TierError> {
-        let mut next = room.start.max(self.pointer.start);
+    /// Writes a segment with the bucket's records for `offsets`. If that is impossible, returns the
+    /// next offset that the bucket may have.
+    async fn restore(&self, offsets: Range<i64>) -> Result<Option<i64>, TierError> {
+        let mut next = offsets.start.max(self.pointer.start);
         let mut new = None::<RestoredSegment>;
         let mut transactions = self.open_at(next).await?;
         let mut blocks = Blocks::new(self.tier, self.image, &self.pointer, next);
         let now_ms = self.tier.clock.now_ms();
         let mut resumes_at = self.pointer.backup_end();
-        while next < room.end
+        while next < offsets.end
             && let Some(block) = blocks.next().await?
         {
             if next < block.offsets.start {
@@ -226,11 +229,11 @@ impl Repair<'_> {
             let bytes = block.bytes.len();
             self.partition.until_turn(WriterKind::Restore, bytes).await;
             let mut batches = self.batches(block.bytes);
-            batches.retain(|it| (next + 1..=room.end).contains(&it.header().next_offset()));
+            batches.retain(|it| (next + 1..=offsets.end).contains(&it.header().next_offset()));
             transactions.note_all(&batches);
-            next = block.offsets.end.min(room.end);
+            next = block.offsets.end.min(offsets.end);
             let begun = new.take();
-            let start = room.start;
+            let start = offsets.start;
             let write = move |partition: &Partition| {
                 // A log start can be inside a batch.
                 let base = batches
@@ -258,7 +261,7 @@ impl Repair<'_> {
             new.pad(next, epoch, &partition.config())?;
             partition.scrub().put_restored(new, &transactions.aborted)
         };
-        Ok((!self.on_disk(put).await?).then_some(room.end))
+        Ok((!self.on_disk(put).await?).then_some(offsets.end))
     }
 }
 

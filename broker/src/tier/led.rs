@@ -1,4 +1,8 @@
-//! The partitions that this broker leads, and the commit of their changes in the metadata.
+//! Lists the partitions that this broker leads, and sends their changes to the controller in
+//! `AlterTier` requests.
+//!
+//! An upload or a new log start offset takes effect only when the controller has committed it to
+//! the partition's *pointer*, the metadata record that names its objects in the bucket.
 
 use std::{ops::Deref, sync::Arc};
 
@@ -21,7 +25,8 @@ use crate::replica::Partition;
 /// The most changes in one entry of the metadata log.
 const CHANGES_MAX: usize = 2000;
 
-/// A partition that this broker leads or holds.
+/// A partition of which this broker is the elected leader. It may still be catching up from the
+/// bucket.
 #[derive(Debug, Clone)]
 pub(super) struct Led {
     pub(super) partition: Arc<Partition>,
@@ -47,14 +52,14 @@ impl Led {
 }
 
 impl Tier {
-    /// All partitions that this broker leads or holds, in the order of their names.
+    /// All partitions of which this broker is the elected leader, ordered by name.
     pub(super) fn all_led(&self) -> Vec<Led> {
         let image = self.metadata.image();
         let online = self.replicas.online().into_iter();
         online.filter_map(|it| self.led_in(&image, it)).collect()
     }
 
-    /// The newest state of a partition; `None` if this broker neither leads nor holds it.
+    /// The newest state of a partition; `None` if this broker is not its elected leader.
     pub(super) fn led(&self, partition: &Arc<Partition>) -> Option<Led> {
         self.led_in(&self.metadata.image(), Arc::clone(partition))
     }
@@ -81,7 +86,7 @@ impl Tier {
             pointer: pointer
                 .unwrap_or_else(|| Arc::new(image.tier.pointer_or_new(topic_id, index))),
             wants_tiering: is_on(&configs, IS_TIERED),
-            is_held: leads.is_none(),
+            is_catching_up: leads.is_none(),
             epoch,
             uploads,
         };
@@ -155,7 +160,7 @@ impl Tier {
         result
     }
 
-    /// For DeleteRecords: commits each offset as the log start, if its partition is tiered.
+    /// For DeleteRecords: commits each offset as the log start offset, if its partition is tiered.
     pub(crate) async fn raise_starts(
         &self,
         wanted: &[(Arc<Partition>, i64)],

@@ -1,26 +1,35 @@
-//! Tiered storage and the backup: moves records between the partitions and the bucket. The
-//! decisions are in [`odradek_tier::plan`], and this module carries them out.
+//! Tiered storage and the backup: moves records between the local logs and an object store (the
+//! *bucket*). The decisions are in [`odradek_tier::plan`], and this module carries them out.
+//!
+//! Terms:
+//! - A *segment object* has batches of one partition, and a *manifest* lists these objects.
+//! - A *tail* is a backup object with the newest batches of many partitions.
+//! - A *pointer* is the metadata record that names a partition's manifest and tails.
+//! - A partition's *history* is its remote segments, of which the bucket may have the only copy.
+//! - A *checkpoint* is a snapshot of the cluster metadata in the bucket.
+//! - The *claim* is the metadata record of the cluster's ownership of its prefix.
 //!
 //! Everything runs on the thread `tier`, which a broker without a bucket never starts. No start, no
 //! produce and no replication waits for it, except for a leader that has lost records.
 //!
 //! On every broker:
 //! - [`upload`]: copies the records of the led partitions, and measures the age of the backup
-//! - [`audit`]: finds lost objects; [`eviction`]: deletes local segments whose objects exist
-//! - [`expiry`]: retention over both tiers
-//! - [`reads`], [`search`]: fetches and searches by time below the local start
-//! - [`catch_up`]: a leader gets back the records that its log lacks, as after a restore
-//! - [`last_copy`]: repairs a log whose records no other replica has
-//! - [`topic_restore`]: brings one topic back into the running cluster
+//! - [`audit`]: finds missing and corrupt objects
+//! - [`eviction`]: local retention, which deletes uploaded segments from the disk
+//! - [`expiry`]: retention over remote and local segments together
+//! - [`reads`], [`search`]: Fetch and ListOffsets below the local log start offset
+//! - [`catch_up`]: a leader downloads the records that its log lacks, as after a restore
+//! - [`last_copy`]: repairs a corrupt log whose records no other replica has
+//! - [`topic_restore`]: restores one topic into the running cluster
 //! - [`access`]: whether this cluster still owns its prefix
 //!
-//! On the active controller, [`control`] claims the prefix, restores, writes checkpoints and
-//! sweeps.
+//! On the active controller, [`control`] claims the prefix, restores the cluster, writes
+//! checkpoints and deletes unused objects.
 //!
 //! The other modules:
 //! - [`cluster_clock`]: the time on which the age of the backup is measured
-//! - [`led`]: the led partitions, and the commit of their changes
-//! - [`problems`], [`status`]: failures, and the figures for people
+//! - [`led`]: the partitions that this broker leads, and the commit of their changes
+//! - [`problems`], [`status`]: failures, the status and the metrics
 //! - [`stored`]: reads the blocks of a partition
 //! - [`start`]: the part of a broker's start that waits for a restore
 
@@ -69,7 +78,7 @@ use crate::{
     replica::Replicas,
 };
 
-/// The longest time between two looks at the partitions.
+/// The upper limit of [`Tier::tick`].
 const TICK_MAX: Duration = Duration::from_secs(2);
 
 /// See the module's documentation.
@@ -84,7 +93,7 @@ pub(crate) struct Tier {
     threads: Threads,
     /// `None` without `tier.url`.
     bucket: Option<Bucket>,
-    /// The claim that was last seen to own the prefix, and when that look began.
+    /// The id of the claim that the last ownership check has confirmed, and when that check began.
     owned: Mutex<Option<(Uuid, Instant)>>,
     problems: Problems,
     /// The partitions with lost objects.
@@ -92,11 +101,11 @@ pub(crate) struct Tier {
     freshness: Mutex<Freshness>,
     reading: Mutex<Option<cluster_clock::Reading>>,
     counters: Counters,
-    /// Asks for a look at the held partitions before the next tick.
-    has_held: Notify,
+    /// Wakes [`catch_up`] before its next tick.
+    catch_up_wanted: Notify,
     lookups: topic_restore::Lookups,
     searches: mpsc::Sender<Search>,
-    /// The thread takes this end.
+    /// The thread `tier` takes this receiver.
     search_queue: Mutex<Option<mpsc::Receiver<Search>>>,
 }
 
@@ -130,7 +139,7 @@ impl Tier {
             losses: Mutex::default(),
             freshness: Mutex::default(),
             reading: Mutex::default(),
-            has_held: Notify::new(),
+            catch_up_wanted: Notify::new(),
             lookups: topic_restore::Lookups::default(),
             searches,
             search_queue: Mutex::new(Some(search_queue)),
@@ -138,7 +147,8 @@ impl Tier {
     }
 
     /// Runs until `stop`. The logs must be open. Without `tier.url` the work begins only if the
-    /// cluster has or had a bucket, because then pointers may rule this broker's partitions.
+    /// cluster has or had a bucket, because pointers may then decide this broker's log start
+    /// offsets.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let mut images = self.metadata.watch();
         let is_needed = async {
@@ -199,7 +209,7 @@ impl Tier {
         (self.config.memory.tier_transfers / bytes).max(1)
     }
 
-    /// The time between two looks at the partitions, and between two attempts after a failure.
+    /// The interval at which the loops poll the partitions, and retry after a failure.
     fn tick(&self) -> Duration {
         TICK_MAX.min(self.config.tier.interval / 5)
     }

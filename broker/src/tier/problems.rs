@@ -1,7 +1,8 @@
-//! Why work on the bucket fails, and the last failure of each kind of work.
+//! The errors of tiered storage and the backup, and the last failure of each background task, which
+//! the broker's status shows as a *problem*.
 //!
-//! All work is repeated until it succeeds. So a failure is a state that people must see, and is
-//! logged only when it changes.
+//! Every task retries until it succeeds. So a failure is a state that operators must see, and is
+//! logged only when its reason changes.
 
 use std::{collections::BTreeMap, error::Error, sync::Arc};
 
@@ -44,7 +45,7 @@ pub(super) enum TierError {
     Refused(Reason, String),
 }
 
-/// Why the broker does not go on. The status shows the name.
+/// Why the broker refuses to go on. The status shows the name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reason {
     BadCredentials,
@@ -162,7 +163,7 @@ impl From<FollowError> for TierError {
     }
 }
 
-/// The kinds of work. The status shows the first one that fails.
+/// The background tasks, most fundamental first. The status shows the first one that fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
     Control,
@@ -213,7 +214,7 @@ pub(super) struct Problems {
 }
 
 impl Problems {
-    /// Notes a result. Returns whether it is a failure that people should see.
+    /// Records a result. Returns whether it is a failure that operators should see.
     pub(super) fn note<T>(&self, work: Work, result: &Result<T, TierError>) -> bool {
         let Err(error) = result else {
             self.clear(work);
@@ -253,7 +254,7 @@ impl Problems {
             .any(|it| it.reason == reason.name())
     }
 
-    /// The most basic failure.
+    /// The failure of the most fundamental task.
     pub(super) fn first(&self) -> Option<TierProblem> {
         self.failures.lock().values().next().cloned()
     }

@@ -1,4 +1,8 @@
-//! Downloads the blocks that readers of tiered records wish for.
+//! Serves fetches below the local log start offset: downloads blocks (runs of batches) of remote
+//! segments into the cache of remote reads.
+//!
+//! A fetch that misses that cache queues a [`Wish`], a request for the block with its offset. This
+//! loop downloads the block, queues the read-ahead, and wakes the fetches that wait.
 
 use std::time::Duration;
 
@@ -18,23 +22,25 @@ use crate::replica::{
 /// The most downloads at the same time.
 const DOWNLOADS_MAX: usize = 16;
 
-/// A reader's block asks for room in the cache this often, and for this long.
-const ROOM_INTERVAL: Duration = Duration::from_millis(20);
-const ROOM_TIME_MAX: Duration = Duration::from_secs(2);
+/// While the cache is full, a download that a fetch waits for retries this often, and for this
+/// long.
+const CACHE_FULL_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+const CACHE_FULL_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// A failure is shown this long after the last download, because no later one may come to end it.
+/// The status shows a failure for this long after the last download, because no later download may
+/// come to clear it.
 const FAILURE_SHOWN: Duration = Duration::from_mins(1);
 
 pub(super) async fn run(tier: &Tier) {
     let cache = tier.replicas.cold();
     let mut running = FuturesUnordered::new();
     let mut expire_at = None;
-    let mut forget_at = None;
+    let mut clear_failure_at = None;
     loop {
         while running.len() < DOWNLOADS_MAX
             && let Some(wish) = cache.begin_next()
         {
-            running.push(fulfil(tier, wish));
+            running.push(serve(tier, wish));
         }
         let now = Instant::now();
         tokio::select! {
@@ -44,18 +50,18 @@ pub(super) async fn run(tier: &Tier) {
             }
             Some(()) = running.next() => {
                 expire_at = expire_at.or_else(|| cache.expire());
-                forget_at = Some(Instant::now() + FAILURE_SHOWN);
+                clear_failure_at = Some(Instant::now() + FAILURE_SHOWN);
             }
             () = cache.has_wishes() => {}
-            () = sleep_until(forget_at.unwrap_or(now)), if forget_at.is_some() => {
+            () = sleep_until(clear_failure_at.unwrap_or(now)), if clear_failure_at.is_some() => {
                 tier.problems.clear(Work::Reads);
-                forget_at = None;
+                clear_failure_at = None;
             }
         }
     }
 }
 
-async fn fulfil(tier: &Tier, wish: Wish) {
+async fn serve(tier: &Tier, wish: Wish) {
     let cache = tier.replicas.cold();
     let folder = wish.place.0;
     let Ok(partition) = tier
@@ -76,7 +82,7 @@ async fn fulfil(tier: &Tier, wish: Wish) {
     if !matches!(downloaded, Ok(false)) {
         tier.note(Work::Reads, &downloaded);
     }
-    // A second wish for a block that is on its way ends at once, and must wake nobody.
+    // A second request for a block that is being downloaded ends at once, and must wake nobody.
     if matches!(downloaded, Ok(true)) || is_lost == Some(true) {
         partition.tier().history_has_arrived();
     }
@@ -99,12 +105,12 @@ async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool
         .ok_or_else(|| StoreError::Damaged(key.clone()))?;
     let before = index.blocks.iter().rev().nth(later.len());
     let offsets = offset.min(before.map_or(object.start, |it| it.end))..block.end;
-    let deadline = Instant::now() + ROOM_TIME_MAX;
+    let deadline = Instant::now() + CACHE_FULL_WAIT_MAX;
     let permit = loop {
         match cache.admit(wish, &offsets, block.len as u64) {
             Admission::Granted(permit) => break permit,
             Admission::NoRoom if wish.ahead == 0 && Instant::now() < deadline => {
-                sleep(ROOM_INTERVAL).await;
+                sleep(CACHE_FULL_RETRY_INTERVAL).await;
             }
             Admission::Known(is_there) => return Ok(is_there),
             Admission::NoRoom => return Ok(false),

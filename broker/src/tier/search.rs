@@ -1,7 +1,7 @@
-//! Finds offsets by time in the history, for ListOffsets and for share groups.
+//! Finds offsets by timestamp in remote segments, for ListOffsets and for share groups.
 //!
-//! Manifests and indexes have the largest timestamp of each object and block, so a search usually
-//! reads one block.
+//! The manifest (a partition's list of objects) has the largest timestamp of each object, and an
+//! object's index has that of each block of batches. So a search usually downloads one block.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::replica::Partition;
 /// The most searches that run, and the most that wait in the queue. Others wait as futures.
 pub(super) const QUEUE_MAX: usize = 8;
 
-/// A search in the history.
+/// A search in the remote segments of one partition.
 #[derive(Debug)]
 pub(super) struct Search {
     pointer: Arc<Pointer>,
@@ -33,8 +33,9 @@ pub(super) struct Search {
 }
 
 impl Tier {
-    /// Completes the search on the local disk that found `local`. The local search must come first:
-    /// eviction could otherwise move the record to where the search has been. Cancellation safe.
+    /// Extends a search of the local log, which found `local`, to the remote segments. The local
+    /// search must come first: local retention could otherwise delete the record between the two
+    /// searches. Cancellation safe.
     pub(crate) async fn search_history(
         &self,
         partition: &Partition,
@@ -116,7 +117,7 @@ async fn find(
             .fold(timestamp, i64::max);
     }
     let mut next = pointer.start;
-    // The matching record of an object may be below the start.
+    // The matching record of an object may be below the log start offset.
     while let Some(object) = bucket.find(pointer, next, timestamp).await? {
         let index = bucket.index(folder, &object).await?;
         let key = folder.key(&object.id, Kind::Segment);

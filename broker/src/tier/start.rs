@@ -1,4 +1,7 @@
-//! The part of a broker's start that waits for the bucket. Only a new cluster waits for the store.
+//! Delays the end of a broker's startup while the cluster is being restored from the bucket, or
+//! while a new cluster checks that no other cluster owns its prefix.
+//!
+//! The broker of an existing cluster never waits for the object store.
 
 use std::time::Duration;
 
@@ -12,10 +15,10 @@ use super::{Tier, problems::Reason};
 const CLAIM_BEGINS_WITHIN: Duration = Duration::from_secs(3);
 
 /// A new cluster serves after this time, even if its store has not answered.
-const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(10);
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+const OWNERSHIP_CHECK_WITHIN: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// How often a restoring broker looks whether its partitions are complete.
+/// How often a restoring broker checks whether its partitions are complete.
 const RESTORED_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Tier {
@@ -40,43 +43,44 @@ impl Tier {
     }
 
     /// Waits until clients can be served: the first of them can create a tiered topic, and after a
-    /// restore the partitions of this broker have their records.
-    pub(crate) async fn wait_until_open(&self, waits: impl Fn(&'static str)) {
+    /// restore the partitions of this broker have their records. `report_wait` gets the reason of a
+    /// long wait.
+    pub(crate) async fn wait_until_open(&self, report_wait: impl Fn(&'static str)) {
         let mut images = self.metadata.watch();
         if !self.is_restoring() {
             let is_begun =
                 |it: &MetadataImage| it.tier.bucket().is_some() || it.metadata_version() < TIERING;
             let begun = images.wait_for(|it| self.bucket.is_none() || is_begun(it));
             let _ = timeout(CLAIM_BEGINS_WITHIN, begun).await;
-            return self.wait_for_own_prefix(waits).await;
+            return self.wait_for_own_prefix(report_wait).await;
         }
-        waits("restoring the backup");
+        report_wait("restoring the backup");
         while self.is_restoring() {
             sleep(RESTORED_INTERVAL).await;
         }
         let index = self.metadata.image().applied_index;
         self.metadata.acted().reached(index).await;
-        self.has_held.notify_one();
-        while 0 < self.held_partitions() {
+        self.catch_up_wanted.notify_one();
+        while 0 < self.partitions_catching_up() {
             sleep(RESTORED_INTERVAL).await;
         }
     }
 
     /// A cluster without topics whose prefix belongs to another one may be that very cluster, on a
     /// volume that is not mounted. It must acknowledge nothing.
-    async fn wait_for_own_prefix(&self, waits: impl Fn(&'static str)) {
+    async fn wait_for_own_prefix(&self, report_wait: impl Fn(&'static str)) {
         // A bootstrap request has chosen a new cluster.
         let is_checked = self.bucket.is_some() && !self.config.admin_bootstrap;
         let is_new = || {
             let image = self.metadata.image();
             is_checked && image.topics.is_empty() && image.tier.phase() == Some(Phase::Claiming)
         };
-        let until = Instant::now() + FIRST_LOOK_WITHIN;
+        let until = Instant::now() + OWNERSHIP_CHECK_WITHIN;
         while is_new() && self.problems.first().is_none() && Instant::now() < until {
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         if is_new() && self.problems.has(Reason::PrefixInUse) {
-            waits(
+            report_wait(
                 "the data folder is new, but tier.url belongs to another cluster: mount its \
                  volume, restore it, or choose another prefix",
             );
@@ -87,7 +91,7 @@ impl Tier {
     }
 
     /// The partitions that wait for records from the bucket.
-    pub(super) fn held_partitions(&self) -> usize {
+    pub(super) fn partitions_catching_up(&self) -> usize {
         let online = self.replicas.online();
         online
             .iter()

@@ -1,4 +1,5 @@
-//! The figures about the bucket, for `/v1/broker` and `/metrics`.
+//! The status and the metrics of tiered storage and the backup, for `/v1/broker` and `/metrics`:
+//! the state, the current problem, the age of the backup, sizes and the upload lag.
 
 use odradek_admin_api::bucket::DeletionStatus;
 use odradek_admin_api::bucket::RestoreReport;
@@ -56,7 +57,7 @@ impl Counters {
 }
 
 impl Tier {
-    /// Notes the result of some work, for the status and the log.
+    /// Records the result of a background task, for the status, the metrics and the log.
     pub(super) fn note<T>(&self, work: Work, result: &Result<T, TierError>) {
         if self.problems.note(work, result) {
             self.counters.failures.inc();
@@ -67,7 +68,8 @@ impl Tier {
     /// broker's config.
     pub(super) fn check_restores(&self) -> Result<(), TierError> {
         let image = self.metadata.image();
-        // Both matter only while a hold lasts.
+        // Both matter only during the hold, the time after a restore in which retention is
+        // suspended.
         let Some(claim) = image.tier.bucket().filter(|it| !it.holds.is_empty()) else {
             return Ok(());
         };
@@ -164,7 +166,7 @@ impl Tier {
             let pointer = &led.pointer;
             let in_bucket = pointer.bytes as u64;
             let local_start = view.local_start().0;
-            status.partitions_restoring += usize::from(led.is_held);
+            status.partitions_restoring += usize::from(led.is_catching_up);
             status.local_bytes += view.size_bytes();
             status.bucket_bytes += in_bucket;
             if view.log_start_offset() < local_start {

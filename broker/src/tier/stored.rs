@@ -1,4 +1,8 @@
-//! Reads the blocks of one partition from an offset on: its segment objects, and then its tails.
+//! Reads one partition's records from the bucket in offset order, for repairs and restores.
+//!
+//! The unit is a *block*, a run of batches with a checksum. The blocks of the partition's segment
+//! objects come first. Its *chunks* follow: its blocks in the tails, which are backup objects with
+//! the newest records of many partitions.
 
 use std::collections::VecDeque;
 
@@ -20,24 +24,25 @@ use super::{Tier, problems::TierError};
 /// The indexes that are read at the same time.
 const INDEXES_AHEAD: usize = 16;
 
-/// See the module's documentation. It skips what is lost.
+/// A sequential reader of one partition's blocks. It skips missing and corrupt ones.
 pub(super) struct Blocks<'a> {
     tier: &'a Tier,
     image: &'a MetadataImage,
     pointer: &'a Pointer,
-    /// The end of the last block that was returned.
+    /// The end offset of the last block that was returned.
     read_to: i64,
-    /// The end of the blocks that were listed.
+    /// The end offset of the blocks that were queued in `listed`.
     listed_to: i64,
-    /// Each with the key of its object, and the first offset that it stands for.
+    /// The blocks to read next, each with the key of its object and the first offset that it
+    /// covers.
     listed: VecDeque<(String, i64, Block)>,
     /// The aborted transactions of the segment objects so far.
     pub(super) aborted: Vec<Aborted>,
 }
 
-/// Verified batches.
-pub(super) struct Stored {
-    /// The offsets that they stand for. The first batches may be older than the wanted offset.
+/// The batches of one block, whose checksum was verified.
+pub(super) struct StoredBlock {
+    /// The offsets that they cover. The first batches may be older than the wanted offset.
     pub(super) offsets: std::ops::Range<i64>,
     pub(super) bytes: Bytes,
 }
@@ -61,7 +66,7 @@ impl<'a> Blocks<'a> {
         }
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<Stored>, TierError> {
+    pub(super) async fn next(&mut self) -> Result<Option<StoredBlock>, TierError> {
         let tier = self.tier;
         let bucket = self.tier.bucket()?;
         loop {
@@ -80,7 +85,7 @@ impl<'a> Blocks<'a> {
                 let first = BatchHeader::parse(&bytes).map_or(start, |it| it.base_offset);
                 let start = start.min(first.max(self.read_to));
                 self.read_to = block.end;
-                return Ok(Some(Stored {
+                return Ok(Some(StoredBlock {
                     offsets: start..block.end,
                     bytes,
                 }));

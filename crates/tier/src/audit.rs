@@ -1,4 +1,7 @@
-//! Compares a folder of the bucket with the objects that the metadata names there.
+//! Finds the missing and corrupt objects of one partition, without downloading its records.
+//!
+//! It compares a listing of the partition's key prefix with its manifest, the list of its segment
+//! objects. The partition's *pointer*, its record in the metadata, names that manifest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +17,7 @@ use crate::{
     store::{Listed, StoreError},
 };
 
-/// The state of the objects of one pointer.
+/// The result of the audit of one partition.
 #[derive(Debug, Default)]
 pub struct Audit {
     /// The objects that should exist.
@@ -92,8 +95,9 @@ impl Audit {
             .collect()
     }
 
-    /// The intact objects that the manifest does not name, and that can replace lost ones: uploads
-    /// of followers, and objects that a person has put back. `next` is a name for the next upload.
+    /// The intact objects that the manifest does not list, and that can replace lost ones: uploads
+    /// of followers, and objects that an operator has put back. `next` is an id for the next
+    /// upload.
     pub async fn spares(
         &self,
         bucket: &Bucket,

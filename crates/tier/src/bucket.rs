@@ -1,7 +1,11 @@
-//! Reads and writes whole objects, with their checksums, and finds the object that has an offset.
+//! Typed access to a cluster's objects on top of a [`Store`]: reads and verifies manifests,
+//! indexes, blocks of batches and checkpoints, and finds the segment object with an offset.
 //!
-//! Manifests and indexes never change, so a small cache keeps them by their names. A lost manifest
-//! is [rebuilt](crate::rebuild) for each call, from a new listing and cached footers.
+//! Most calls start from a partition's [`Pointer`], the metadata record that names its manifest.
+//! [`formats`](crate::formats) describes the objects.
+//!
+//! Manifests and indexes are immutable, so a small LRU cache keeps them by their ids. A lost
+//! manifest is [rebuilt](crate::rebuild) for each call, from a new listing and cached footers.
 
 use std::{any::Any, collections::BTreeSet, ops::Range, sync::Arc};
 
@@ -32,14 +36,14 @@ use crate::{
 /// The cache counts this many bytes for an entry, besides its encoded length.
 const ENTRY_OVERHEAD_BYTES: usize = 256;
 
-/// The objects of one cluster and of its ancestors.
+/// The objects of one cluster, and of the clusters from which it was restored.
 #[derive(Debug)]
 pub struct Bucket {
     store: Arc<dyn Store>,
     cache: Mutex<Cache>,
 }
 
-/// An object's id. For a footer also its size and time, which change if a person repairs it.
+/// An object's id. For a footer also its size and time, which change if an operator replaces it.
 type CacheKey = (Uuid, Option<(u64, i64)>);
 
 #[derive(Debug)]
@@ -68,7 +72,7 @@ impl Cache {
     }
 }
 
-/// The objects that a pointer names, all above its start.
+/// The objects that a partition's manifest lists, from the log start offset on.
 #[derive(Debug, Clone, Default)]
 pub struct Named {
     /// The pages of the manifest.
@@ -163,7 +167,7 @@ impl Bucket {
             Err(error) if error.is_loss() => self.store.list(&folder.to_string()).await?.objects,
             read => return read,
         };
-        // The network can spoil one answer.
+        // One response can be corrupt, so a loss needs a second read.
         match self.page(folder, id).await {
             Err(error) if error.is_loss() && !listed.is_empty() => {}
             read => return read,
@@ -273,7 +277,7 @@ impl Bucket {
     }
 
     /// Like [`named`](Self::named), but proves that the pointer needs no other object. A lost
-    /// manifest is an error. So is a hole, whose objects a person may put back.
+    /// manifest is an error. So is a [hole](Entry::hole), whose objects an operator may put back.
     pub async fn named_exactly(&self, pointer: &Pointer) -> Result<Named, StoreError> {
         let mut named = self.named(pointer).await?;
         let hole = named.objects.iter().find(|it| it.is_hole());
@@ -288,7 +292,7 @@ impl Bucket {
         self.cached(&of.id, &key, Some(of.index_range())).await
     }
 
-    /// The state at the end of a segment object.
+    /// The producer state and the leader epochs at the end of a segment object.
     pub async fn state(&self, folder: Folder, of: &Entry) -> Result<SegmentState, StoreError> {
         let key = folder.key(&of.id, Kind::Segment);
         unseal(&self.store.read(&key, Some(of.state_range())).await?, &key)

@@ -1,19 +1,21 @@
-//! The objects of a cluster in a bucket. `docs/internals/bucket-format.md` shows their layout.
+//! Tiered storage and the backup in an object store (the *bucket*): the formats of the objects, the
+//! clients of the stores, and the decisions. `docs/internals/bucket-format.md` shows the layout.
 //!
-//! The metadata decides which objects count. This crate reads and checks them, and finds those that
-//! no longer count. The broker carries out its plans.
+//! The cluster metadata decides which objects are live. Each partition has a *pointer* there, a
+//! record that names its objects. A *checkpoint* is a snapshot of that metadata in the bucket. This
+//! crate reads and checks the objects, and finds unused ones. The broker carries out its plans.
 //!
 //! - [`plan`]: what a broker uploads, expires and evicts; the permits to remove records
 //! - [`store`]: the few operations that a store must have; [`memory`] and `cloud` implement them
-//! - [`settings`]: where the store is, and how to log in
-//! - [`names`], [`formats`]: the names and the bytes of objects, without I/O
+//! - [`settings`]: the URL and the credentials of the store
+//! - [`names`], [`formats`]: the keys and the binary formats of objects, without I/O
 //! - [`bucket`]: reads and writes whole objects, and finds the object with an offset
 //! - [`rebuild`]: replaces a lost manifest
 //! - [`owners`]: which cluster may write
 //! - [`restore_points`]: the checkpoint for a time; [`thinning`]: keeps fewer of the older ones
-//! - [`sweep`]: deletes the objects that no checkpoint needs
+//! - [`sweep`]: garbage collection of the objects that no checkpoint needs
 //! - [`audit`]: compares listings with the objects that the metadata names
-//! - [`cut`]: makes the transactions and the offsets of a restore fit together
+//! - [`cut`]: makes the transactions and the group offsets of a restore consistent
 //! - [`relay`]: the short-lived objects of replication between racks
 //! - [`verify`]: checks that a checkpoint can be restored
 //!

@@ -1,4 +1,6 @@
-//! The keys of objects.
+//! Builds and parses the keys of objects, relative to the cluster's prefix. The *generation*
+//! numbers the clusters that have owned the prefix. [`formats`](crate::formats) describes the
+//! objects.
 //!
 //! ```text
 //! owners/<generation>
@@ -47,7 +49,7 @@ impl Kind {
     }
 }
 
-/// The folder of one partition.
+/// The key prefix of one partition's objects. It also serves as the id of that partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Folder {
     /// The topic.
@@ -75,7 +77,7 @@ pub fn endings(topic_id: Uuid) -> String {
     format!("{TOPICS}/{}/end", uuid_text::encode(topic_id))
 }
 
-/// The key of an ending. It has the suffix of a manifest, so that each build sweeps it.
+/// The key of an ending. It has the suffix of a manifest, so that older versions sweep it too.
 pub fn ending(topic_id: Uuid, id: &ObjectId) -> String {
     format!("{}/{}", endings(topic_id), name(id, Kind::Manifest))
 }

@@ -1,7 +1,8 @@
-//! The owner objects, which decide which cluster may write to a prefix.
+//! Fences writers: the *owner objects* in `owners/` decide which cluster may write to a prefix, for
+//! example after a restore while the original cluster still runs.
 //!
-//! A cluster creates the owner object with the next number, create-only. That number is its
-//! *generation*. The cluster with the highest generation owns the prefix.
+//! A cluster creates the owner object with the next number, by a conditional (create-only) put.
+//! That number is its *generation*. The cluster with the highest generation owns the prefix.
 
 use std::time::Duration;
 
@@ -15,15 +16,16 @@ use crate::{
     store::{Store, StoreError},
 };
 
-/// The test of create-only has several small races at once. SeaweedFS answers the losers of one
-/// race in turn, and makes each wait for seconds.
+/// The test of conditional puts runs several small races at once. SeaweedFS answers the losers of
+/// one race in turn, and makes each wait for seconds.
 const RACES: u128 = 6;
 const RACERS: usize = 2;
 
 message! {
     /// The content of an owner object.
     pub struct Owner {
-        /// The id of the claim, which the cluster has committed before.
+        /// The id of the *claim*: the record of this ownership, which the cluster has committed to
+        /// its metadata before.
         pub claim: Uuid;
         /// The cluster.
         pub cluster_id: String;
@@ -105,7 +107,7 @@ pub fn silence_needed(written_ms: &[i64], own_interval: Duration) -> Duration {
 pub async fn create(store: &dyn Store, generation: i32, owner: &Owner) -> Result<bool, StoreError> {
     match store.create(&names::owner(generation), seal(owner)).await {
         Ok(()) => Ok(true),
-        // An earlier attempt may have lost its answer.
+        // An earlier attempt may have succeeded, and its response was lost.
         Err(StoreError::Exists(_)) => Ok(read(store, generation).await?.claim == owner.claim),
         Err(error) => Err(error),
     }

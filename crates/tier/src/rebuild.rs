@@ -1,8 +1,10 @@
-//! Rebuilds a manifest from the segment objects in its folder.
+//! Rebuilds a missing or corrupt manifest (the list of a partition's segment objects) from a
+//! listing of the partition's key prefix.
 //!
-//! Each segment object describes itself in its *footer*: the index and the state. A folder also has
-//! objects of failed uploads, replaced objects, and objects of a history that an unclean election
-//! or a restore has dropped. The names rule out the last kind, and of the others the newest wins.
+//! Each segment object describes itself in its *footer*: the index and the producer state. The
+//! listing also has objects of failed uploads, replaced objects, and objects with records that an
+//! unclean election or a restore has dropped. The keys rule out the last kind, and of the others
+//! the newest wins.
 
 use std::{cmp::Reverse, collections::BTreeSet, ops::Range, sync::Arc};
 
@@ -24,8 +26,8 @@ use crate::{
     store::{Listed, Store, StoreError},
 };
 
-/// A footer has no length, so ever longer ends of the object are searched. For a small object, the
-/// later reads rule out an answer that the network has spoiled.
+/// A footer does not store its length, so ever longer suffixes of the object are searched. For a
+/// small object, the later reads rule out a corrupt response.
 const SUFFIX_BYTES: [u64; 4] = [16 << 10, 256 << 10, 4 << 20, 32 << 20];
 
 /// The most footers that are read at the same time.

@@ -1,6 +1,8 @@
-//! Restore points are the checkpoints that the bucket still has. Finds the one for a time.
+//! Finds the *restore point* for a time or an offset. A restore point is a checkpoint (a snapshot
+//! of the cluster metadata) that the bucket still has, with the records that it names.
 //!
-//! The time of a point is the one inside it. A copy of the bucket changes the times of a listing.
+//! Its time is the one stored inside the checkpoint, because copying a bucket changes the
+//! modification times of objects.
 
 use jiff::Timestamp;
 use odradek_metadata::MetadataImage;
@@ -37,8 +39,8 @@ pub fn format_time(ms: i64) -> String {
     Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| format!("{time:.3}"))
 }
 
-/// The point with this name; `None` if it is deleted or corrupt. A proxy can spoil one answer, so
-/// two reads must show that.
+/// The point with this name; `None` if it is deleted or corrupt. A proxy can corrupt one response,
+/// so two reads must agree on that.
 pub async fn read(
     bucket: &Bucket,
     name: CheckpointName,

@@ -1,22 +1,23 @@
-//! Where a store is, and how to log in. Pure: the keys and the variables are arguments.
+//! Parses and validates the `tier.*` configs that locate an object store and choose its
+//! credentials. No I/O: the configs and the environment variables are arguments.
 //!
-//! Without credentials, the clients of all three clouds ask the machine's metadata address. So
-//! `tier.credentials` has no default, and a missing input is an error, never another way to log in.
+//! Without credentials, the clients of all three clouds ask the instance metadata service. So
+//! `tier.credentials` has no default, and a missing input is an error, never a fallback.
 
 use std::{net::Ipv4Addr, path::PathBuf};
 
 use odradek_text::Excerpt;
 
-/// The key with the URL.
+/// The config with the store's URL.
 pub const URL: &str = "tier.url";
-/// The key with the URL for replication through a bucket.
+/// The config with the URL for replication through a bucket.
 pub const RELAY_URL: &str = "tier.relay.url";
 const ENDPOINT: &str = "tier.endpoint";
 const ACCOUNT: &str = "tier.account";
 const CREDENTIALS: &str = "tier.credentials";
-/// The key with the path of the keys.
+/// The config with the path of the static credentials.
 pub const CREDENTIALS_PATH: &str = "tier.credentials.path";
-/// The key with the path of additional authorities.
+/// The config with the path of additional CA certificates.
 pub const CA_FILE: &str = "tier.ca.file";
 
 /// The values of `tier.credentials`.
@@ -32,7 +33,7 @@ pub const CREDENTIAL_KINDS: &[&str] = &[
 const SET_BY_THE_CLOUD: &str =
     "the cloud sets it in a pod whose service account has an identity, or a task with a role";
 
-/// Finds the value of a key or of a variable.
+/// Returns the value of a config or of an environment variable.
 pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// The kind of a store.
@@ -85,14 +86,14 @@ pub enum Credentials {
         /// `AZURE_AUTHORITY_HOST`.
         authority: Option<String>,
     },
-    /// The machine's metadata address.
+    /// The instance metadata service.
     Instance,
     /// A variable of the identity is not set. This stops only the opening of the store, because a
     /// configuration may be checked in another process.
     Incomplete(SettingError),
 }
 
-/// The checked `tier.*` keys that reach a store.
+/// The validated `tier.*` configs for one store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreSettings {
     /// [`URL`] or [`RELAY_URL`], for messages.
@@ -115,11 +116,11 @@ pub struct StoreSettings {
     pub ca_file: Option<PathBuf>,
     /// The way to log in.
     pub credentials: Credentials,
-    /// The keys that only S3 has.
+    /// The configs that only S3 has.
     pub s3: S3Settings,
 }
 
-/// The `tier.s3.*` keys.
+/// The `tier.s3.*` configs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct S3Settings {
     /// `tier.s3.checksum.enable`.

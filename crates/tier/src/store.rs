@@ -14,7 +14,7 @@ pub enum StoreError {
     /// There is no object with this key.
     #[error("the object {0} is missing")]
     Missing(String),
-    /// The object with this key has other bytes than those that were written.
+    /// The object with this key is corrupt.
     #[error("the object {0} is damaged")]
     Damaged(String),
     /// A later version has written the object with this key.
@@ -83,7 +83,7 @@ pub trait Store: fmt::Debug + Send + Sync {
     /// Begins an object of any size, under a new key.
     fn upload(&self, key: String) -> Box<dyn Upload>;
 
-    /// Reads an object, or a range of it. An object that ends before the range does is damaged.
+    /// Reads an object, or a range of it. An object that ends before the range does is corrupt.
     fn read<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> Call<'a, Bytes>;
 
     /// Lists a folder. A folder without objects is empty, not missing.

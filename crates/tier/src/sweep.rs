@@ -1,14 +1,18 @@
-//! Deletes the objects that no checkpoint needs. Nothing else deletes an object with records.
+//! Garbage collection of the bucket: deletes the objects that no retained checkpoint (snapshot of
+//! the cluster metadata) needs. Nothing else deletes an object with records.
 //!
-//! A sweep first chooses a *base*: the newest checkpoint that is older than the delay. An object is
-//! *rubbish* if the base does not name it, and no later checkpoint can. Its name proves the second
-//! part, by the rules with which the controller accepts objects. Listings only find candidates.
+//! A *sweep* first chooses a *base*: the newest checkpoint that is older than the deletion delay.
+//! An object is *garbage* if the base does not reference it, and no later checkpoint can. Its key
+//! proves the second part, by the rules with which the controller accepts uploads. Listings only
+//! find candidates.
 //!
-//! The sweep looks at the owners after it has deleted the checkpoints before the base. A successor
-//! that it does not see restores the base or a later checkpoint, so it needs no rubbish either. No
-//! clock and no lease is part of this argument: a wrong time only shortens the delay.
+//! The sweep checks the [ownership](crate::owners) of the prefix after it has deleted the
+//! checkpoints before the base. A restored cluster that it does not see starts from the base or a
+//! later checkpoint, so it needs no garbage either. This relies on no clock and no lease: a wrong
+//! time only shortens the delay.
 //!
-//! So every checkpoint from the base on is a whole restore point. A hold keeps the base back.
+//! So every checkpoint from the base on can be restored. During the *hold*, a period after a
+//! restore, the base does not pass the restored checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +34,7 @@ use crate::{
 
 /// Most sweeps skip the partitions whose state is unchanged. Each sweep with a multiple of this
 /// number lists all, and so finds objects that arrived long after their upload had failed.
-const WHOLE_EVERY: u64 = 8;
+const FULL_SWEEP_EVERY: u64 = 8;
 
 /// The most deletions in flight.
 const DELETIONS_MAX: usize = 8;
@@ -54,7 +58,7 @@ pub struct Sweeper {
     sweeps: u64,
 }
 
-/// The checkpoint that decides.
+/// The oldest checkpoint that stays. It decides which objects are garbage.
 struct Base {
     image: MetadataImage,
     generation: i32,
@@ -63,27 +67,27 @@ struct Base {
 }
 
 impl Base {
-    /// Whether an object that the base does not name is rubbish. `own_is_dead` decides for objects
-    /// of this generation. An ancestor's object can only be inherited, and a successor's object is
-    /// never ours to delete.
-    fn is_rubbish(&self, id: &ObjectId, own_is_dead: bool) -> bool {
+    /// Whether an object that the base does not reference is garbage. `own_is_dead` decides for
+    /// objects of this generation. An earlier generation's object can only be inherited, and a
+    /// later one's is never ours to delete.
+    fn is_garbage(&self, id: &ObjectId, own_is_dead: bool) -> bool {
         id.generation < self.generation || (id.generation == self.generation && own_is_dead)
     }
 
     /// The writer of an object knew the topic. If the base is newer than the writer's metadata and
     /// lacks the topic, the topic was deleted.
-    fn is_rubbish_of_unknown_topic(&self, id: &ObjectId) -> bool {
-        self.is_rubbish(id, id.checkpoint < self.previous)
+    fn is_garbage_of_unknown_topic(&self, id: &ObjectId) -> bool {
+        self.is_garbage(id, id.checkpoint < self.previous)
     }
 
-    fn is_rubbish_tail(&self, id: &ObjectId) -> bool {
+    fn is_garbage_tail(&self, id: &ObjectId) -> bool {
         let is_refused = id.checkpoint.saturating_add(TAIL_CHECKPOINTS_MAX) < self.previous;
-        self.is_rubbish(id, is_refused)
+        self.is_garbage(id, is_refused)
     }
 }
 
-/// Whether the listing has a checkpoint of a twin or a successor. `claim` must not be older than
-/// the listing.
+/// Whether the listing has a checkpoint of a clone of this cluster, or of a cluster that was
+/// restored from it. `claim` must not be older than the listing.
 pub fn is_overtaken(checkpoints: &[(CheckpointName, Listed)], claim: &BucketRecord) -> bool {
     let next = (claim.generation, claim.checkpoint + 1);
     checkpoints
@@ -154,7 +158,7 @@ impl Sweeper {
         if !is_owner(bucket, claim).await? {
             return Ok(swept);
         }
-        if self.sweeps.is_multiple_of(WHOLE_EVERY) {
+        if self.sweeps.is_multiple_of(FULL_SWEEP_EVERY) {
             let listed = checkpoints.iter().find(|it| it.0 == name);
             let until_ms = listed.map_or(i64::MIN, |it| it.1.modified_ms);
             self.done.clear();
@@ -172,7 +176,7 @@ impl Sweeper {
         let tails = base.image.tier.tails_from(0);
         let named = tails.map(|(_, tail)| tail.id.unique).collect();
         swept
-            .clear(bucket, TAILS, &named, |id| base.is_rubbish_tail(id))
+            .clear(bucket, TAILS, &named, |id| base.is_garbage_tail(id))
             .await?;
         for topic in store.list(TOPICS).await?.folders {
             if let Some(topic_id) =
@@ -200,8 +204,8 @@ impl Sweeper {
             for partition in bucket.store().list(&folder).await?.folders {
                 let folder = format!("{folder}/{partition}");
                 let nothing = BTreeSet::new();
-                let is_rubbish = |id: &ObjectId| base.is_rubbish_of_unknown_topic(id);
-                was_empty &= swept.clear(bucket, &folder, &nothing, is_rubbish).await?;
+                let is_garbage = |id: &ObjectId| base.is_garbage_of_unknown_topic(id);
+                was_empty &= swept.clear(bucket, &folder, &nothing, is_garbage).await?;
             }
             self.emptied.extend(was_empty.then_some(topic_id));
             return Ok(());
@@ -227,9 +231,9 @@ impl Sweeper {
             };
             // The controller accepts only the next sequence, from the current leader.
             let is_dead = |id: &ObjectId| id.sequence <= sequence || id.leader_epoch < epoch;
-            let is_rubbish = |id: &ObjectId| base.is_rubbish(id, is_dead(id));
+            let is_garbage = |id: &ObjectId| base.is_garbage(id, is_dead(id));
             swept
-                .clear(bucket, &folder.to_string(), &named, is_rubbish)
+                .clear(bucket, &folder.to_string(), &named, is_garbage)
                 .await?;
             self.done.insert(folder, (sequence, pointer.start, epoch));
         }
@@ -256,19 +260,19 @@ async fn named_by(
 }
 
 impl Swept {
-    /// Deletes the rubbish in a folder. The objects in `named` stay. Returns whether it was empty.
+    /// Deletes the garbage in a folder. The objects in `named` stay. Returns whether it was empty.
     async fn clear(
         &mut self,
         bucket: &Bucket,
         folder: &str,
         named: &BTreeSet<Uuid>,
-        is_rubbish: impl Fn(&ObjectId) -> bool,
+        is_garbage: impl Fn(&ObjectId) -> bool,
     ) -> Result<bool, StoreError> {
         let mut listed = bucket.store().list(folder).await?.objects;
         let was_empty = listed.is_empty();
         listed.retain(|object| {
             let id = names::parse(&object.name);
-            id.is_some_and(|id| !named.contains(&id.unique) && is_rubbish(&id))
+            id.is_some_and(|id| !named.contains(&id.unique) && is_garbage(&id))
         });
         let keys = listed.iter().map(|it| format!("{folder}/{}", it.name));
         self.delete(bucket, keys.collect()).await?;

@@ -1,7 +1,9 @@
-//! Thins restore points with age, but keeps the last one before a destructive change.
+//! Deletes some of the older restore points (checkpoints of the metadata in the bucket), so that
+//! the gaps between them grow with age. It keeps the last one before a destructive change, such as
+//! a topic deletion or a shorter retention.
 //!
 //! It deletes only checkpoints. Their objects stay until the [sweep](crate::sweep) passes them, so
-//! a rehearsal can go on reading. Age is counted in checkpoints, so no clock matters.
+//! a read-only restore can go on reading. Age is counted in checkpoints, so no clock matters.
 
 use std::collections::BTreeSet;
 
@@ -24,14 +26,14 @@ const STRIDE_MAX: i64 = 256;
 /// The configs with these words in their keys delete records.
 const DELETING_WORDS: [&str; 4] = ["retention.", "cleanup.policy", "compaction.lag", "remote."];
 
-/// Whether a point stays whatever it has. Strides are powers of two, so that each selects from the
-/// points that the shorter ones have left.
+/// Whether a point stays regardless of its content. Strides are powers of two, so that each selects
+/// from the points that the shorter ones have left.
 fn is_regular(sequence: i64, newest: i64) -> bool {
     let longest = ((newest - sequence) / AGE_PER_STRIDE).clamp(1, STRIDE_MAX);
     longest.ilog2() <= sequence.trailing_zeros()
 }
 
-/// Whether a person may need `point`, although its two neighbours stay.
+/// Whether an operator may need `point`, although its two neighbours stay.
 fn is_needed(before: &MetadataImage, point: &MetadataImage, after: &MetadataImage) -> bool {
     let loses_topic = point
         .topics

@@ -1,4 +1,5 @@
-//! Checks that the objects of a checkpoint exist, are unchanged, and leave no offset out.
+//! Verifies a backup, for `odradek backup verify`: checks that the objects that a checkpoint
+//! (metadata snapshot) names exist, match their checksums, and cover every offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,13 +47,13 @@ pub async fn verify(
     verify_further(bucket, image, depth, &mut BTreeSet::new()).await
 }
 
-/// Like [`verify`], but does not read the segment objects in `sound`, and adds those that it finds
-/// sound. So a long check can go on with a newer checkpoint after a sweep.
+/// Like [`verify`], but does not read the segment objects in `intact`, and adds those that it finds
+/// intact. So a long check can go on with a newer checkpoint after garbage collection.
 pub async fn verify_further(
     bucket: &Bucket,
     image: &MetadataImage,
     depth: Depth,
-    sound: &mut BTreeSet<Uuid>,
+    intact: &mut BTreeSet<Uuid>,
 ) -> Result<Verified, StoreError> {
     let mut verified = Verified::default();
     // The first tail of each partition, and the offset up to which the partition is covered.
@@ -60,7 +61,7 @@ pub async fn verify_further(
     for pointer in image.tier.pointers() {
         let name = name_of(image, pointer);
         verified
-            .check_objects(bucket, pointer, &name, depth, sound)
+            .check_objects(bucket, pointer, &name, depth, intact)
             .await?;
         if let Some(first) = pointer.first_tail() {
             reached.insert(folder_of(pointer), (first, pointer.end));
@@ -74,7 +75,7 @@ pub async fn verify_further(
     for pointer in image.tier.pointers() {
         let end = pointer.backup_end();
         if let Some((_, from)) = reached.get(&folder_of(pointer)) {
-            verified.lacks(&name_of(image, pointer), *from, end);
+            verified.report_gap(&name_of(image, pointer), *from, end);
         }
     }
     Ok(verified)
@@ -92,7 +93,7 @@ impl Verified {
         pointer: &Pointer,
         name: &str,
         depth: Depth,
-        sound: &mut BTreeSet<Uuid>,
+        intact: &mut BTreeSet<Uuid>,
     ) -> Result<(), StoreError> {
         let objects = match bucket.named(pointer).await {
             Ok(named) => named.objects,
@@ -104,7 +105,7 @@ impl Verified {
         };
         let folder = folder_of(pointer);
         let checks = objects.iter().map(|it| {
-            let is_known = sound.contains(&it.id.unique);
+            let is_known = intact.contains(&it.id.unique);
             async move {
                 if is_known {
                     return Ok(());
@@ -117,16 +118,16 @@ impl Verified {
         let mut reached = pointer.start;
         for (object, checked) in objects.iter().zip(results) {
             if self.count(checked, object.bytes, name)? {
-                self.lacks(name, reached, object.start);
+                self.report_gap(name, reached, object.start);
                 reached = object.end;
-                sound.insert(object.id.unique);
+                intact.insert(object.id.unique);
             }
         }
-        self.lacks(name, reached, pointer.end);
+        self.report_gap(name, reached, pointer.end);
         Ok(())
     }
 
-    /// Counts an object, and returns whether it is sound.
+    /// Counts an object, and returns whether it is intact.
     fn count(
         &mut self,
         checked: Result<(), StoreError>,
@@ -144,7 +145,7 @@ impl Verified {
         Ok(false)
     }
 
-    fn lacks(&mut self, name: &str, from: i64, end: i64) {
+    fn report_gap(&mut self, name: &str, from: i64, end: i64) {
         if from < end {
             let last = end - 1;
             self.problems.push(format!(

@@ -196,7 +196,7 @@ impl World {
             pointer: Arc::new(self.pointer.clone()),
             uploads: Uploads::All,
             wants_tiering: false,
-            is_held: false,
+            is_catching_up: false,
         }
     }
 

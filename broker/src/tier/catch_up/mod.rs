@@ -1,12 +1,15 @@
-//! Gives held leaders the records of the bucket: after a restore, a lost disk, or an election of a
-//! replica that lacked records.
+//! Downloads the records that a newly elected leader lacks but the bucket has: after a restore, a
+//! lost disk, or the election of a replica that was behind. The partition serves no client until
+//! its leader has caught up.
 //!
-//! A log gets the state of its history, and only the records after that history.
+//! Remote segments of a tiered topic stay in the bucket. The log gets only the producer state and
+//! the leader epochs at their end, and the records after them.
 //!
-//! - [`sources`]: reads the segment objects of one partition, and then the tails for many
+//! - [`sources`]: downloads in two stages: each partition's segment objects, then the *tails*
+//!   (backup objects with the newest records of many partitions) once for all partitions
 //! - [`refill`]: compares one log with these batches, and appends them
 //!
-//! Every attempt begins with the log as it is. So a failure or a crash repeats little work.
+//! Every attempt continues from the current log end, so a failure or a crash repeats little work.
 
 mod refill;
 mod sources;
@@ -37,7 +40,7 @@ const PARTITION_BYTES: usize = 16 << 20;
 struct Stages {
     /// The partitions in one of the stages.
     active: Mutex<BTreeSet<Folder>>,
-    /// The partitions that have their segment objects.
+    /// The partitions that have finished their segment objects, and wait for the tails.
     ready: Mutex<Vec<Refill>>,
     has_ready: Notify,
 }
@@ -75,15 +78,15 @@ impl Stages {
                         self.end(tier, folder, &Err(error));
                     }
                 },
-                () = tier.has_held.notified() => waiting = self.held(tier),
-                _ = ticks.tick() => waiting = self.held(tier),
+                () = tier.catch_up_wanted.notified() => waiting = self.not_started(tier),
+                _ = ticks.tick() => waiting = self.not_started(tier),
             }
         }
     }
 
-    /// The held partitions that are in no stage.
-    fn held(&self, tier: &Tier) -> VecDeque<Led> {
-        if tier.held_partitions() == 0 {
+    /// The partitions that must catch up, and are in neither stage yet.
+    fn not_started(&self, tier: &Tier) -> VecDeque<Led> {
+        if tier.partitions_catching_up() == 0 {
             tier.problems.clear(Work::CatchUp);
             return VecDeque::new();
         }
@@ -92,8 +95,10 @@ impl Stages {
         }
         let led = tier.all_led().into_iter();
         let active = self.active.lock();
-        led.filter(|it| it.is_held && !it.pointer.is_copying() && !active.contains(&it.folder()))
-            .collect()
+        led.filter(|it| {
+            it.is_catching_up && !it.pointer.is_copying() && !active.contains(&it.folder())
+        })
+        .collect()
     }
 
     /// One pass over the tails serves all partitions that are ready.

@@ -1,10 +1,11 @@
-//! Changes the log of one held leader until it has the records of the bucket.
+//! Brings the local log of a leader that is catching up in line with the bucket: truncates
+//! divergent records, and appends the downloaded batches.
 //!
-//! A log that is only short keeps its records, if its last batch is also in the bucket. A log that
-//! contradicts the bucket first drops its uncommitted records, and then all.
+//! A log that is merely behind keeps its records, if its last batch is also in the bucket. A log
+//! that diverges is first truncated to its high watermark, and emptied if it still diverges.
 //!
-//! **Invariant:** offsets whose records are lost are never given out again. The log gets a batch
-//! without records for them, so the positions of groups stay valid.
+//! **Invariant:** the offsets of lost records are never reused. The log gets an empty batch that
+//! spans them, so committed group offsets stay valid.
 
 use std::sync::Arc;
 
@@ -33,18 +34,18 @@ use crate::{
     tier::{Tier, led::Led, problems::TierError},
 };
 
-/// See the module's documentation.
+/// The catch-up of one partition.
 #[derive(Debug)]
 pub(super) struct Refill {
     pub(super) led: Led,
     /// The purge point of the log from which the bucket's copy was made.
     purge_point: PurgePoint,
     /// Whether the log's last batch has still to be found in the bucket.
-    needs_proof: bool,
+    must_match_last_batch: bool,
 }
 
 impl Refill {
-    /// Empties or shortens the log, if it cannot be continued.
+    /// Truncates or empties the log, if the bucket's records cannot be appended to it.
     pub(super) async fn begin(tier: &Tier, led: Led) -> Result<Self, TierError> {
         let partition = Arc::clone(&led.partition);
         let pointer = Arc::clone(&led.pointer);
@@ -53,7 +54,7 @@ impl Refill {
         let mut refill = Self {
             led,
             purge_point,
-            needs_proof: false,
+            must_match_last_batch: false,
         };
         if has_backup(view, &pointer) {
             return Ok(refill);
@@ -65,41 +66,41 @@ impl Refill {
             let bucket = tier.bucket()?;
             tier.unless_lost(|| bucket.manifest(&pointer)).await
         };
-        if let Some(manifest) = refill.unless_given_up(read.await)? {
+        if let Some(manifest) = refill.ignore_outage_if_disabled(read.await)? {
             refill.purge_point = PurgePoint {
                 offset: manifest.purge_offset,
                 id: manifest.purge_id,
             };
         }
         let end = view.log_end_offset();
-        if end <= refill.floor().max(view.local_start().0)
+        if end <= refill.first_needed().max(view.local_start().0)
             || view.may_have_missed(refill.purge_point)
         {
             refill.start_over(tier).await?;
         } else if pointer.backup_end() <= end {
-            return Err(refill.retreat(tier).await);
+            return Err(refill.truncate_divergent(tier).await);
         } else {
-            refill.needs_proof = true;
+            refill.must_match_last_batch = true;
         }
         Ok(refill)
     }
 
-    /// Ignores a store that fails, if a person has given the backup up and only the history is
-    /// left. The log then lacks only the producers and leader epochs of that history.
-    fn unless_given_up<T>(
+    /// Ignores a failing store, if `remote.log.copy.disable` is set and the bucket has only remote
+    /// segments. The log then lacks only their producer state and leader epochs.
+    fn ignore_outage_if_disabled<T>(
         &self,
         read: Result<Option<T>, TierError>,
     ) -> Result<Option<T>, TierError> {
-        let is_given_up =
-            self.led.uploads == Uploads::Disabled && self.led.pointer.backup_end() <= self.floor();
+        let is_disabled = self.led.uploads == Uploads::Disabled
+            && self.led.pointer.backup_end() <= self.first_needed();
         match read {
-            Err(error) if is_given_up && error.stops_all() => Ok(None),
+            Err(error) if is_disabled && error.stops_all() => Ok(None),
             read => read,
         }
     }
 
     /// The local log needs the records from this offset on.
-    fn floor(&self) -> i64 {
+    fn first_needed(&self) -> i64 {
         self.led.pointer.start.max(self.led.pointer.tiered_end)
     }
 
@@ -109,7 +110,7 @@ impl Refill {
 
     /// The next offset that is needed from the bucket.
     pub(super) fn position(&self) -> i64 {
-        self.log_end() - i64::from(self.needs_proof)
+        self.log_end() - i64::from(self.must_match_last_batch)
     }
 
     /// The first tail that may be needed; `None` if the log is complete.
@@ -120,22 +121,23 @@ impl Refill {
             .filter(|_| self.position() < pointer.backup_end())
     }
 
-    /// Makes the log empty, with the state of the history if there is one.
+    /// Empties the log. It keeps the producer state and leader epochs of the remote segments, if
+    /// there are any.
     async fn start_over(&mut self, tier: &Tier) -> Result<(), TierError> {
-        let state = self.unless_given_up(self.history_state(tier).await)?;
-        self.needs_proof = false;
-        self.restart_at(tier, self.floor(), state).await
+        let state = self.ignore_outage_if_disabled(self.history_state(tier).await)?;
+        self.must_match_last_batch = false;
+        self.restart_at(tier, self.first_needed(), state).await
     }
 
     async fn history_state(&self, tier: &Tier) -> Result<Option<HistoryState>, TierError> {
         let bucket = tier.bucket()?;
         let pointer = &self.led.pointer;
-        let floor = self.floor();
+        let first_needed = self.first_needed();
         if pointer.history().is_none() {
             return Ok(None);
         }
-        let last = tier.unless_lost(|| bucket.find(pointer, floor - 1, i64::MIN));
-        let Some(last) = last.await?.flatten().filter(|it| it.end == floor) else {
+        let last = tier.unless_lost(|| bucket.find(pointer, first_needed - 1, i64::MIN));
+        let Some(last) = last.await?.flatten().filter(|it| it.end == first_needed) else {
             return Ok(None);
         };
         let read = tier.unless_lost(|| bucket.state(self.led.folder(), &last));
@@ -157,8 +159,8 @@ impl Refill {
         self.cut(tier, Cut::RestartAt(offset), state).await
     }
 
-    /// Drops records that contradict the bucket. The next attempt compares the rest.
-    async fn retreat(&mut self, tier: &Tier) -> TierError {
+    /// Truncates a log that diverges from the bucket. The next attempt compares the rest.
+    async fn truncate_divergent(&mut self, tier: &Tier) -> TierError {
         let partition = Arc::clone(&self.led.partition);
         let end = self.log_end();
         let committed = partition.high_watermark();
@@ -171,11 +173,11 @@ impl Refill {
         } else {
             self.start_over(tier).await
         };
-        tier.has_held.notify_one();
+        tier.catch_up_wanted.notify_one();
         dropped.err().unwrap_or(TierError::Outdated)
     }
 
-    /// Removes records, if the replica's state permits that.
+    /// Truncates the log, if the replica's state permits that.
     async fn cut(
         &self,
         tier: &Tier,
@@ -204,8 +206,8 @@ impl Refill {
         Ok(())
     }
 
-    /// Appends the batches of a block that stands for the offsets from `start` on.
-    pub(super) async fn feed(
+    /// Appends the batches of a block that covers the offsets from `start` on.
+    pub(super) async fn append_block(
         &mut self,
         tier: &Tier,
         start: i64,
@@ -218,17 +220,18 @@ impl Refill {
         let view = self.led.partition.view();
         let end = self.log_end();
         if self.position() < start {
-            self.fill(tier, start, first.partition_leader_epoch).await?;
-        } else if self.needs_proof {
+            self.fill_gap(tier, start, first.partition_leader_epoch)
+                .await?;
+        } else if self.must_match_last_batch {
             let epoch = LeaderEpoch::from_wire(first.partition_leader_epoch);
             if (first.next_offset(), epoch) != (end, view.epoch_of_last_record()) {
-                return Err(self.retreat(tier).await);
+                return Err(self.truncate_divergent(tier).await);
             }
         } else if first.base_offset < end && view.local_start().0 == end {
             // The log starts inside this batch.
             self.restart_at(tier, first.base_offset, None).await?;
         }
-        self.needs_proof = false;
+        self.must_match_last_batch = false;
         self.append(tier, apply::batches(&self.led.pointer, block))
             .await
     }
@@ -242,7 +245,7 @@ impl Refill {
             .await;
         let purge_point = self.purge_point;
         let pointer = &self.led.pointer;
-        let told = LeaderOffsets {
+        let leader_offsets = LeaderOffsets {
             high_watermark: pointer.backup_end(),
             log_start: pointer.start,
         };
@@ -261,7 +264,7 @@ impl Refill {
                         gap_epoch,
                     },
                 )?;
-                partition.append_fetched(epoch, rest, told)?;
+                partition.append_fetched(epoch, rest, leader_offsets)?;
             }
             Ok::<_, FollowError>(())
         };
@@ -283,14 +286,14 @@ impl Refill {
         let last_epoch = LeaderEpoch::to_wire(view.epoch_of_last_record());
         let is_older = last_epoch < self.led.pointer.backup_epoch();
         state
-            .filter(|_| self.needs_proof && is_older)
+            .filter(|_| self.must_match_last_batch && is_older)
             .and_then(|it| replaced_from(&it.losses, last_epoch, partition.high_watermark()))
             .map_or(end, |it| it.max(view.local_start().0).min(end))
     }
 
     /// Fills the offsets up to `end`, whose records are lost. The markers of open transactions may
     /// be among them, so these transactions are aborted.
-    async fn fill(&self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
+    async fn fill_gap(&self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
         let from = self.trusted_end(tier);
         let view = self.led.partition.view();
         if end <= from {
@@ -303,7 +306,7 @@ impl Refill {
         }
         if from < self.log_end() {
             self.cut(tier, Cut::From(from), None).await?;
-            tier.has_held.notify_one();
+            tier.catch_up_wanted.notify_one();
             return Err(TierError::Outdated);
         }
         let epoch = epoch
@@ -342,7 +345,7 @@ impl Refill {
         let epoch = self.led.epoch;
         let end = self.led.pointer.backup_end();
         let last_epoch = self.led.pointer.backup_epoch();
-        self.fill(tier, end, last_epoch).await?;
+        self.fill_gap(tier, end, last_epoch).await?;
         let open = partition
             .tier()
             .in_bucket()
@@ -357,7 +360,7 @@ impl Refill {
             let partition = partition.identity();
             let first = transaction_start.unwrap_or_default();
             let tiered_end = self.led.pointer.tiered_end;
-            // An object of the history knows the real outcome of each of its records.
+            // The index of a remote segment has the real outcome of its transactions.
             let is_cut = apply::ranges(&self.led.pointer)
                 .any(|it| (it.producer_id, it.first) == (*producer_id, first));
             let note = if first < tiered_end && !is_cut {

@@ -1,6 +1,9 @@
-//! Reads the batches that held logs lack: first each partition's segment objects, then the tails.
+//! Downloads the batches that catching-up leaders lack, and passes them to each log's [`Refill`].
 //!
-//! A lost object is skipped. The log then gets a hole, and the report names its offsets.
+//! Each partition's segment objects come first. The *tails*, backup objects with the newest records
+//! of many partitions, are then read once for all partitions.
+//!
+//! A missing or corrupt object is skipped. The log then gets an offset gap, which is reported.
 
 use std::{collections::BTreeMap, ops::Range, pin::pin};
 
@@ -63,7 +66,7 @@ pub(super) async fn read_objects(tier: &Tier, led: Led) -> Result<Refill, TierEr
         for block in blocks {
             let read = reads.next().await.expect("there is a read for each block");
             if let Some(bytes) = read? {
-                refill.feed(tier, start, bytes).await?;
+                refill.append_block(tier, start, bytes).await?;
             }
             start = block.end;
         }
@@ -122,7 +125,7 @@ impl TailPass {
             };
             let is_wanted = |chunk: &&Chunk| {
                 let refill = self.refills.get(&folder_of(chunk));
-                // An earlier tail may have records that the partition has forgotten.
+                // An earlier tail may have records that the partition's backup has dropped.
                 refill.is_some_and(|it| {
                     it.first_tail().is_some_and(|it| it <= number)
                         && it.position() < chunk.block.end
@@ -133,14 +136,14 @@ impl TailPass {
                 b.block.range().start - a.block.range().end < SKIPPED_BYTES_MAX
             };
             for run in wanted.chunk_by(is_near) {
-                self.read_run(tier, tail, run).await?;
+                self.read_adjacent_chunks(tier, tail, run).await?;
             }
         }
         Ok(())
     }
 
     /// Reads neighbouring chunks with one request.
-    async fn read_run(
+    async fn read_adjacent_chunks(
         &mut self,
         tier: &Tier,
         tail: &TailObject,
@@ -163,7 +166,7 @@ impl TailPass {
                 _ => tier.unless_lost(|| bucket.block(&key, block)).await?,
             };
             if let Some((refill, part)) = self.refills.get_mut(&folder).zip(part)
-                && let Err(error) = refill.feed(tier, chunk.start, part).await
+                && let Err(error) = refill.append_block(tier, chunk.start, part).await
             {
                 self.refills.remove(&folder);
                 self.failed.push((folder, error));

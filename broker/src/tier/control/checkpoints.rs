@@ -1,8 +1,9 @@
-//! Writes checkpoints, one after the other and create-only.
+//! Writes *checkpoints* to the bucket: snapshots of the cluster metadata, from which a restore
+//! starts. They are numbered consecutively, and written with conditional (create-only) puts.
 //!
-//! Copies of the data folders make a *twin*: a second cluster with the same claim. Only one of the
-//! two can write the next checkpoint. The other finds an id that it has not committed, and stops
-//! for ever.
+//! This also detects a *twin*: a clone of the cluster, started from copies of its log directories,
+//! that writes to the same prefix. Only one of the two can create the next checkpoint. The other
+//! finds an id there that it has not committed, and stops writing to the bucket permanently.
 //!
 //! **Invariant:** the metadata in a checkpoint is older than the commit of its id, and newer than
 //! the commit of the last checkpoint. So it is in the past of every cluster that knows this id.
@@ -26,8 +27,8 @@ use tokio::time::Instant;
 use super::{commit, standing};
 use crate::tier::{Tier, problems::TierError};
 
-/// An idle cluster writes a checkpoint after this many intervals. It shows that the cluster lives,
-/// and lets the sweeper go on.
+/// An idle cluster writes a checkpoint after this many backup intervals. That shows a restore that
+/// the cluster is alive, and lets garbage collection advance.
 const IDLE_INTERVALS: u32 = 3;
 
 /// A restored cluster with other defaults for these keys could delete records.
@@ -35,12 +36,12 @@ const DELETING_KEYS: [&str; 3] = ["cleanup.policy", "retention.bytes", "retentio
 
 /// The times of this controller's checkpoints.
 #[derive(Debug, Default)]
-pub(super) struct Checkpoints {
+pub(super) struct CheckpointWriter {
     /// When the last one began, and when the next one may begin.
     last: Option<(Instant, Instant)>,
 }
 
-impl Checkpoints {
+impl CheckpointWriter {
     /// The time until the next checkpoint may begin, if that is in the future.
     pub(super) fn pause(&self) -> Duration {
         let left = self
@@ -79,7 +80,7 @@ impl Checkpoints {
         let recent = 2 * IDLE_INTERVALS * config.interval;
         let is_continuous = self.last.is_some_and(|(last, _)| now < last + recent)
             && tier.clock.now_ms() - claim.checkpoint_ms < recent.as_millis() as i64;
-        // After a break, a twin may be so far ahead that it has thinned the next name away.
+        // After a pause, a twin may be so far ahead that it has deleted our next checkpoint's name.
         if !is_continuous && has_twin_ahead(tier, claim).await? {
             return fence(tier, claim, Phase::Twin).await;
         }
@@ -90,7 +91,7 @@ impl Checkpoints {
 }
 
 /// Writes an expired or corrupt owner object again, if the prefix has no other owner and its newest
-/// checkpoint is ours. The look at the owners reports any other prefix.
+/// checkpoint is ours. The ownership check in `access` reports any other prefix.
 async fn renew_owner(
     tier: &Tier,
     image: &MetadataImage,
@@ -149,7 +150,7 @@ async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Resu
             }
             Ok(_) => return fence(tier, claim, Phase::Twin).await,
             Err(StoreError::Missing(_)) => {}
-            // It restores nothing, and would block its name for ever.
+            // A corrupt checkpoint restores nothing, and would block its name forever.
             Err(StoreError::Damaged(key)) => {
                 if tier
                     .unless_lost(|| bucket.checkpoint(name))
@@ -202,8 +203,9 @@ fn topic_defaults(tier: &Tier, image: &MetadataImage) -> Vec<TopicDefault> {
     defaults.into()
 }
 
-/// Commits that the next checkpoint is ours. A twin that is far ahead has swept this name free, but
-/// it sweeps in order, so then the checkpoint before it is gone too.
+/// Commits that the next checkpoint is ours. Its name may have been free only because a twin that
+/// is far ahead has deleted it. A sweep deletes in order, so then the previous checkpoint is gone
+/// too.
 async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Result<(), TierError> {
     let bucket = tier.bucket()?;
     let generation = claim.generation;

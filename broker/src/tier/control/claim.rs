@@ -1,4 +1,7 @@
-//! Makes a prefix ours, by creating the next owner object.
+//! Takes ownership of the prefix in `tier.url`, so that two clusters never write to the same one.
+//!
+//! The controller creates the next [owner object](odradek_tier::owners) with a conditional put.
+//! That object has the id of the cluster's *claim*, the metadata record of its ownership.
 
 use odradek_metadata::{MetadataImage, decide::tier::claim::Step, tier_records::BucketRecord};
 use odradek_tier::owners::{self, Owner};
@@ -18,7 +21,7 @@ pub(super) async fn take_empty(
 ) -> Result<(), TierError> {
     let bucket = tier.bucket()?;
     let generation = match owners::newest(&**bucket.store()).await? {
-        // The last attempt has lost its answer.
+        // An earlier attempt succeeded, but its response was lost.
         Some((generation, owner)) if owner.claim == claim.claim => generation,
         Some(_) if tier.config.tier.restore.is_some() => return Err(not_restored()),
         Some((_, owner)) => return Err(prefix_in_use(&owner.cluster_id)),

@@ -1,6 +1,11 @@
-//! Reads the end of each partition's backup, for the [consistent cut](odradek_tier::cut).
+//! Downloads the newest records of each partition's backup, to compute the [consistent
+//! cut](odradek_tier::cut) of a restore.
 //!
-//! The result depends only on the checkpoint and its objects, so any controller finds the same.
+//! The backups of partitions end at different times. The cut lists the transactions to abort and
+//! the offset commits to drop, so that the restored partitions agree with each other.
+//!
+//! The result depends only on the checkpoint (the metadata snapshot that is restored) and its
+//! objects, so every controller computes the same.
 
 use std::{collections::BTreeSet, pin::pin};
 
@@ -24,7 +29,7 @@ use odradek_tier::{
 
 use crate::tier::{Tier, problems::TierError};
 
-/// The memory for one tail.
+/// The memory for one tail, a backup object with the newest records of many partitions.
 const TAIL_BYTES: usize = 20 << 20;
 
 /// The cut for a checkpoint with this metadata.
@@ -82,7 +87,7 @@ async fn scan(tier: &Tier, window: &Window<'_>, image: &MetadataImage) -> Result
     Ok(scans)
 }
 
-/// Looks whether the old segment objects exist, and reads the recent ones.
+/// Checks that the old segment objects exist, and reads the recent ones.
 async fn scan_objects(
     tier: &Tier,
     window: &Window<'_>,
@@ -152,7 +157,8 @@ async fn skip_objects(
     Ok(())
 }
 
-/// The time of a tail, and its intact chunks that count, with the batches of `needed` partitions.
+/// The upload time of a tail, and its intact chunks that are still part of the backup. Only the
+/// chunks of `needed` partitions come with their batches.
 async fn read_tail(
     tier: &Tier,
     image: &MetadataImage,

@@ -1,4 +1,8 @@
-//! Ends the holds of restores, and shows what keeps the cluster from deleting.
+//! Expires *holds*: the time after a restore (`tier.restore.hold.ms`) in which retention and
+//! compaction skip the restored partitions.
+//!
+//! It also logs when deletion in the bucket is paused or resumed, reports both states for the
+//! status, and checks that each node's bucket configs agree with the active controller's.
 
 use odradek_admin_api::bucket::DeletionStatus;
 use odradek_admin_api::bucket::HoldStatus;

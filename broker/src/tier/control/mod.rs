@@ -1,14 +1,15 @@
-//! The active controller's work on the bucket.
+//! The active controller's work on the bucket: ownership of the prefix, cluster restore, metadata
+//! backup and garbage collection.
 //!
-//! - [`claim`]: makes the prefix ours
-//! - [`restore`]: or takes it over, and copies the metadata of a checkpoint
-//! - [`cut`]: reads the newest records of that checkpoint, for a consistent cut
-//! - [`checkpoints`]: writes the metadata to the bucket, and notices a twin
+//! - [`claim`]: takes ownership of an empty prefix
+//! - [`restore`]: takes over the prefix of another cluster, and restores its metadata
+//! - [`cut`]: finds the transactions and offset commits that a restore must undo
+//! - [`checkpoints`]: writes metadata snapshots to the bucket, and detects a clone of the cluster
 //! - [`holds`]: ends the time in which restored records are exempt from retention
 //! - [`sweeps`]: deletes the objects that no checkpoint needs
 //!
-//! Each step is committed against the state that it was based on. So a deposed controller changes
-//! nothing, and the next one continues.
+//! The state is the *claim*, a [`BucketRecord`] in the metadata. Each step is committed as a
+//! compare-and-set on it. So a deposed controller changes nothing, and the next one continues.
 
 mod checkpoints;
 mod claim;
@@ -28,16 +29,18 @@ use odradek_metadata::{
 use odradek_tier::owners::{self, Standing};
 use tokio::time::{Instant, sleep};
 
-use self::{checkpoints::Checkpoints, restore::Silence};
+use self::{checkpoints::CheckpointWriter, restore::OwnerWatch};
 use super::{
     Tier,
     problems::{Reason, TierError, Work},
 };
 
-/// The pause between the steps for which a start may wait.
+/// The pause between steps while the cluster claims or restores, because broker starts wait for
+/// that.
 const START_PAUSE: Duration = Duration::from_millis(20);
 
-/// The test of conditional writes costs many requests, so it pauses this long after a failure.
+/// The test of conditional writes costs many requests, so it pauses for this many backup intervals
+/// after a failure.
 const UNFIT_STORE_INTERVALS: u32 = 30;
 
 /// A controller with `tier.url` has begun its claim after this time.
@@ -48,12 +51,12 @@ pub(super) async fn run(tier: &Tier) {
         return holds::run(tier).await;
     }
     let stepping = async {
-        let mut checkpoints = Checkpoints::default();
-        let mut silence = Silence::default();
+        let mut checkpoints = CheckpointWriter::default();
+        let mut owner_watch = OwnerWatch::default();
         let began = Instant::now();
         loop {
             let stepped = if tier.metadata.is_active_controller() {
-                step(tier, &mut checkpoints, &mut silence).await
+                step(tier, &mut checkpoints, &mut owner_watch).await
             } else {
                 check_claimed(&tier.metadata.image(), began)
             };
@@ -75,7 +78,8 @@ pub(super) async fn run(tier: &Tier) {
     tokio::join!(biased; stepping, sweeps::run(tier), holds::run(tier));
 }
 
-/// Kafka's controllers need no keys for tiered storage, so people leave them out.
+/// Fails if the active controller seems to lack `tier.url`. Kafka's controllers need no configs for
+/// tiered storage, so operators tend to leave them out.
 fn check_claimed(image: &MetadataImage, began: Instant) -> Result<(), TierError> {
     if image.tier.bucket().is_some()
         || image.controllers.is_empty()
@@ -99,8 +103,8 @@ fn now_for_expiry(tier: &Tier) -> Option<i64> {
 
 async fn step(
     tier: &Tier,
-    checkpoints: &mut Checkpoints,
-    silence: &mut Silence,
+    checkpoints: &mut CheckpointWriter,
+    owner_watch: &mut OwnerWatch,
 ) -> Result<(), TierError> {
     let image = tier.metadata.image();
     if image.metadata_version() < TIERING {
@@ -126,7 +130,7 @@ async fn step(
     }
     match claim.phase() {
         Phase::Claiming if tier.wants_restore() => {
-            restore::begin(tier, &image, claim, silence).await
+            restore::begin(tier, &image, claim, owner_watch).await
         }
         Phase::Claiming => claim::take_empty(tier, &image, claim).await,
         Phase::Restoring => restore::finish(tier, claim).await,

@@ -1,8 +1,12 @@
-//! Restores the metadata of a backup. The leaders then get the records, in `catch_up`.
+//! Restores a cluster's metadata from a *checkpoint*, a metadata snapshot in the bucket. The
+//! partition leaders then download the records, in `catch_up`.
+//!
+//! The restore waits until the original cluster has stopped writing, and then takes its prefix
+//! over. A *rehearsal* is a read-only restore, which does neither.
 //!
 //! **Invariant:** a cluster that takes a prefix over creates its owner object first, and chooses
-//! the checkpoint afterwards. So the old cluster either sees the new owner, or has swept only for
-//! that checkpoint or an older one.
+//! the checkpoint afterwards. So the old cluster either sees the new owner, or has deleted only
+//! objects that this checkpoint does not need.
 
 use std::{sync::Arc, time::Duration};
 
@@ -36,11 +40,12 @@ use crate::{
 /// The clocks of this broker and of the store may differ by this much. S3 allows no more.
 const SKEW_MS_MAX: i64 = 15 * 60 * 1000;
 
-/// The newest owner and checkpoint of the prefix, and when this controller first saw them.
+/// Detects that the original cluster has stopped writing. Holds the newest owner generation and
+/// checkpoint of the prefix, and when this controller first saw them.
 #[derive(Debug, Default)]
-pub(super) struct Silence(Option<((i32, CheckpointName), Instant)>);
+pub(super) struct OwnerWatch(Option<((i32, CheckpointName), Instant)>);
 
-impl Silence {
+impl OwnerWatch {
     /// Fails while the owner with this generation may still run.
     async fn check(&mut self, tier: &Tier, owner: i32) -> Result<(), TierError> {
         let checkpoints = tier.bucket()?.checkpoints().await?;
@@ -75,7 +80,7 @@ pub(super) async fn begin(
     tier: &Tier,
     image: &MetadataImage,
     claim: &BucketRecord,
-    silence: &mut Silence,
+    owner_watch: &mut OwnerWatch,
 ) -> Result<(), TierError> {
     let wanted = tier
         .config
@@ -87,7 +92,7 @@ pub(super) async fn begin(
     let needed = wanted
         .brokers
         .unwrap_or_else(|| members.iter().filter(|it| it.is_voter).count());
-    // The users from the formatting are added only to a cluster without users.
+    // The initial users from formatting are added only to a cluster without users.
     let dir = tier.replicas.log_dir();
     let has_own_users = !initial_users::are_pending(&**dir.disk(), dir.path());
     if image.brokers.values().filter(|it| it.is_active()).count() < needed || !has_own_users {
@@ -103,7 +108,7 @@ pub(super) async fn begin(
                 let written = written.map_or(generation, |(name, _)| name.generation);
                 let highest = newest.map_or(0, |(newest, _)| newest).max(written);
                 if !wanted.is_forced {
-                    silence.check(tier, highest).await?;
+                    owner_watch.check(tier, highest).await?;
                 }
                 claim::create(tier, image, claim, highest + 1).await?
             }
@@ -122,7 +127,7 @@ pub(super) async fn begin(
     Ok(())
 }
 
-/// The beginning of the report for the newest wanted checkpoint that can be read.
+/// Chooses the newest readable checkpoint that `wanted` allows, and begins the restore report.
 async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierError> {
     let bucket = tier.bucket()?;
     let mut notes = Vec::new();
@@ -146,7 +151,7 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
             }
             read => read?,
         };
-        // A restored cluster's history includes the points of its ancestors.
+        // The prefix of a restored cluster also has the checkpoints of the clusters before it.
         let is_wanted = |it: RestorePoint| it.checkpoint.cluster_id == wanted.cluster_id;
         if checkpoint.cluster_id != wanted.cluster_id
             && !newest_point(tier).await?.is_some_and(is_wanted)

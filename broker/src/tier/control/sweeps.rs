@@ -1,4 +1,8 @@
-//! Sweeps the bucket and thins its restore points from time to time, on the active controller.
+//! Schedules garbage collection of the bucket, on the active controller.
+//!
+//! A [sweep](odradek_tier::sweep) deletes expired restore points (metadata snapshots), and the
+//! objects that only they needed. [Thinning](odradek_tier::thinning) then deletes some of the
+//! remaining restore points, so that older ones are further apart.
 
 use std::{sync::Arc, time::Duration};
 
@@ -54,7 +58,7 @@ pub(super) async fn run(tier: &Tier) {
 /// May be cancelled.
 async fn sweep(tier: &Tier, sweeper: &mut Sweeper, thinner: &mut Thinner) -> Result<(), TierError> {
     let deletion = tier.config.deletion(&tier.metadata.image());
-    // In a folder, the times of objects may come from this broker's clock.
+    // With a `file:` store, the modification times of objects may come from this broker's clock.
     let may_delete = !deletion.is_paused && now_for_expiry(tier).is_some();
     let claim = || {
         let claim = tier.metadata.image().tier.bucket().cloned();
@@ -63,7 +67,7 @@ async fn sweep(tier: &Tier, sweeper: &mut Sweeper, thinner: &mut Thinner) -> Res
     if claim().is_none() {
         return Ok(());
     }
-    // Old manifests would only displace those that readers need.
+    // In the shared cache, old manifests would only displace those that readers need.
     let uncached = Bucket::new(Arc::clone(tier.bucket()?.store()), 0);
     let mut checkpoints = uncached.checkpoints().await?;
     // This claim is newer than the listing, so it knows all its own checkpoints there.
@@ -79,13 +83,14 @@ async fn sweep(tier: &Tier, sweeper: &mut Sweeper, thinner: &mut Thinner) -> Res
             .sweep(&uncached, &claim, &checkpoints, base, &image)
             .await?;
         tier.counters.deleted_objects.inc_by(swept.deleted);
-        // A later base ends this. The audit reports the losses of the current backup.
+        // This ends when that checkpoint expires. The audit reports the losses of the current
+        // backup.
         if let Some(error) = swept.losses.first() {
             tracing::warn!(%error, "the sweep has skipped the objects that a lost one may name");
         }
         checkpoints.retain(|(name, _)| base <= *name);
     }
-    // An older controller notices a twin only if the checkpoints have no gaps.
+    // A controller of an older version detects a twin only if the checkpoints have no gaps.
     if RESTORE_POINTS <= image.metadata_version() {
         let deleted = thinner.thin(&uncached, &claim, &checkpoints).await?;
         tier.counters.deleted_objects.inc_by(deleted);

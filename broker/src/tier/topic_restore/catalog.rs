@@ -1,7 +1,11 @@
-//! Finds the last restore point of each topic, and chooses among topics with the same name.
+//! An index of the topics in the backup, from which a topic restore chooses. It finds the last
+//! *restore point* of each topic: the newest checkpoint (metadata snapshot in the bucket) that has
+//! it. It also chooses among topics that had the same name.
 //!
-//! A checkpoint never changes, so the catalog reads each once and keeps one line for each topic.
-//! The endings of deleted topics add the records after the last checkpoint, and topics without one.
+//! A checkpoint never changes, so the catalog reads each once and keeps one entry for each topic.
+//! It also reads [endings](odradek_tier::formats::ending), the objects that leaders write when a
+//! topic is deleted. They add the records after the last checkpoint, and the topics that no
+//! checkpoint has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,14 +34,14 @@ pub(super) struct Catalog {
     /// The checkpoints that were read, with their times.
     read: BTreeMap<CheckpointName, i64>,
     topics: BTreeMap<Uuid, (CheckpointName, BackupTopic)>,
-    ended: BTreeMap<Uuid, Ended>,
+    ended: BTreeMap<Uuid, EndedTopic>,
     /// The last deleted topic for whose ending a lookup has waited.
     pub(super) awaited: Option<Uuid>,
 }
 
 /// A deleted topic, as its endings describe it.
 #[derive(Debug)]
-struct Ended {
+struct EndedTopic {
     /// The newest checkpoint at the deletion.
     newest: CheckpointName,
     topic: BackupTopic,
@@ -45,7 +49,7 @@ struct Ended {
     is_complete: bool,
 }
 
-impl Ended {
+impl EndedTopic {
     fn of(topic_id: Uuid, endings: &[Ending]) -> Option<Self> {
         let last = ending::topic_of(endings)?;
         let (offsets, is_complete) = ending::offsets(endings);
@@ -97,7 +101,7 @@ impl Catalog {
         let mut ids = bucket.topic_ids().await?;
         ids.retain(|it| image.topic_by_id(*it).is_none());
         self.ended.retain(|id, _| ids.contains(id));
-        ids.retain(|it| !self.knows(*it));
+        ids.retain(|it| !self.has_all_endings(*it));
         let generation = |id| self.topics.get(&id).map_or(0, |it| it.0.generation);
         let ids: Vec<_> = ids.into_iter().map(|id| (id, generation(id))).collect();
         let reads = stream::iter(ids)
@@ -105,13 +109,13 @@ impl Catalog {
         let mut reads = reads.buffered(READS_MAX);
         while let Some((id, endings)) = reads.next().await {
             self.ended
-                .extend(Ended::of(id, &endings?).map(|it| (id, it)));
+                .extend(EndedTopic::of(id, &endings?).map(|it| (id, it)));
         }
         Ok(())
     }
 
     /// Whether no further ending can add records to this deleted topic.
-    pub(super) fn knows(&self, id: Uuid) -> bool {
+    pub(super) fn has_all_endings(&self, id: Uuid) -> bool {
         self.ended.get(&id).is_some_and(|it| it.is_complete)
     }
 

@@ -1,6 +1,8 @@
-//! Reads the committed offsets for one topic from the `__consumer_offsets` of a restore point.
+//! Reads the committed group offsets of one topic at a restore point, by replaying the backup of
+//! `__consumer_offsets`.
 //!
-//! It commits nothing. The client does that, so the coordinator protects active groups.
+//! It commits nothing. The client does that with OffsetCommit, so the group coordinator protects
+//! active groups.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +25,8 @@ use odradek_tier::{
 
 use crate::tier::{Tier, problems::TierError, stored};
 
-/// The offsets in the first partition of the offsets topic, from `cursor` on, that has records. No
-/// offset is above the end of its partition's backup.
+/// One page of results: the group offsets in the first non-empty partition of `__consumer_offsets`
+/// from number `cursor` on. Each is capped at the end of its partition's backup.
 pub(super) async fn page(
     tier: &Tier,
     source: &Source,

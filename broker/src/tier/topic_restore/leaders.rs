@@ -1,7 +1,8 @@
-//! Takes the led partitions of restored topics through their stages, and reports each.
+//! Drives the restore of a topic on the leaders of its new partitions, and reports each stage to
+//! the controller. A partition's [`Origin`] in the metadata has its source and its stage.
 //!
-//! A leader first copies the objects. `catch_up` then fills its log from these copies, as for any
-//! held leader. The partition is done when the ISR has the records.
+//! A leader first copies the source's objects, within the bucket. `catch_up` then downloads these
+//! copies into its log. The partition is done when the ISR has the records.
 
 use std::collections::BTreeMap;
 
@@ -69,19 +70,20 @@ async fn round(tier: &Tier) -> bool {
     has_advanced
 }
 
-/// The news about a partition that has its own objects.
+/// The report for a partition whose objects are copied; `None` if nothing has changed.
 fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<Proposal> {
-    let problem = tier.problems.first().filter(|_| led.is_held);
+    let problem = tier.problems.first().filter(|_| led.is_catching_up);
     let report = RestoreReport {
-        is_done: !led.is_held && led.partition.tier().in_sync_replicas_have(origin.end),
+        is_done: !led.is_catching_up && led.partition.tier().in_sync_replicas_have(origin.end),
         problem: problem.map(|it| it.message).unwrap_or_default(),
         ..Default::default()
     };
-    is_news(&report, origin).then(|| change(led, report))
+    is_changed(&report, origin).then(|| change(led, report))
 }
 
-/// The text of a store's error may differ in each attempt, so only its first one counts.
-fn is_news(report: &RestoreReport, origin: &Origin) -> bool {
+/// Whether the controller needs `report`. The text of a store's error may differ in each attempt,
+/// so only the first one is reported.
+fn is_changed(report: &RestoreReport, origin: &Origin) -> bool {
     report.is_copied || report.is_done || report.problem.is_empty() != origin.problem.is_empty()
 }
 
@@ -105,16 +107,16 @@ async fn step(
         problem: problem.unwrap_or_default(),
         ..Default::default()
     };
-    if !is_news(&report, origin) {
+    if !is_changed(&report, origin) {
         return copied.is_ok();
     }
     let reported = tier.commit_changes(&[change(led, report)]).await;
-    tier.has_held.notify_one();
+    tier.catch_up_wanted.notify_one();
     copied.is_ok() && reported.is_ok()
 }
 
-/// Copies the next objects, or else all the rest. Returns whether the copy is complete. `last` is
-/// the metadata of the origin's restore point.
+/// Copies the next segment objects, or else all remaining records. Returns whether the copy is
+/// complete. `last` is the metadata of the origin's restore point.
 async fn copy(
     tier: &Tier,
     led: &Led,

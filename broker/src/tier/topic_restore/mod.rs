@@ -1,11 +1,14 @@
-//! Restores one topic into the running cluster. ADR 0042 explains the design.
+//! Restores one topic from the backup into the running cluster, as a new topic. The source is a
+//! *restore point*: a metadata snapshot that the bucket keeps, with the records that it names. ADR
+//! 0042 explains the design.
 //!
-//! - [`requests`]: answers the questions of clients
+//! - [`requests`]: answers admin clients' requests about the backup
 //! - [`catalog`]: finds a topic in the restore points
 //! - [`points`]: reads the restore point that a request selects
-//! - [`sources`]: adds the end of a deleted topic, or a range of time
+//! - [`sources`]: adds the last records of a deleted topic, or a time range
+//! - [`sizes`]: estimates the disk space that the restore needs
 //! - [`group_offsets`]: reads committed offsets from a restore point
-//! - [`leaders`]: takes each led partition through its stages
+//! - [`leaders`]: drives the restore on each partition's leader
 //! - [`segments`], [`tails`]: copy the records of the source into objects of the new topic
 //!
 //! **Invariant:** all progress is in the metadata, so any leader can continue.

@@ -1,4 +1,6 @@
-//! Finds the restore point that a request selects, and the topic in it.
+//! Resolves the topic name, topic id and time of a request to a *restore point* (a metadata
+//! snapshot that the bucket keeps), and to the topic in it. Without a time, that is the last
+//! restore point with the topic. Failures become Kafka error codes for the client.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,7 +23,8 @@ use crate::tier::{Tier, problems::TierError};
 /// A client's clock may be ahead by this much.
 const SKEW_MS_MAX: i64 = 60_000;
 
-/// How long a lookup waits for the ending of the topic that was deleted last.
+/// How long a lookup waits for the [`ending`] of the most recently deleted topic: the list of its
+/// last records, which its leaders upload.
 const ENDING_WAIT: Duration = Duration::from_secs(3);
 pub(super) const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -32,13 +35,13 @@ pub(super) async fn refresh(
 ) -> Result<(), Refusal> {
     let bucket = tier.bucket().map_err(refusal)?;
     // A share that is not mounted would look like a backup without topics.
-    tier.check_place().await.map_err(refusal)?;
+    tier.check_prefix().await.map_err(refusal)?;
     let last = image.topics.deleted().next_back();
     let until = Instant::now() + ENDING_WAIT;
     loop {
         catalog.refresh(bucket, image).await.map_err(refusal)?;
         if last == catalog.awaited
-            || last.is_none_or(|it| catalog.knows(it))
+            || last.is_none_or(|it| catalog.has_all_endings(it))
             || until <= Instant::now()
         {
             catalog.awaited = last;
@@ -57,7 +60,7 @@ pub(super) async fn find(
     let mut at_time = None;
     if 0 <= wanted.time_ms {
         let point = point_at(tier, wanted.time_ms).await?;
-        // A topic that only its ending has is shown with the very time of a point.
+        // A topic that only its ending describes is listed with the exact time of a restore point.
         if point.checkpoint.created_ms != wanted.time_ms || source_in(&point, wanted).is_ok() {
             return Ok(point);
         }

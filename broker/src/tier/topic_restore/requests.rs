@@ -1,6 +1,7 @@
-//! Answers the requests of clients about restore points.
+//! Answers admin clients' requests about the backup: the deleted topics that can be restored, the
+//! source and the progress of a topic restore, and the group offsets at an earlier time.
 //!
-//! Only the bucket's thread may use the store, so each lookup waits in a queue.
+//! Only the thread `tier` may use the object store, so request handlers queue their lookups for it.
 
 use std::time::Duration;
 
@@ -37,8 +38,9 @@ use crate::tier::Tier;
 /// A lookup ends before the default `request.timeout.ms` of a client.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
 
-/// The cut of a busy topic takes longer than a request. It waits this long for the retry.
-const UNCLAIMED_MAX: Duration = Duration::from_mins(10);
+/// Computing the consistent cut of a busy topic can outlast the request. The result is kept this
+/// long for the client's retry.
+const KEPT_FOR_RETRY: Duration = Duration::from_mins(10);
 
 type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 
@@ -46,12 +48,12 @@ type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 enum Lookup {
     Deleted(Reply<Vec<BackupTopic>>),
     Source(TopicSelector, Reply<Source>),
-    /// Like `Source`, with the consistent cut.
+    /// Like `Source`, with the [consistent cut](odradek_tier::cut).
     Restore(Wanted, Reply<Source>),
     Offsets(BackupQuery, Reply<BackupAnswer>),
 }
 
-/// The queue of lookups. The bucket's thread takes the receiver.
+/// The queue of lookups. The thread `tier` takes the receiver.
 #[derive(Debug)]
 pub(in crate::tier) struct Lookups(mpsc::Sender<Lookup>, Mutex<Option<mpsc::Receiver<Lookup>>>);
 
@@ -126,7 +128,7 @@ pub(super) async fn run(tier: &Tier) {
         return;
     };
     let catalog = &mut Catalog::default();
-    let mut unclaimed = None::<(Wanted, Instant, Source)>;
+    let mut kept_for_retry = None::<(Wanted, Instant, Source)>;
     while let Some(lookup) = queue.recv().await {
         let image = &tier.metadata.image();
         match lookup {
@@ -144,13 +146,13 @@ pub(super) async fn run(tier: &Tier) {
             }
             Lookup::Restore(wanted, reply) => {
                 let known =
-                    unclaimed.take_if(|it| it.0 == wanted && it.1.elapsed() < UNCLAIMED_MAX);
+                    kept_for_retry.take_if(|it| it.0 == wanted && it.1.elapsed() < KEPT_FOR_RETRY);
                 let source = match known {
                     Some((.., source)) => Ok(source),
                     None => Box::pin(sources::of(tier, catalog, image, &wanted)).await,
                 };
                 if let Err(Ok(source)) = reply.send(source) {
-                    unclaimed = Some((wanted, Instant::now(), source));
+                    kept_for_retry = Some((wanted, Instant::now(), source));
                 }
             }
             Lookup::Offsets(query, reply) => answer(reply, offsets(tier, image, &query)).await,
@@ -234,13 +236,14 @@ async fn offsets(
     Ok(page)
 }
 
-/// The offset from which two histories of a partition differ, because of restores in only one.
+/// The offset at which two versions of a partition diverge, because only one went through a
+/// restore.
 fn common_end(one: &[RestoredEnd], other: &[RestoredEnd]) -> i64 {
     let has = |ends: &[RestoredEnd], it: &RestoredEnd| {
         ends.iter()
             .any(|own| (own.restore, own.end) == (it.restore, it.end))
     };
-    // An end that the newer history has forgotten is older than all that it has.
+    // A restore that `one` no longer lists is older than all that it lists.
     let is_known = |it: &&RestoredEnd| one.first().is_some_and(|first| first.restore <= it.restore);
     let ends = one.iter().chain(other.iter().filter(is_known));
     let apart = ends.filter(|it| has(one, it) != has(other, it));

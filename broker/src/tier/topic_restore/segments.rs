@@ -1,7 +1,9 @@
-//! Copies segment objects of the source into the folder of the new partition.
+//! For a topic restore: copies the source partition's segment objects to the key prefix of the new
+//! partition, so that the new topic does not depend on the source's objects.
 //!
-//! The copies are committed as uploads, so the sweeper's rules for uploads apply to them. Each
-//! block is verified. A corrupt block splits its object, and costs only its own records.
+//! The copies are committed like uploads, so garbage collection treats them alike. The checksum of
+//! each block (a run of batches) is verified. A corrupt block splits its object in two, and only
+//! its own records are lost.
 
 use std::sync::Arc;
 
@@ -153,7 +155,7 @@ async fn finish(
     upload.finish().await?;
     tier.counters.uploaded_bytes.inc_by(copy.state_range().end);
     // This may become the only copy, so the store must show that it has the whole object.
-    tier.check_place().await?;
+    tier.check_prefix().await?;
     tier.bucket()?.state(led.folder(), &copy).await?;
     Ok(copy)
 }

@@ -1,6 +1,8 @@
-//! Estimates the disk space that the restore of a topic needs.
+//! Estimates the local disk space that each partition of a restored topic needs. The remote
+//! segments of a tiered topic stay in the bucket, and do not count.
 //!
-//! In a range of time, each offset counts with the last restore point that has it.
+//! The restore of a time range reads several restore points (metadata snapshots in the bucket).
+//! Each offset is counted once, with the last restore point that has it.
 
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
 use uuid::Uuid;

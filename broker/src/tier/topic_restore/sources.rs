@@ -1,5 +1,8 @@
-//! Completes the source of a restore: the range of its restore points, the end of a deleted topic,
-//! the consistent cut, and the space that it needs.
+//! Builds the [`Source`] from which the controller creates a restored topic. It has:
+//! - the restore points (metadata snapshots in the bucket) for the requested time or time range
+//! - the last records of a deleted topic, which no restore point has
+//! - the [consistent cut](odradek_tier::cut): the incomplete transactions to abort
+//! - the disk space that each partition needs
 
 use std::time::Duration;
 
@@ -36,7 +39,7 @@ const IS_COMPACTED: &str =
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Wanted {
     pub(crate) topic: TopicSelector,
-    /// The end of a range of time.
+    /// The end of a time range.
     pub(crate) until_ms: Option<i64>,
     /// Whether the request turns tiering off, so that all records go to the disks.
     pub(crate) is_untiered: bool,
@@ -57,7 +60,7 @@ pub(super) async fn of(
         topic_id,
         time_ms: -1,
     };
-    // The console and the operator ask for the very time of the point that they have shown.
+    // The console and the operator ask for the exact time of the restore point that they showed.
     let mut wants_end = [-1, first.time_ms].contains(&wanted.topic.time_ms);
     let mut sizes = Sizes::new(wanted.is_untiered);
     if let Some(until_ms) = wanted.until_ms {
@@ -123,8 +126,8 @@ fn check_range(
     }
 }
 
-/// Reads the restore points of a range of time. Later ones lack the records that compaction has
-/// removed, so none may be compacted.
+/// Adds the restore points of a time range to `sizes`. Fails if the topic was compacted in any of
+/// them, because later ones lack the records that compaction has removed.
 async fn walk_range(
     tier: &Tier,
     first: &Source,

@@ -1,6 +1,8 @@
-//! Copies a partition's records from a restore point into new tails.
+//! For a topic restore: copies the records that follow the source's segment objects into new
+//! *tails*, the kind of backup object that holds a partition's newest records.
 //!
-//! These records may belong to open transactions, so no segment object may have them yet.
+//! These records may belong to open transactions, and a segment object must end at or below the
+//! last stable offset.
 
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
 use odradek_protocol::records::{Batches, RecordBatch};
@@ -40,7 +42,7 @@ pub(super) async fn copy(
     report_loss(tier, led, end..source.backup_end()).await
 }
 
-/// Writes and commits a tail whose only chunk stands for the offsets from `start` on.
+/// Writes and commits a tail with only this partition, which covers the offsets from `start` on.
 async fn write(
     tier: &Tier,
     led: &Led,

@@ -1,6 +1,7 @@
-//! Checks a backup copy before it becomes the history of a topic that is tiered from now on.
+//! Runs when `remote.storage.enable` is turned on for a partition that already has a backup. Checks
+//! whether its backup objects can be *adopted* as remote segments, without a second upload.
 //!
-//! Replicas then delete their records. So the objects must exist, and must be equal to the log.
+//! Replicas will then delete their local copies. So the objects must exist, and must match the log.
 
 use odradek_tier::{
     audit::Audit,
@@ -10,22 +11,23 @@ use odradek_tier::{
 use super::snapshot;
 use crate::tier::{Tier, led::Led, problems::TierError};
 
-/// The network can spoil one answer, so two audits must show a loss.
+/// One response can be corrupt, so two audits must show a loss.
 const AUDITS_MAX: usize = 2;
 
-/// Returns `enable`, or the change that drops a copy that is unfit. It is then uploaded again.
+/// Returns `enable`, or else the change that drops an unusable backup, which is then uploaded
+/// again.
 pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Change, TierError> {
     let pointer = &*led.pointer;
     let partition = &led.partition;
     if pointer.manifest.is_none() || pointer.end <= pointer.tiered_end {
         return Ok(enable);
     }
-    // The copy of a compacted log may have values that the log has lost.
+    // The backup of a compacted log may have values that compaction has since removed.
     if partition.tier().was_compacted() && !pointer.rules_log_start() {
         return drop_copy(led);
     }
     tier.new_id(0, 0)?;
-    // A history is never given up. Eviction finds its losses, and a repair follows.
+    // Remote segments are never dropped. Local retention finds lost ones, and a repair follows.
     if pointer.rules_log_start() {
         return Ok(enable);
     }
@@ -33,12 +35,12 @@ pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Chan
         if Audit::of(tier.bucket()?, pointer, None).await?.is_clean() {
             return Ok(enable);
         }
-        tier.check_place().await?;
+        tier.check_prefix().await?;
     }
     drop_copy(led)
 }
 
-/// A damaged log waits for its repair, which may need the copy.
+/// Fails for a corrupt log, whose repair may need the backup.
 fn drop_copy(led: &Led) -> Result<Change, TierError> {
     let log = snapshot::log(&led.partition);
     let sound_end = led.partition.sound_end();

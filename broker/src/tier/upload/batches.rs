@@ -1,4 +1,6 @@
-//! Reads committed batches from the local log for an upload, and verifies each of them.
+//! Reads committed batches from the local log for an upload, and verifies each of them, so that
+//! corruption on the disk never reaches the bucket. The read also fails if retention or compaction
+//! has meanwhile removed something that the upload needs.
 
 use std::{ops::Range, sync::Arc};
 
@@ -9,8 +11,9 @@ use crate::{replica::Partition, tier::problems::TierError};
 
 /// Reads batches from the start of `offsets`, until they have `bytes_max` or reach its end. Blocks.
 ///
-/// A copy may continue only if compaction has purged no tombstone or marker that the copy lacks.
-/// So `copied_from` is the purge point of the log from which the whole copy is being made, if any.
+/// A copy in the bucket may be extended only if compaction has removed no tombstone or transaction
+/// marker that the copy lacks. The *purge point* is the offset below which it may have.
+/// `copied_from` is the purge point of the log from which the whole copy is being made, if any.
 pub(super) fn read(
     partition: &Arc<Partition>,
     offsets: Range<i64>,
@@ -47,13 +50,13 @@ pub(super) fn read(
         }
         next = chunk.next_offset.max(next + 1);
     }
-    check_whole(view, offsets.start, copied_from)?;
+    check_nothing_removed(view, offsets.start, copied_from)?;
     Ok(batches)
 }
 
 /// Fails if retention or compaction may have taken something that a copy from `start` on needs.
 /// Call this after the read.
-pub(super) fn check_whole(
+pub(super) fn check_nothing_removed(
     view: &LogView,
     start: i64,
     copied_from: Option<PurgePoint>,

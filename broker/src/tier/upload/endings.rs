@@ -1,8 +1,11 @@
-//! Finishes the backup of a deleted topic, from the logs that wait for their removal.
+//! Uploads the last records of a deleted topic before its log files are removed, so that a restore
+//! of the topic loses nothing. The records go into tails (backup objects for many partitions), and
+//! an [`Ending`] object lists these.
 //!
-//! A restore begins with the last checkpoint that has the topic. So the upload begins where the
-//! newest checkpoint at the deletion ends, whatever was committed after it. It has the whole log if
-//! that checkpoint lacks the topic, or may have values whose tombstones the log has purged.
+//! A restore begins with the last checkpoint (metadata snapshot in the bucket) that has the topic.
+//! So the upload begins where the newest checkpoint at the deletion ends, whatever was committed
+//! after it. It covers the whole log if that checkpoint lacks the topic, or may have values whose
+//! tombstones compaction has removed.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
@@ -28,13 +31,13 @@ use crate::{
     tier::{Tier, problems::TierError, stored::Blocks},
 };
 
-/// A store that fails keeps the files of deleted topics on the disk for this long.
-const ATTEMPTS_FOR: Duration = Duration::from_mins(5);
+/// While the store fails, the files of a deleted topic stay on the disk for at most this long.
+const RETRY_TIME_MAX: Duration = Duration::from_mins(5);
 /// A read can fail while the folder is renamed.
 const READS_MAX: u32 = 3;
 
 /// The offsets of one partition that are not uploaded yet.
-struct Rest {
+struct Remaining {
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     offsets: Range<i64>,
@@ -44,7 +47,7 @@ struct Rest {
 pub(super) async fn run(tier: &Tier) {
     loop {
         let topic = tier.replicas.next_deleted_topic().await;
-        let until = topic.deleted_at + ATTEMPTS_FOR;
+        let until = topic.deleted_at + RETRY_TIME_MAX;
         while let Err(error) = Box::pin(finish(tier, &topic)).await {
             if until <= Instant::now() {
                 let topic = &*topic.name;
@@ -98,7 +101,7 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
             leader_epoch: epoch.0,
             is_whole,
         });
-        waiting.push_back(Rest {
+        waiting.push_back(Remaining {
             partition,
             epoch,
             offsets,
@@ -117,7 +120,7 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
     }
     let key = names::ending(topic.id, &tier.new_id(0, 0)?);
     bucket.write(key, vec![seal(&ending)]).await?;
-    tier.check_place().await
+    tier.check_prefix().await
 }
 
 fn describe(topic: &DeletedTopic, newest: CheckpointName) -> LastTopic {
@@ -140,7 +143,8 @@ fn describe(topic: &DeletedTopic, newest: CheckpointName) -> LastTopic {
     }
 }
 
-/// Copies the records that only objects after the last checkpoint have. The sweep deletes those.
+/// Copies the records that are no longer on the disk, and were uploaded after the last checkpoint.
+/// The sweep deletes their objects.
 async fn copy_evicted(
     tier: &Tier,
     topic: &DeletedTopic,
@@ -176,7 +180,7 @@ async fn copy_evicted(
 }
 
 /// Reads one chunk of each partition, until the tail is full. Returns what is left. Blocks.
-fn collect(mut waiting: VecDeque<Rest>) -> (TailBuilder, VecDeque<Rest>) {
+fn collect(mut waiting: VecDeque<Remaining>) -> (TailBuilder, VecDeque<Remaining>) {
     let mut tail = TailBuilder::default();
     let mut unfinished = Vec::new();
     while tail.bytes() < tails::TAIL_BYTES_MAX

@@ -1,7 +1,8 @@
-//! Up to when the bucket has all committed records of each partition that this broker leads. Pure.
+//! Tracks, for each partition that this broker leads, the time up to which the bucket has all its
+//! committed records. The age of the backup is derived from it. No I/O.
 //!
-//! Each round of tails samples the high watermarks. A partition is complete up to the newest sample
-//! that its pointer has reached.
+//! Each upload *round*, one per `tier.backup.interval.ms`, samples the high watermarks. A partition
+//! is complete up to the time of the newest sample that its backup has reached.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 /// While this many samples wait, a new one replaces the newest of them.
 const SAMPLES_MAX: usize = 8;
 
-/// Samples of a growing number, which the backup follows.
+/// Timed samples of a growing value, such as a high watermark, that the backup has to reach.
 #[derive(Debug, Default)]
 pub(super) struct Samples {
     waiting: VecDeque<(Instant, i64)>,
@@ -49,7 +50,7 @@ pub(in crate::tier) struct Freshness {
     pub(super) partitions: BTreeMap<(Folder, i32), (Option<Instant>, Samples)>,
     /// The revisions of the metadata with which all partitions were complete.
     pub(super) revisions: Samples,
-    /// The first look at the age, and the age of the newest checkpoint then, in milliseconds.
+    /// When the age was first computed, and the age of the newest checkpoint then, in milliseconds.
     pub(super) first: Option<(Instant, i64)>,
 }
 

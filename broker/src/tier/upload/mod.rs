@@ -1,18 +1,18 @@
-//! Copies the records of the led partitions to the bucket.
+//! Uploads the records of the partitions that this broker leads, for tiered storage and the backup.
 //!
-//! - [`snapshot`]: the facts from which the plan for one partition is made
-//! - [`adoption`]: checks a backup copy before it becomes a history
-//! - [`queue`]: runs these steps, a few partitions at a time
+//! - [`snapshot`]: gathers the facts from which one partition's upload is planned
+//! - [`adoption`]: checks that backup objects can become remote segments when tiering is turned on
+//! - [`queue`]: schedules the uploads, a few partitions at a time
 //! - [`objects`]: one upload of segment objects, with its manifest and its commit
 //! - [`repair`]: an upload that replaces lost objects
 //! - [`tails`]: the newest records of all partitions, in one object for each interval
 //! - [`endings`]: the last records of a deleted topic
-//! - [`batches`]: reads and verifies local batches for both
-//! - [`freshness`]: up to when each partition is complete
-//! - [`progress`]: reports that, and tells the age of the backup
+//! - [`batches`]: reads and verifies local batches for all uploads
+//! - [`freshness`]: the time up to which each partition's backup is complete
+//! - [`progress`]: reports that time to the controller, and computes the age of the backup
 //!
 //! **Invariant:** an uploader never deletes an object, not even its own after a failure. The commit
-//! may have succeeded, and only the sweeper can know that.
+//! may have succeeded, and only the controller's garbage collection (the *sweep*) can know that.
 
 mod adoption;
 mod batches;

@@ -1,7 +1,9 @@
-//! One upload: segment objects, then the manifest that lists them, then the commit of the pointer.
+//! Uploads a range of one partition's log, in three steps: it writes segment objects, writes the
+//! manifest that lists them, and asks the controller to commit that manifest to the partition's
+//! *pointer* (its record in the metadata).
 //!
-//! All its objects have the next sequence of the pointer in their names. If the commit does not
-//! happen, the sweeper recognises them by that.
+//! The pointer's sequence number counts its uploads, and each new object has the next number in its
+//! key. If the commit fails, garbage collection recognises the orphaned objects by that number.
 
 use std::{ops::Range, sync::Arc};
 
@@ -30,7 +32,7 @@ use crate::{
 const OBJECT_BYTES_MAX: u64 = 256 << 20;
 
 /// One disk job reads this much. The allocator keeps the peak of each disk thread, so whole blocks
-/// exist only on the bucket's thread.
+/// exist only on the thread `tier`.
 const READ_BYTES: usize = 1 << 20;
 
 /// The log from which objects are made.
@@ -44,7 +46,7 @@ pub(super) struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// The log as it is now, also below its purge point.
+    /// The log as it is now, including the part from which compaction has removed tombstones.
     pub(super) fn whole(partition: &'a Arc<Partition>, folder: Folder) -> Self {
         let purge_point = partition.view().purge_point();
         Self {
@@ -90,7 +92,7 @@ pub(super) async fn append(
     let mut bytes = 0;
     let mut last = None;
     if from < next && is_new {
-        // The higher start is committed first, if retention has moved it.
+        // If retention has raised the log start offset, that is committed first.
         return Err(TierError::Outdated);
     } else if from < next && pointer.rules_log_start() {
         let partition = led.partition.identity();
@@ -101,7 +103,7 @@ pub(super) async fn append(
     let cleanable_end = || view.closed_end().min(led.partition.last_stable());
     let end = || due_end.max(if is_compacted { cleanable_end() } else { 0 });
     let replaces_copy = is_compacted && 0 < pointer.backup_end();
-    let check_source = || check_sound(led, if replaces_copy { cleanable_end() } else { 0 });
+    let check_source = || check_not_corrupt(led, if replaces_copy { cleanable_end() } else { 0 });
     check_source()?;
     while next < end() && (is_new || bytes < OBJECT_BYTES_MAX) {
         let Some(entry) = write_object(tier, &source, new_id(tier, led)?, next..end()).await?
@@ -146,9 +148,9 @@ pub(in crate::tier) async fn commit(
         .await
 }
 
-/// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key
-/// whose newest value comes later. The old copy has a value for that key.
-fn check_sound(led: &Led, end: i64) -> Result<(), TierError> {
+/// Fails if the log is corrupt below `end`. A new copy would end at the corruption, and lack each
+/// key whose newest value comes later. The old copy has a value for that key.
+fn check_not_corrupt(led: &Led, end: i64) -> Result<(), TierError> {
     let partition = led.partition.identity();
     let offset = led.partition.sound_end();
     if offset < end {
@@ -179,8 +181,8 @@ pub(super) async fn write_object(
     let mut end = offsets.start;
     let mut bytes = 0;
     while end < offsets.end && bytes < bytes_max {
-        let room = bytes..bytes_max.min(bytes + BLOCK_BYTES as u64);
-        let read = read_block(tier, source, end..offsets.end, room);
+        let byte_range = bytes..bytes_max.min(bytes + BLOCK_BYTES as u64);
+        let read = read_block(tier, source, end..offsets.end, byte_range);
         let Some((block, content)) = read.await? else {
             break;
         };
@@ -220,24 +222,24 @@ pub(super) async fn write_object(
     object.finish().await?;
     tier.counters.uploaded_bytes.inc_by(entry.state_range().end);
     // The local copy may go after this upload, so the store must show that it has the whole object.
-    tier.check_place().await?;
+    tier.check_prefix().await?;
     if store.read(&key, Some(entry.state_range())).await? != state {
         return Err(StoreError::Damaged(key).into());
     }
     Ok(Some(entry))
 }
 
-/// Reads batches from the start of `offsets`, until they fill the bytes `room` of their object.
+/// Reads one block from the start of `offsets`, until it fills `byte_range` of its object.
 async fn read_block(
     tier: &Tier,
     source: &Source<'_>,
     mut offsets: Range<i64>,
-    room: Range<u64>,
+    byte_range: Range<u64>,
 ) -> Result<Option<(Block, Bytes)>, TierError> {
-    let wanted = (room.end - room.start) as usize;
+    let wanted = (byte_range.end - byte_range.start) as usize;
     let copied_from = source.copied_from;
-    // The last batch may end beyond the room.
-    let mut block = BlockBuilder::new(room.start as i64, wanted + wanted / 4);
+    // The last batch may end beyond `byte_range`.
+    let mut block = BlockBuilder::new(byte_range.start as i64, wanted + wanted / 4);
     while !offsets.is_empty() && block.bytes() < wanted {
         let partition = Arc::clone(source.partition);
         let rest = offsets.clone();
@@ -272,7 +274,7 @@ async fn state_of(
             });
         let history_state = view.state_at(offsets.end)?.encode();
         // Retention and compaction forget transactions. `state_at` has waited for a running swap.
-        batches::check_whole(&view, offsets.start, copied_from)?;
+        batches::check_nothing_removed(&view, offsets.start, copied_from)?;
         Ok((aborted.collect(), SegmentState { history_state }))
     };
     tier.disk.run(read).await?
@@ -288,7 +290,7 @@ async fn write_manifest(
         let bucket = tier.bucket()?;
         let key = led.folder().key(id, Kind::Manifest);
         bucket.write(key, vec![seal(content)]).await?;
-        tier.check_place().await?;
+        tier.check_prefix().await?;
         // This read checks the object, and puts it into the cache for the next upload.
         bucket.page(led.folder(), id).await?;
         Ok::<_, TierError>(())

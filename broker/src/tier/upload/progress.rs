@@ -1,7 +1,10 @@
-//! Reports the progress of this broker's uploads to the controller, and tells the backup's age.
+//! Reports to the controller how far this broker's uploads are, and computes the *age* of the
+//! backup: how many seconds of data a disaster would lose. Raises a problem if the backup falls
+//! behind.
 //!
-//! The age comes from the [`Completeness`] of the newest checkpoint. Below `metadata.version` 30
-//! nobody reports, so it covers this broker's partitions and those that are marked as late.
+//! The age comes from the [`Completeness`] of the newest checkpoint (metadata snapshot in the
+//! bucket). Below `metadata.version` 30 no broker reports, so the age covers only this broker's
+//! partitions and those that are marked as late.
 
 use std::time::Duration;
 
@@ -22,17 +25,19 @@ use crate::tier::{
     problems::{Reason, TierError, Work},
 };
 
-/// A silent controller delays a shutdown, or the next look for problems, by at most this long.
+/// An unresponsive controller delays a shutdown, or the next check for problems, by at most this
+/// long.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// A partition that holds the backup up is a problem after this time and this many intervals.
+/// A partition that delays the backup is a problem after this time and this many backup intervals.
 const PROBLEM_AGE_MIN: Duration = Duration::from_secs(5);
 const PROBLEM_INTERVALS: u32 = 3;
 
-/// The start of a reported round, and the number of partitions that had not reached it.
+/// The start of the last reported upload round, and the number of partitions that had not finished
+/// it.
 pub(super) type Reported = Option<(Instant, usize)>;
 
-/// Names whatever holds the backup up, also while this broker's own upload hangs.
+/// Reports the cause of a late backup as a problem, also while this broker's own upload hangs.
 pub(in crate::tier) async fn watch(tier: &Tier) {
     while tier.bucket.is_some() && tier.config.tier.is_backup_enabled {
         tier.problems.note(
@@ -47,7 +52,7 @@ pub(in crate::tier) async fn watch(tier: &Tier) {
     }
 }
 
-/// Samples the ends of the partitions whose records belong into the backup.
+/// Samples the end offsets that this round of uploads must reach.
 pub(super) fn begin_round(tier: &Tier, began: Instant, led: &[Led]) {
     let ends = led.iter().map(|led| {
         let end = match led.partition.serves(Purpose::LatestOffset) {
@@ -198,7 +203,7 @@ impl Tier {
         millis(now_ms - late_ms).max(self.update_freshness(&image)[1])
     }
 
-    /// Fails with the cause, if something holds the backup up.
+    /// Fails with the cause, if the backup is late.
     fn check_backup(&self) -> Result<(), TierError> {
         let image = self.metadata.image();
         let age = self.backup_age();

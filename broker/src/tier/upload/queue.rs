@@ -1,5 +1,6 @@
-//! Looks at the led partitions at each tick, commits the changes that need no store, and runs the
-//! uploads that are due.
+//! Schedules the uploads of segment objects. At each tick it plans for every partition that this
+//! broker leads: it commits the changes that need only the metadata, such as a new log start
+//! offset, and queues the uploads that are due.
 //!
 //! The partition that has waited longest goes first. One upload has a limited size, so a long
 //! backlog does not starve other partitions.
@@ -38,7 +39,7 @@ use crate::tier::{
 /// The memory that one upload needs.
 const UPLOAD_BYTES: usize = 30 << 20;
 
-/// A partition with a failure of its own waits this many ticks.
+/// A partition waits this many ticks after a failure that does not affect the others.
 const TICKS_AFTER_FAILURE: u32 = 10;
 
 /// The state that the two loops share.
@@ -51,36 +52,37 @@ struct Queue {
 #[derive(Default)]
 struct State {
     waiting: VecDeque<(Led, Due)>,
-    known: BTreeMap<Folder, Known>,
+    known: BTreeMap<Folder, PartitionUploads>,
 }
 
-/// The past uploads of a led partition.
+/// The upload state of a partition that this broker leads.
 #[derive(Clone)]
-struct Known {
+struct PartitionUploads {
     tried_at: Instant,
     rewritten_at: Instant,
     forced_at: Option<Instant>,
     is_running: bool,
-    /// The sequence of the pointer when an upload last failed, and the error.
+    /// The partition's upload sequence number when an upload last failed, and the error.
     failed: Option<(i64, TierError)>,
-    /// The same sequence, also after a later upload that has found nothing to do.
+    /// The sequence number at which a failed upload may have left orphaned objects. Unlike
+    /// `failed`, it outlasts a later upload that finds nothing to do.
     orphans_at: Option<i64>,
 }
 
 pub(super) async fn run(tier: &Arc<Tier>) {
     let queue = Queue::default();
-    let looking = async {
+    let scheduling = async {
         loop {
-            queue.look(tier).await;
+            queue.schedule(tier).await;
             sleep(tier.tick()).await;
         }
     };
     // The simulation must be repeatable.
-    tokio::join!(biased; queue.work(tier), looking);
+    tokio::join!(biased; queue.work(tier), scheduling);
 }
 
 impl Queue {
-    async fn look(&self, tier: &Arc<Tier>) {
+    async fn schedule(&self, tier: &Arc<Tier>) {
         let image = tier.metadata.image();
         let Some(claim) = image
             .tier
@@ -95,7 +97,7 @@ impl Queue {
             let partition = topic.and_then(|it| it.partition(folder.partition));
             partition.is_some_and(|it| it.leader == Some(tier.config.node_id))
         };
-        let known = self.remember(&led, is_elected);
+        let known = self.refresh_partitions(&led, is_elected);
         let may_write = tier.may_write(claim);
         let due = if may_write {
             find_due(tier, &led, &known).await
@@ -112,12 +114,12 @@ impl Queue {
             let failed = failed.filter(|(sequence, _)| *sequence == led.pointer.sequence);
             let is_idle = due.is_none() && !known.is_running && may_write;
             let has_orphans = is_idle && known.orphans_at == Some(led.pointer.sequence);
-            let rests = failed.is_some_and(|(_, error)| {
+            let is_backing_off = failed.is_some_and(|(_, error)| {
                 !error.stops_all() && !matches!(error, TierError::Outdated)
             }) && known.tried_at.elapsed() < TICKS_AFTER_FAILURE * tier.tick();
             let change = plan::change(led, snapshot::upkeep(tier, led, has_orphans));
-            // A higher start does not conflict with an upload. Every other change comes first.
-            let may_run = !rests && matches!(change, None | Some(Change::RaiseStart(..)));
+            // A higher log start offset does not conflict with an upload. Other changes come first.
+            let may_run = !is_backing_off && matches!(change, None | Some(Change::RaiseStart(..)));
             let change = match change {
                 Some(change) => confirmed(tier, led, change, &mut adopted).await,
                 None => None,
@@ -141,7 +143,7 @@ impl Queue {
         self.has_work.notify_one();
         // A refused change is planned again at the next tick.
         let _ = tier.commit_changes(&changes).await;
-        for led in led.into_iter().filter(|it| !it.is_held) {
+        for led in led.into_iter().filter(|it| !it.is_catching_up) {
             if led.partition.local_start().0 < led.pointer.start.min(led.partition.high_watermark())
             {
                 tier.replicas.clean_up(led.partition).await;
@@ -149,13 +151,18 @@ impl Queue {
         }
     }
 
-    /// Returns the state of each of `led`, and forgets the other partitions. A leader that cannot
-    /// serve for a while `is_elected` still, and nobody else knows its orphans.
-    fn remember(&self, led: &[Led], is_elected: impl Fn(&Folder) -> bool) -> Vec<Known> {
+    /// Returns the state of each of `led`, and drops that of other partitions. It keeps the state
+    /// of a leader that `is_elected` but cannot serve for a while, because nobody else knows its
+    /// orphans.
+    fn refresh_partitions(
+        &self,
+        led: &[Led],
+        is_elected: impl Fn(&Folder) -> bool,
+    ) -> Vec<PartitionUploads> {
         let state = &mut *self.state.lock();
         let now = Instant::now();
         let mut before = std::mem::take(&mut state.known);
-        let new = || Known {
+        let new = || PartitionUploads {
             tried_at: now,
             rewritten_at: now,
             forced_at: None,
@@ -249,14 +256,15 @@ impl Queue {
     }
 }
 
-/// The change, or the one that must come first. `adopted` has the first failure of the store.
+/// Returns `change`, or the one that must come first if it turns tiering on. A failure of that
+/// check goes into `adopted`.
 async fn confirmed(
     tier: &Tier,
     led: &Led,
     change: Change,
     adopted: &mut Result<(), TierError>,
 ) -> Option<Change> {
-    if led.is_held {
+    if led.is_catching_up {
         let partition = led.partition.identity();
         let end = led.pointer.backup_end();
         tracing::warn!(%partition, end, "remote.log.copy.disable: a partition gives up its backup");
@@ -272,7 +280,11 @@ async fn confirmed(
 }
 
 /// The uploads that are due, without those that run.
-async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Folder, Due> {
+async fn find_due(
+    tier: &Arc<Tier>,
+    led: &[Led],
+    known: &[PartitionUploads],
+) -> BTreeMap<Folder, Due> {
     let idle = led.iter().zip(known).filter(|(led, known)| {
         let has_lost_objects = tier.losses.lock().wants_repair(led.folder());
         !known.is_running && plan::may_be_due(led, &snapshot::log(&led.partition), has_lost_objects)

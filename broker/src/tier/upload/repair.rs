@@ -1,10 +1,11 @@
-//! Replaces the lost objects of one partition, and its manifest.
+//! Uploads replacements for the missing or corrupt segment objects of one partition, and a new
+//! manifest (the list of its objects).
 //!
 //! The records come from the leader's log, or else from a *spare*: an intact object that the
 //! manifest does not name. A follower cannot commit an upload, so it leaves spares for its leader.
 //!
 //! **Invariants:**
-//! - A spare is copied to a new name, because the sweeper may delete it under its own.
+//! - A spare is copied to a new key, because garbage collection may delete the unlisted original.
 //! - Offsets without a source keep their entry, so readers get an error and never a silent gap.
 
 use std::{ops::Range, sync::Arc};
@@ -29,9 +30,9 @@ const BYTES_MAX: i64 = 1 << 30;
 /// The result of a repair.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Repaired {
-    /// As far as there are sources.
+    /// All lost objects for which a source exists are replaced, up to [`BYTES_MAX`].
     Done,
-    /// The objects are a backup copy that cannot be patched.
+    /// The objects are only a backup, and the whole log must be uploaded again.
     NeedsRewrite,
 }
 
@@ -73,7 +74,7 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
     if audit.is_clean() {
         return Ok(Repaired::Done);
     }
-    tier.check_place().await?;
+    tier.check_prefix().await?;
     let is_copy = !pointer.rules_log_start();
     if is_copy && (partition.config().cleanup_compact || partition.tier().was_compacted()) {
         return Ok(Repaired::NeedsRewrite);
@@ -102,7 +103,7 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
             };
             let rest = object.within(&(new.last().map_or(old.start, |it| it.end)..old.end));
             if is_copy && rest.is_some() && pointer.end <= partition.sound_end() {
-                // One batch stands for all offsets of a gap that a restore has filled.
+                // One batch spans all offsets of a gap that a restore has filled.
                 return Ok(Repaired::NeedsRewrite);
             }
             bytes += new.iter().map(|it| it.bytes).sum::<i64>();
@@ -197,7 +198,7 @@ async fn copy(tier: &Tier, led: &Led, old: &Entry) -> Result<Option<Entry>, Tier
         return Ok(None);
     }
     tier.counters.uploaded_bytes.inc_by(new.state_range().end);
-    tier.check_place().await?;
+    tier.check_prefix().await?;
     bucket.check_footer(folder, &new).await?;
     Ok(Some(new))
 }

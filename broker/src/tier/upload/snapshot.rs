@@ -1,4 +1,6 @@
-//! Gathers the facts about one led partition, for [`plan`](odradek_tier::plan::upload).
+//! Gathers the facts about one partition that this broker leads: its log offsets, its tiering
+//! configs and its past uploads. The pure [upload planner](odradek_tier::plan::upload) decides from
+//! them.
 
 use std::time::Duration;
 
@@ -17,13 +19,13 @@ use crate::{
 /// The times since this leader's uploads of a partition.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Since {
-    /// The last rewrite, or less.
+    /// Since the whole backup was last replaced, or less.
     pub(super) rewrite: Duration,
-    /// The last upload for the local retention.
+    /// Since local retention last forced an upload of the active segment.
     pub(super) forced: Option<Duration>,
 }
 
-/// Does not block.
+/// The offsets and the size of the local log. Does not block.
 pub(super) fn log(partition: &Partition) -> Log {
     let view = partition.view();
     Log {
@@ -61,7 +63,7 @@ pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<Change> 
     late.filter(|_| &**led.partition.topic() != TRANSACTIONS_TOPIC)
 }
 
-/// Blocks.
+/// The facts that may need the disk. Blocks.
 pub(super) fn upload_state(
     tier: &Tier,
     led: &Led,

@@ -1,4 +1,6 @@
-//! Once in each interval, uploads the newly committed records of all led partitions together.
+//! The continuous backup: once per `tier.backup.interval.ms`, uploads the newly committed records
+//! of all partitions that this broker leads in a shared object, a *tail*. So the number of requests
+//! does not grow with the number of partitions.
 //!
 //! A tail ends at the high watermark, so an open transaction does not hold the backup back. A busy
 //! partition is left to its segment objects, so its records are uploaded only once.
@@ -31,24 +33,24 @@ use crate::{
     },
 };
 
-/// A tail ends with the chunk that reaches this size.
+/// A tail ends with the chunk (the batches of one partition) that reaches this size.
 pub(super) const TAIL_BYTES_MAX: u64 = 16 << 20;
 
 /// A partition whose committed records below `end` are not all in the bucket.
 #[derive(Debug, Clone)]
-struct Goal {
+struct UploadTarget {
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     end: i64,
 }
 
-impl Goal {
+impl UploadTarget {
     /// `None` if the bucket has all committed records.
     fn of(led: &Led) -> Option<Self> {
         let epoch = led.epoch;
         let end = led.partition.high_watermark();
         let partition = Arc::clone(&led.partition);
-        (!led.is_held && led.pointer.backup_end() < end).then_some(Self {
+        (!led.is_catching_up && led.pointer.backup_end() < end).then_some(Self {
             partition,
             epoch,
             end,
@@ -66,14 +68,14 @@ pub(super) async fn run(tier: &Tier) {
         let mut led = tier.all_led();
         led.retain(|it| it.uploads == Uploads::All);
         progress::begin_round(tier, began, &led);
-        let goals: Vec<_> = led.iter().filter_map(Goal::of).collect();
-        let uploaded = upload(tier, &goals).await;
+        let targets: Vec<_> = led.iter().filter_map(UploadTarget::of).collect();
+        let uploaded = upload(tier, &targets).await;
         tier.note(Work::Tails, &uploaded);
         let next = match uploaded {
             Ok(()) => began + tier.config.tier.interval,
             Err(_) => Instant::now() + tier.tick(),
         };
-        // A busy partition reaches its goal later, and a failed report is repeated.
+        // A busy partition reaches its target later, and a failed report is repeated.
         loop {
             let _ = progress::report(tier, &mut reported).await;
             sleep_until(next.min(Instant::now() + tier.tick())).await;
@@ -84,15 +86,15 @@ pub(super) async fn run(tier: &Tier) {
     }
 }
 
-/// Writes tails until each partition has reached its goal, or is left to its segment objects.
-async fn upload(tier: &Tier, goals: &[Goal]) -> Result<(), TierError> {
-    let mut waiting = goals.iter().cloned().collect::<VecDeque<_>>();
+/// Writes tails until each partition has reached its target, or is left to its segment objects.
+async fn upload(tier: &Tier, targets: &[UploadTarget]) -> Result<(), TierError> {
+    let mut waiting = targets.iter().cloned().collect::<VecDeque<_>>();
     let mut result = Ok(());
     while !waiting.is_empty() {
         let id = tier.new_id(0, 0)?;
         let wanted = waiting
             .drain(..)
-            .filter_map(|goal| Some((wanted(tier, &goal)?, goal)));
+            .filter_map(|target| Some((wanted(tier, &target)?, target)));
         let wanted: VecDeque<_> = wanted.collect();
         let (tail, rest, failure) = tier.disk.run(move || collect(wanted)).await?;
         waiting = rest;
@@ -113,7 +115,7 @@ pub(in crate::tier) async fn write(
     tier.commit_tail(put(tier, id, tail).await?).await
 }
 
-/// Writes a tail, which does not count yet.
+/// Writes a tail without committing it.
 pub(super) async fn put(
     tier: &Tier,
     id: ObjectId,
@@ -131,7 +133,7 @@ pub(super) async fn put(
     let mut parts = tail.blocks;
     parts.push(index);
     bucket.write(names::tail(&object.id), parts).await?;
-    tier.check_place().await?;
+    tier.check_prefix().await?;
     tier.counters.uploaded_bytes.inc_by(object.size as u64);
     let chunks = tail.index.chunks.iter().map(|chunk| TailChunk {
         topic_id: chunk.topic_id,
@@ -148,27 +150,27 @@ pub(super) async fn put(
 }
 
 /// The partition with its newest pointer, if the next tail should have a chunk of it.
-fn wanted(tier: &Tier, goal: &Goal) -> Option<Led> {
+fn wanted(tier: &Tier, target: &UploadTarget) -> Option<Led> {
     let led = tier
-        .led(&goal.partition)
-        .filter(|it| it.epoch == goal.epoch)?;
+        .led(&target.partition)
+        .filter(|it| it.epoch == target.epoch)?;
     let from = led.pointer.backup_end();
     let view = led.partition.view();
     let is_continued = view.local_start().0.max(view.purge_point().offset) <= from;
     let is_busy = 2 * FOLD_BYTES < view.estimate_bytes(from, led.partition.last_stable());
-    (from < goal.end && is_continued && !is_busy).then_some(led)
+    (from < target.end && is_continued && !is_busy).then_some(led)
 }
 
-/// Reads one chunk of each partition, until the tail is full. Also returns the goals that need
+/// Reads one chunk of each partition, until the tail is full. Also returns the targets that need
 /// another tail, and the failure of a partition that was left out. Blocks.
 fn collect(
-    mut wanted: VecDeque<(Led, Goal)>,
-) -> (TailBuilder, VecDeque<Goal>, Result<(), TierError>) {
+    mut wanted: VecDeque<(Led, UploadTarget)>,
+) -> (TailBuilder, VecDeque<UploadTarget>, Result<(), TierError>) {
     let mut tail = TailBuilder::default();
     let mut unfinished = Vec::new();
     let mut result = Ok(());
     while tail.bytes() < TAIL_BYTES_MAX
-        && let Some((led, goal)) = wanted.pop_front()
+        && let Some((led, target)) = wanted.pop_front()
     {
         let chunk = Chunk {
             topic_id: led.pointer.topic_id,
@@ -177,12 +179,15 @@ fn collect(
             start: led.pointer.backup_end(),
             ..Chunk::default()
         };
-        match batches::read(&led.partition, chunk.start..goal.end, BLOCK_BYTES, None) {
-            Ok(batches) if tail.add(chunk, &batches) => unfinished.push(goal),
+        match batches::read(&led.partition, chunk.start..target.end, BLOCK_BYTES, None) {
+            Ok(batches) if tail.add(chunk, &batches) => unfinished.push(target),
             Ok(_) | Err(TierError::Outdated) => {}
             Err(error) => result = Err(error),
         }
     }
-    let rest = wanted.into_iter().map(|(_, goal)| goal).chain(unfinished);
+    let rest = wanted
+        .into_iter()
+        .map(|(_, target)| target)
+        .chain(unfinished);
     (tail, rest.collect(), result)
 }

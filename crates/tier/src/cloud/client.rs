@@ -1,6 +1,7 @@
-//! Builds the client of the crate `object_store` for a store.
+//! Builds the `object_store` client for S3, Google Cloud Storage, Azure Blob Storage or a
+//! directory.
 //!
-//! No builder reads the environment, and each gets the inputs of exactly one way to log in.
+//! No builder reads environment variables, and each gets exactly one source of credentials.
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
@@ -72,7 +73,7 @@ fn options(settings: &StoreSettings) -> ClientOptions {
         .endpoint
         .as_deref()
         .is_some_and(|it| it.starts_with("http://"));
-    // A plain server with keys needs no authorities, and a small image may have none.
+    // An HTTP endpoint with static keys needs no CA certificates, and a small image may have none.
     let needs_none = is_plain && matches!(settings.credentials, Credentials::File(_));
     ClientOptions::new()
         .with_allow_http(is_plain)
@@ -96,7 +97,7 @@ fn tls(path: &Path) -> Result<ClientConfig, SettingError> {
 
 type Built = object_store::Result<Arc<dyn ObjectStore>>;
 
-/// The S3 client also finds the keys of an identity.
+/// The S3 client also obtains the temporary credentials of an IAM role.
 pub(super) fn s3(
     settings: &StoreSettings,
     keys: Option<Keys>,
@@ -213,8 +214,8 @@ fn azure(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built
     Ok(Arc::new(builder.build()?))
 }
 
-/// The folder need not exist yet: the first write creates it, and a share that is not mounted must
-/// not stop the start.
+/// The directory need not exist yet: the first write creates it, and a share that is not mounted
+/// must not stop the broker's start.
 fn folder(settings: &StoreSettings) -> Result<Arc<dyn ObjectStore>, SettingError> {
     let path = &settings.bucket;
     if fs::metadata(path).is_ok_and(|it| !it.is_dir()) {

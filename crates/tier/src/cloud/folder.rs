@@ -1,5 +1,6 @@
-//! The work on a `file:` store that `object_store` does not do. Every call may block, because the
-//! folder is usually a network share.
+//! The file system calls for a `file:` store that `object_store` does not make: it checks the
+//! mount, and cleans up interrupted writes and empty directories. Every call may block, because the
+//! directory is usually a network share.
 
 use std::{fs, path::PathBuf};
 
@@ -16,7 +17,7 @@ const STAGING_SUFFIX: &str = "#1";
 pub(super) struct Folder(pub(super) PathBuf);
 
 impl Folder {
-    /// A claim creates only the last part of a folder's path. More would hide a missing mount.
+    /// Fails unless the parent of the root exists. Creating it would hide a missing mount.
     pub(super) fn check_mounted(&self) -> Result<(), StoreError> {
         match self.0.parent() {
             Some(parent) if !parent.is_dir() => Err(StoreError::Failed(format!(
@@ -42,8 +43,8 @@ impl Folder {
         listed.collect()
     }
 
-    /// Removes what the deletion of an object leaves. A bucket has no empty folders, so the folders
-    /// of a deleted topic go too.
+    /// Removes the staging file and the empty directories that a deleted object leaves. A bucket
+    /// has no empty folders, so those of a deleted topic go too.
     pub(super) fn clean_up_after(&self, key: &str) {
         if key.split_once('/').is_some_and(|it| it.0 == relay::FOLDER) {
             // Usually there is none. A file that stays is listed again.

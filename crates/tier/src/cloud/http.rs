@@ -1,5 +1,5 @@
-//! The HTTP client below `object_store`: a time limit for each request by its size, and the
-//! certificates of `tier.ca.file`.
+//! The HTTP client for `object_store`. It gives each request a timeout that grows with its size,
+//! and trusts the CAs in `tier.ca.file`.
 
 use std::time::Duration;
 
@@ -22,7 +22,10 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 
 /// Limits a transfer by its size, so that one dead connection does not make the backup late.
-pub(super) async fn in_time<T>(bytes: u64, transfer: impl Future<Output = T>) -> Result<T, String> {
+pub(super) async fn with_timeout<T>(
+    bytes: u64,
+    transfer: impl Future<Output = T>,
+) -> Result<T, String> {
     let limit = ANSWER_TIME_MAX + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
     let answer = tokio::time::timeout(limit, transfer).await;
     answer.map_err(|_| format!("no answer within {} s", limit.as_secs()))
@@ -39,7 +42,7 @@ impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let Some(tls) = &self.tls else {
             let usual = ReqwestConnector::default().connect(options)?;
-            return Ok(HttpClient::new(Limited(usual)));
+            return Ok(HttpClient::new(TimeoutClient(usual)));
         };
         let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp);
         let built = reqwest::Client::builder()
@@ -54,16 +57,16 @@ impl HttpConnector for Connector {
             store: "HTTP",
             source: error.into(),
         })?;
-        Ok(HttpClient::new(Limited(HttpClient::new(client))))
+        Ok(HttpClient::new(TimeoutClient(HttpClient::new(client))))
     }
 }
 
-/// Limits the wait for the head of each answer: also for a page of a listing, a part of an upload
-/// and a token, whose number the caller does not know.
+/// Limits the wait for the headers of each response. That includes each page of a listing, each
+/// part of an upload and each token request, whose number the caller does not know.
 #[derive(Debug)]
-struct Limited(HttpClient);
+struct TimeoutClient(HttpClient);
 
-impl HttpService for Limited {
+impl HttpService for TimeoutClient {
     fn call<'a, 'call>(
         &'a self,
         request: HttpRequest,
@@ -74,7 +77,7 @@ impl HttpService for Limited {
     {
         Box::pin(async move {
             let bytes = request.body().content_length() as u64;
-            let answer = in_time(bytes, self.0.execute(request)).await;
+            let answer = with_timeout(bytes, self.0.execute(request)).await;
             answer.map_err(|it| HttpError::new_boxed(HttpErrorKind::Timeout, it.into()))?
         })
     }

@@ -1,4 +1,5 @@
-//! The keys of an AWS identity, found in the same ways as those for a bucket.
+//! Provides AWS credentials for signing requests to services other than S3. They come from the same
+//! sources as those for the bucket: a file of static keys, or an IAM role.
 
 use object_store::aws::AwsCredentialProvider;
 
@@ -16,7 +17,7 @@ pub struct AwsKeys {
     pub token: Option<String>,
 }
 
-/// See the module's documentation.
+/// A source of AWS credentials.
 #[derive(Debug)]
 pub struct AwsIdentity {
     settings: StoreSettings,
@@ -39,7 +40,7 @@ impl AwsIdentity {
         Ok(Self { settings, provider })
     }
 
-    /// The present keys. A file is read again, and temporary keys are renewed before they expire.
+    /// The current keys. A file is read again, and temporary keys are renewed before they expire.
     pub async fn keys(&self) -> Result<AwsKeys, String> {
         if let Some(provider) = &self.provider {
             let found = provider

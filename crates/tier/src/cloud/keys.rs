@@ -1,4 +1,5 @@
-//! Reads the keys for `tier.credentials=file`.
+//! Reads the static credentials of the object store from `tier.credentials.path`, for
+//! `tier.credentials=file`.
 //!
 //! The path is a folder with one file for each value, like a mounted Secret, or one file. That file
 //! has lines of `NAME=value`, like a shell script or the file of the AWS tools, or it is the CSV
@@ -8,12 +9,12 @@ use std::path::Path;
 
 use crate::settings::{CREDENTIALS_PATH, Provider, SettingError};
 
-/// A larger file has no keys.
+/// A larger file cannot be a credentials file.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
 const GOOGLE_FILE: &str = "credentials.json";
 
-/// The secrets of one login.
+/// The static credentials for one provider.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Keys {
     Aws {

@@ -1,11 +1,12 @@
-//! The real stores, through the crate `object_store`: S3 and its relatives, Google, Azure, and a
-//! folder.
+//! Implements [`Store`] with the crate `object_store`, for S3 and compatible servers, Google Cloud
+//! Storage, Azure Blob Storage, and a shared directory. It reloads rotated credentials, uses
+//! multipart uploads for large objects, and maps each provider's errors to [`StoreError`].
 //!
 //! - `client`: builds the client of a store
-//! - `folder`: the file calls that a folder needs besides
-//! - `http`: time limits and TLS
+//! - `folder`: the additional file system calls for a directory
+//! - `http`: timeouts and TLS
 //! - [`identity`]: the same AWS credentials for other services
-//! - `keys`: reads keys from files
+//! - `keys`: reads static credentials from files
 
 mod client;
 mod folder;
@@ -46,7 +47,7 @@ const KEYS_INTERVAL: Duration = Duration::from_secs(2);
 /// A message has at most this many characters of a server's answer.
 const ANSWER_CHARS_MAX: usize = 300;
 
-/// Words in the refusals that never end by themselves, by their causes.
+/// Substrings of the errors that a retry does not cure, by cause.
 const DENIED: &[&str] = &[
     "403 Forbidden",
     "401 Unauthorized",
@@ -127,7 +128,7 @@ impl CloudStore {
             client.keys.clone()
         };
         let settings = self.settings.clone();
-        let renewed = unblocked(move || {
+        let renewed = run_blocking(move || {
             let keys = read_keys(&settings)?;
             let store = (keys != old).then(|| client::build(&settings, keys.clone()));
             Ok(store.transpose()?.map(|store| (store, keys)))
@@ -150,7 +151,7 @@ impl CloudStore {
             return None;
         }
         let folder = Folder(self.settings.bucket.clone().into());
-        unblocked(move || work(folder)).await
+        run_blocking(move || work(folder)).await
     }
 
     fn path(&self, key: &str) -> Path {
@@ -162,7 +163,7 @@ impl CloudStore {
 }
 
 /// Runs file calls where no client waits for them. `None` if the runtime is shutting down.
-async fn unblocked<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     #[expect(
         clippy::disallowed_methods,
         reason = "object_store uses this pool too; a share that hangs must take no disk thread"
@@ -170,13 +171,13 @@ async fn unblocked<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static)
     tokio::task::spawn_blocking(work).await.ok()
 }
 
-/// Limits a whole call: also the body of an answer, and a share that hangs.
-fn limited<'a, T>(
+/// Applies a timeout to a whole call, including the response body and a share that hangs.
+fn call_with_timeout<'a, T>(
     bytes: u64,
     call: impl Future<Output = Result<T, StoreError>> + Send + 'a,
 ) -> Call<'a, T> {
     Box::pin(async move {
-        http::in_time(bytes, call)
+        http::with_timeout(bytes, call)
             .await
             .map_err(StoreError::Failed)?
     })
@@ -206,7 +207,7 @@ impl Store for CloudStore {
     }
 
     fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> Call<'a, ()> {
-        limited(bytes.len() as u64, async move {
+        call_with_timeout(bytes.len() as u64, async move {
             let mounted = self.in_folder(|it| it.check_mounted());
             mounted.await.transpose()?;
             let client = self.renewed_client().await;
@@ -216,7 +217,7 @@ impl Store for CloudStore {
                 .await;
             created
                 .map(drop)
-                .map_err(|error| match of_error(key, &error) {
+                .map_err(|error| match object_error(key, &error) {
                     StoreError::Failed(text)
                         if self.settings.provider == Provider::Folder
                             && lacks_hard_links(&error) =>
@@ -244,7 +245,7 @@ impl Store for CloudStore {
         } else {
             0
         };
-        limited(
+        call_with_timeout(
             range.as_ref().map_or(whole, |it| it.end - it.start),
             async move {
                 let client = self.renewed_client().await;
@@ -258,7 +259,7 @@ impl Store for CloudStore {
                     Ok(found) => found.bytes().await,
                     Err(error) => Err(error),
                 };
-                match read.map_err(|error| of_error(key, &error)) {
+                match read.map_err(|error| object_error(key, &error)) {
                     // Each store has its own error for a range behind the end.
                     Err(error @ StoreError::Failed(_)) if 0 < end => match client.head(&path).await
                     {
@@ -275,7 +276,7 @@ impl Store for CloudStore {
         Box::pin(async move {
             let client = self.renewed_client().await;
             let listed = client.list_with_delimiter(Some(&self.path(folder))).await;
-            let listed = listed.map_err(|error| of_failure(&error))?;
+            let listed = listed.map_err(|error| store_error(&error))?;
             let mut unfinished = None;
             if folder == crate::relay::FOLDER {
                 unfinished = self.in_folder(|it| it.unfinished()).await;
@@ -294,13 +295,13 @@ impl Store for CloudStore {
     }
 
     fn delete<'a>(&'a self, key: &'a str) -> Call<'a, ()> {
-        limited(0, async move {
+        call_with_timeout(0, async move {
             let deleted = self.renewed_client().await.delete(&self.path(key)).await;
             let key = key.to_owned();
             self.in_folder(move |it| it.clean_up_after(&key)).await;
             match deleted {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-                Err(error) => Err(of_failure(&error)),
+                Err(error) => Err(store_error(&error)),
             }
         })
     }
@@ -342,14 +343,14 @@ impl CloudUpload {
 
 impl Upload for CloudUpload {
     fn write(&mut self, bytes: Bytes) -> Call<'_, ()> {
-        Box::pin(async move { self.add(bytes).await.map_err(|error| of_failure(&error)) })
+        Box::pin(async move { self.add(bytes).await.map_err(|error| store_error(&error)) })
     }
 
     fn finish(mut self: Box<Self>) -> Call<'static, ()> {
         let in_parts = usize::from(self.parts.is_some()) * (PARTS_IN_FLIGHT + 1) * PART_BYTES;
         let bytes = in_parts + self.first.iter().map(Bytes::len).sum::<usize>();
-        limited(bytes as u64, async move {
-            self.complete().await.map_err(|error| of_failure(&error))
+        call_with_timeout(bytes as u64, async move {
+            self.complete().await.map_err(|error| store_error(&error))
         })
     }
 }
@@ -365,7 +366,7 @@ impl Drop for CloudUpload {
     }
 }
 
-fn of_error(key: &str, error: &object_store::Error) -> StoreError {
+fn object_error(key: &str, error: &object_store::Error) -> StoreError {
     use object_store::Error::{AlreadyExists, NotFound, Precondition};
     match error {
         NotFound { .. } if !describe(error).contains("NoSuchBucket") => {
@@ -378,11 +379,11 @@ fn of_error(key: &str, error: &object_store::Error) -> StoreError {
             StoreError::Archived(key.to_owned())
         }
         AlreadyExists { .. } | Precondition { .. } => StoreError::Exists(key.to_owned()),
-        _ => of_failure(error),
+        _ => store_error(error),
     }
 }
 
-fn of_failure(error: &object_store::Error) -> StoreError {
+fn store_error(error: &object_store::Error) -> StoreError {
     use object_store::Error::{PermissionDenied, Unauthenticated};
     let text = describe(error);
     // The errors of a listing have their status only in their text.

@@ -1,7 +1,9 @@
-//! Applies the cuts of a partition's restores to a block from the bucket.
+//! Applies the [consistent cut](super) of earlier restores to batches that are read from the
+//! bucket. It turns the commit markers of the transactions that a restore has aborted into abort
+//! markers, and removes the offset commits that it has dropped.
 //!
-//! Objects never change, and a rehearsal may not write any. So every reader applies the cuts.
-//! Applying them twice changes nothing more.
+//! Objects are immutable, and a read-only restore may not write any. So the cuts are stored in the
+//! partition's [`Pointer`] in the metadata, and every reader applies them. That is idempotent.
 
 use std::sync::Arc;
 

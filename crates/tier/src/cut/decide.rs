@@ -1,9 +1,10 @@
-//! Chooses the transactions that a restore aborts, and the offset commits that it drops.
+//! Chooses the transactions that a restore aborts, and the offset commits that it drops, because
+//! the backups of partitions end at different times. The input is a [`Scan`] of each partition.
 //!
 //! A committed transaction is aborted if the backup of one of its partitions ends before its
-//! marker. So is each transaction that continues from its offsets, or the group would skip its
-//! input. Offset commits outside of transactions do not say where their output went, so they go
-//! back to the time up to which all partitions are complete.
+//! marker. So is each later transaction that commits offsets for the same group and partition, or
+//! the group would skip input. Offset commits outside of transactions do not say where their output
+//! went, so they are rewound to the time up to which all partitions are complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,19 +20,19 @@ use super::{
 };
 use crate::names::Folder;
 
-/// The ranges are in the metadata. After this many in one partition, the producer's remaining
-/// transactions there are aborted too.
+/// The aborted offset ranges are stored in the metadata, so they are limited. After this many in
+/// one partition, the producer's remaining transactions there are aborted too.
 const RANGES_MAX: usize = 100;
 
 type Aborted = BTreeSet<TransactionId>;
 
 /// Whether the backup of one partition has its part of a committed transaction.
 enum Presence {
-    Has,
-    Lacks,
-    /// An abort would not help, because earlier transactions are partial too.
+    Present,
+    Missing,
+    /// The backup has a gap. An abort would not help, because earlier transactions are partial too.
     Gap,
-    /// The part may be deleted, or too new. An abort needs evidence.
+    /// Retention may have deleted the part, or it may be too new. That is no reason for an abort.
     Unknown,
 }
 
@@ -41,7 +42,7 @@ impl Presence {
         // A deleted topic needs no part.
         let known = topic.zip(scans.get(&folder));
         let Some((topic, scan)) = known.filter(|it| !it.1.committed.contains(&id)) else {
-            return Self::Has;
+            return Self::Present;
         };
         let has_later = scan.producers.get(&id.0).is_some_and(|it| Some(id) < *it);
         let open = scan.open.get(&id.0);
@@ -54,13 +55,13 @@ impl Presence {
         if window.is_gap(topic, folder) || scan.has_loss() && (has_later || is_old) {
             Self::Gap
         } else if is_trimmed && (has_later || is_old) || scan.has_skipped && is_old {
-            Self::Has
+            Self::Present
         } else if (is_trimmed && may_have_ended || scan.has_skipped && has_ended)
             && window.is_undated(folder, id.2)
         {
             Self::Unknown
         } else {
-            Self::Lacks
+            Self::Missing
         }
     }
 }
@@ -109,8 +110,8 @@ fn partial(window: &Window<'_>, scans: &Scans, notes: &mut Notes) -> Aborted {
         }
         for folder in participants.partitions() {
             match Presence::of(window, scans, folder, id) {
-                Presence::Has => {}
-                Presence::Lacks => _ = partial.insert(id),
+                Presence::Present => {}
+                Presence::Missing => _ = partial.insert(id),
                 Presence::Gap => notes.doubt(id.0, Doubt::Gap(folder)),
                 Presence::Unknown => notes.doubt(id.0, Doubt::Undated(folder)),
             }

@@ -1,4 +1,5 @@
-//! The consistent cut of a restore. Everything here is pure.
+//! Computes the *consistent cut* of a restore: the transactions to abort and the offset commits to
+//! drop, so that exactly-once and at-least-once processing still hold afterwards. No I/O.
 //!
 //! The backups of two partitions end at different moments. So a transaction may be committed in one
 //! and absent from the other, and a group's offset may be newer than the output of its consumers.
@@ -7,7 +8,7 @@
 //! - [`window`]: how far back a restore must look
 //! - [`scan`]: collects the transactions and the offset commits of one partition
 //! - [`decide`]: chooses the transactions to abort and the offset commits to drop
-//! - `notes`: tells people about them, and about gaps
+//! - `notes`: describes them, and any gaps, for the restore report
 //! - [`apply`]: changes the batches of an object accordingly, each time that they are read
 //!
 //! **Invariant:** no offset of a batch changes, and no record of a producer is removed.

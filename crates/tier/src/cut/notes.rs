@@ -1,4 +1,6 @@
-//! The sentences about a cut, for the report of the restore.
+//! Writes the sentences of the restore report about the [consistent cut](super): which transactions
+//! were aborted, which groups were rewound, and for which producers and groups consistency cannot
+//! be guaranteed.
 //!
 //! Each exception to the cut's guarantees has the words "may be inconsistent", and these sentences
 //! come first. A sentence names at most one group, at its start, where the console checks its ACLs.
@@ -16,7 +18,7 @@ use crate::names::Folder;
 
 type Ends = BTreeMap<Folder, RestoredEnd>;
 
-/// Why the cut may not hold for a producer or a group.
+/// Why the restored state may be inconsistent for a producer or a group.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Doubt {
     Gap(Folder),
@@ -57,12 +59,12 @@ impl Doubt {
     }
 }
 
-/// The first doubt about each producer and each group, and the changes.
+/// The first doubt about each producer and each group, and the groups whose offsets were rewound.
 #[derive(Debug, Default)]
 pub(super) struct Notes {
     producers: BTreeMap<i64, Doubt>,
     groups: BTreeMap<String, Doubt>,
-    lowered: BTreeSet<String>,
+    rewound: BTreeSet<String>,
 }
 
 impl Notes {
@@ -97,7 +99,7 @@ impl Notes {
         let doubts = groups.chain(producers);
         let doubts =
             doubts.map(|(who, it)| format!("{who} may be inconsistent: {}.", it.text(image)));
-        let lowered = self.lowered.iter().map(|group| {
+        let rewound = self.rewound.iter().map(|group| {
             format!(
                 "{} loses its last offset commits, which were newer than the backup of some \
                  records. Without an earlier commit, auto.offset.reset applies.",
@@ -105,7 +107,7 @@ impl Notes {
             )
         });
         doubts
-            .chain(lowered)
+            .chain(rewound)
             .chain(aborts(image, scans, aborted))
             .collect()
     }
@@ -149,7 +151,7 @@ impl Notes {
             for (key, offset) in &commit.part.offsets {
                 self.doubt_group(&key.group, self.producers.get(&commit.id.0).copied());
                 if aborted.contains(&commit.id) {
-                    self.lowered.insert(key.group.clone());
+                    self.rewound.insert(key.group.clone());
                 } else {
                     self.doubt_group(&key.group, read_aborted(image, ends, key, *offset));
                 }
@@ -158,7 +160,7 @@ impl Notes {
         for (key, plain) in &scan.plain {
             self.doubt_group(&key.group, read_aborted(image, ends, key, plain.offset));
             if (0..=plain.position).contains(&commits_from) {
-                self.lowered.insert(key.group.clone());
+                self.rewound.insert(key.group.clone());
             }
         }
     }

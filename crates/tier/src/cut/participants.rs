@@ -1,6 +1,7 @@
-//! The record header of a commit marker: which transaction it ends, and in which partitions.
+//! A record header that Odradek adds to each commit marker. It identifies the transaction and lists
+//! its partitions, so that a restore can check that the backup has all parts of it.
 //!
-//! Kafka's marker says neither, and the coordinator's log is not in the backup. Consumers skip
+//! Kafka's marker has neither, and `__transaction_state` is not in the backup. Consumers skip
 //! control records, so they never see the header.
 //!
 //! Other markers may have the header without partitions. It then only names the transaction.
@@ -17,7 +18,7 @@ use uuid::Uuid;
 use crate::{formats::unseal, names::Folder};
 
 message! {
-    /// The value of the header, sealed.
+    /// The value of the header, encoded with [`seal`](crate::formats::seal).
     pub struct Participants {
         /// The coordinator's time of the decision. With the producer's id and epoch, it identifies
         /// the transaction.

@@ -1,6 +1,8 @@
-//! Collects the transactions and the offset commits at the end of one partition's backup.
+//! Collects the transactions and the offset commits in the newest records of one partition's
+//! backup. From these scans, [`decide`](super::decide) chooses the ones that a restore must undo.
 //!
-//! The caller passes the partition's blocks in order. Offsets that it leaves out count as lost.
+//! The caller passes the partition's blocks of batches in order. Offsets that it leaves out count
+//! as lost. An offset commit is *premature* if it may be newer than a record that the backup lacks.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +45,7 @@ pub(super) struct Commit {
     pub(super) participants: Option<Participants>,
 }
 
-/// The offset commits of one key, outside of transactions.
+/// The offset commits for one group and partition, outside of transactions.
 #[derive(Debug, Default)]
 pub(super) struct Plain {
     /// The position of the last one in the log.
@@ -109,7 +111,7 @@ impl Scan {
             || self.has_offsets && window.has_gap
     }
 
-    /// Passes over offsets that exist.
+    /// Skips offsets that exist in the bucket, but need not be read.
     pub fn skip(&mut self, offsets: Range<i64>) {
         self.has_skipped = true;
         self.has_hole |= self.next < offsets.start;
@@ -131,7 +133,7 @@ impl Scan {
         }
     }
 
-    /// Takes a block that stands for the offsets from `start` on.
+    /// Scans a block that covers the offsets from `start` on.
     pub fn read(&mut self, window: &Window<'_>, start: i64, block: Bytes, upload_ms: i64) {
         self.has_hole |= self.next < start;
         self.next = self.next.max(start);
@@ -143,7 +145,7 @@ impl Scan {
                 self.next = header.next_offset();
                 // An earlier restore has decided about the batches that it brought back.
                 if self.restored_end() <= header.base_offset {
-                    self.take(window, &batch, upload_ms);
+                    self.scan_batch(window, &batch, upload_ms);
                 }
             }
         }
@@ -163,7 +165,7 @@ impl Scan {
         self.pointer.restored_ends.last().map_or(0, |it| it.end)
     }
 
-    fn take(&mut self, window: &Window<'_>, batch: &RecordBatch, upload_ms: i64) {
+    fn scan_batch(&mut self, window: &Window<'_>, batch: &RecordBatch, upload_ms: i64) {
         let header = batch.header();
         let mut offsets = Vec::new();
         let is_marker = header.attributes.is_control();
@@ -178,7 +180,7 @@ impl Scan {
             self.groups.extend(groups);
         }
         if !header.attributes.is_transactional() {
-            return self.take_plain(window, header, offsets);
+            return self.scan_non_transactional(window, header, offsets);
         }
         self.producers.entry(header.producer_id).or_default();
         // Compaction keeps some emptied batches for longer than their markers.
@@ -205,7 +207,7 @@ impl Scan {
         }
     }
 
-    fn take_plain(
+    fn scan_non_transactional(
         &mut self,
         window: &Window<'_>,
         header: &BatchHeader,

@@ -1,7 +1,12 @@
-//! How far back a restore must look for partial transactions and premature offset commits.
+//! Computes the time window at the end of a backup that a restore must scan: for transactions that
+//! only some partitions have, and for *premature* offset commits, which may be newer than a record
+//! that the backup lacks.
 //!
 //! A transaction that was decided while all backups were still complete has all its records in
 //! them. It can lack only a marker, and is then open at the end of that partition.
+//!
+//! Brokers report their upload progress on the *cluster clock*, a time base that all nodes share.
+//! Records have wall-clock timestamps, so each comparison allows for the skew between the two.
 
 use odradek_metadata::{
     MetadataImage, TopicImage,
@@ -35,7 +40,7 @@ pub struct Window<'a> {
     ahead_ms: (i64, i64),
     /// The transactions from this wall time on are checked.
     pub(super) since_ms: i64,
-    /// Records are lacking that no cut makes up for, so any group may be affected.
+    /// The backup lacks records that no cut makes up for, so any group may be affected.
     pub(super) has_gap: bool,
 }
 

@@ -1,4 +1,5 @@
-//! A checkpoint: the metadata at one moment. Its pointers name all objects of a backup.
+//! The format of a *checkpoint*: a snapshot of the cluster metadata in the bucket, from which a
+//! restore starts. Through each partition's manifest and tails, it names all objects of a backup.
 
 use bytes::Bytes;
 use odradek_metadata::{
@@ -38,9 +39,9 @@ message! {
         pub complete_ms: i64, tag 6 in 0..;
     }
 
-    /// The value of a topic key for topics that do not set it.
+    /// The broker's default for a topic config.
     pub struct TopicDefault {
-        /// The topic key.
+        /// The name of the topic config.
         pub key: String;
         /// The value.
         pub value: String;

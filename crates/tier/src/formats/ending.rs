@@ -1,7 +1,9 @@
-//! The end of a deleted topic: the records that no checkpoint has.
+//! The format of an *ending*: the object that lists the last records of a deleted topic, which no
+//! checkpoint (metadata snapshot in the bucket) has.
 //!
-//! A deleted topic has no pointers, so its last leaders cannot commit an upload. Each writes
-//! tails, and then one such list of them.
+//! A deleted topic is gone from the metadata, so its last leaders cannot commit an upload. Each
+//! writes the records into [tails](super::tail), and then one ending that lists them. For a
+//! restore, [`continued`] adds the endings to the metadata of a checkpoint.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +22,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-/// A time that leaves room for the differences between clocks.
+/// A time in the far future, to which clock skew can be added without an overflow.
 const FOR_EVER_MS: i64 = i64::MAX / 2;
 
 message! {
@@ -54,9 +56,9 @@ message! {
     pub struct PartitionEnd {
         /// The partition's number.
         pub partition: i32;
-        /// Its log end.
+        /// Its log end offset.
         pub end: i64;
-        /// Its log start.
+        /// Its log start offset.
         pub start: i64, tag 0 in 0..;
         /// Its leader epoch.
         pub leader_epoch: i32, tag 1 in 0..;

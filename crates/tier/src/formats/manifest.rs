@@ -1,10 +1,11 @@
-//! The manifest: the list of a partition's segment objects.
+//! The format of a *manifest*: the list of a partition's segment objects, with their offset ranges.
+//! The partition's *pointer*, its record in the metadata, names the current one.
 //!
 //! Each upload writes a new manifest. To keep it short, older entries move into *pages*, which are
 //! manifests without pages of their own and never change.
 //!
-//! An entry that ends at or below the pointer's start counts as absent, so retention writes no
-//! manifest.
+//! An entry that ends at or below the log start offset in the pointer counts as absent, so
+//! retention writes no manifest.
 
 use std::ops::Range;
 
@@ -20,7 +21,8 @@ message! {
         pub pages: Vec<Entry>;
         /// The newer objects.
         pub objects: Vec<Entry>;
-        /// For a compacted log: the offset of the purge point from which it was copied.
+        /// For a compacted log: its purge point when it was copied. Below this offset, compaction
+        /// may have removed tombstones and transaction markers.
         pub purge_offset: i64;
         /// The id of that purge point.
         pub purge_id: uuid::Uuid;
@@ -30,7 +32,7 @@ message! {
     pub struct Entry {
         /// Its name.
         pub id: ObjectId;
-        /// The first offset that it stands for. The first batch may begin earlier or later.
+        /// The first offset that it covers. The first batch may begin earlier or later.
         pub start: i64;
         /// The offset after the last batch that counts. After a repair, more may follow.
         pub end: i64;
@@ -52,8 +54,8 @@ message! {
 }
 
 impl Entry {
-    /// Stands for lost objects whose names were lost with their manifest. Its own name is that of
-    /// no object, so every reader finds it missing.
+    /// A placeholder for lost objects whose keys were lost with their manifest. No object has its
+    /// id, so every reader finds it missing.
     pub fn hole(offsets: Range<i64>, max_timestamp: i64) -> Self {
         Self {
             start: offsets.start,
@@ -71,7 +73,7 @@ impl Entry {
         self.id.unique.is_nil()
     }
 
-    /// The offsets that it stands for.
+    /// The offsets that it covers.
     pub const fn offsets(&self) -> Range<i64> {
         self.start..self.end
     }

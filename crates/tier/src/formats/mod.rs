@@ -1,13 +1,14 @@
-//! The bytes of the objects. Everything here is pure.
+//! The binary formats of the objects in the bucket. No I/O.
 //!
 //! - [`segment`]: the batches of one partition, and their index
 //! - [`manifest`]: the list of a partition's segment objects
 //! - [`tail`]: the newest batches of many partitions
-//! - [`checkpoint`]: the metadata at one moment, the root of a restore
+//! - [`checkpoint`]: a snapshot of the cluster metadata, from which a restore starts
 //! - [`ending`]: the last records of a deleted topic
 //!
-//! Every structure is *sealed*: `ODRK`, a format byte, fields in Kafka's flexible form, and the
-//! CRC-32C of all this. Additions that older readers may ignore become tagged fields.
+//! Every structure is *sealed*, which means framed as: the magic `ODRK`, a format version byte, the
+//! fields in Kafka's flexible encoding, and the CRC-32C of all this. Additions that older readers
+//! may ignore become tagged fields.
 
 pub mod checkpoint;
 pub mod ending;
@@ -36,7 +37,7 @@ pub fn checksum(bytes: &[u8]) -> i32 {
     crc_fast::crc32_iscsi(bytes).cast_signed()
 }
 
-/// The bytes of a structure.
+/// Encodes a structure, with magic, version and checksum.
 pub fn seal(value: &impl Wire) -> Bytes {
     let mut encoder = Encoder::new();
     encoder.write_slice(MAGIC);
@@ -65,7 +66,7 @@ pub fn unseal<T: Wire>(bytes: &Bytes, key: &str) -> Result<T, StoreError> {
 
 /// Takes the sealed structure off the end of `bytes`. Returns it with its length.
 pub(crate) fn unseal_last<T: Wire>(bytes: &mut Bytes) -> Option<(T, usize)> {
-    // Each try checksums all later bytes, and records may have these letters any number of times.
+    // Each try checksums all later bytes, and records may contain the magic any number of times.
     const TRIES_MAX: usize = 16;
     let starts = (0..bytes.len())
         .rev()

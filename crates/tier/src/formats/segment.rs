@@ -1,4 +1,5 @@
-//! A segment object: unchanged batches of one partition, an index, and the state at its end.
+//! The format of a *segment object*, the remote form of a log segment: unchanged batches of one
+//! partition, an index, and the producer state and leader epochs at its end.
 //!
 //! ```text
 //! block | block | … | sealed SegmentIndex | sealed SegmentState
@@ -29,8 +30,8 @@ message! {
         pub blocks: Vec<Block>;
         /// In the order of their markers.
         pub aborted: Vec<Aborted>;
-        /// The first offset that the object stands for; -1 if only its manifest has this field and
-        /// the next two.
+        /// The first offset that the object covers; -1 if only its manifest has this field and the
+        /// next two.
         pub start: i64 = -1, tag 0 in 0..;
         /// As in the manifest.
         pub purge_offset: i64, tag 1 in 0..;

@@ -1,9 +1,10 @@
-//! A tail object: the newest committed batches of many partitions.
+//! The format of a *tail*: a backup object with the newest committed batches of many partitions.
+//! The batches of one partition are a *chunk*.
 //!
 //! ```text
 //! block | block | … | sealed TailIndex
 //! ```
-//! One write serves all quiet partitions of a broker. Only a restore reads tails.
+//! One write backs up all low-traffic partitions of a broker. Fetches never read tails.
 
 use bytes::Bytes;
 use odradek_protocol::{message, records::RecordBatch};
@@ -26,7 +27,7 @@ message! {
         pub partition: i32;
         /// The leader epoch of the writer.
         pub leader_epoch: i32;
-        /// The first offset that the chunk stands for.
+        /// The first offset that the chunk covers.
         pub start: i64;
         /// The batches.
         pub block: Block;

@@ -1,7 +1,9 @@
-//! The changes that a leader proposes for its pointer.
+//! The changes that a leader asks the controller to make to its partition's *pointer*: the metadata
+//! record with the partition's log start offset and its objects in the bucket.
 //!
 //! A broker can commit only a [`Proposal`], and only a [`Change`] makes one. Each change that
-//! removes records takes a permit, so a forgotten check does not compile:
+//! removes records takes a *permit*, a value that only the responsible check can construct. So a
+//! forgotten check does not compile:
 //!
 //! ```compile_fail
 //! let permit = odradek_tier::plan::change::StartPermit(7);
@@ -30,17 +32,17 @@ pub struct ForgetPermit(pub(super) ());
 /// See the module's documentation.
 #[derive(Debug, PartialEq)]
 pub enum Change {
-    /// With the bytes of the objects that remain, if they were counted.
+    /// Raises the log start offset. Has the bytes of the remaining objects, if they were counted.
     RaiseStart(StartPermit, Option<i64>),
-    /// From now on replicas may drop uploaded records.
+    /// Turns tiering on: replicas may delete uploaded segments.
     Enable(StartPermit),
-    /// From now on replicas keep their records.
+    /// Turns tiering off: replicas keep their segments.
     Disable(StartPermit),
     /// The partition is no longer backed up, but its tiered records stay.
     ForgetTails(ForgetPermit),
     /// The partition no longer has anything in the bucket.
     Forget(ForgetPermit),
-    /// The manifest has replaced the last one.
+    /// Commits an upload, whose manifest replaces the last one.
     Upload(Verified, Upload),
     /// The backup lacks records below `end`, which were committed at `since_ms` or later.
     Late {

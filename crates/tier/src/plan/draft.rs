@@ -1,5 +1,6 @@
-//! The next manifest of a partition. It is committed only if it still lists every offset that the
-//! last one has listed, from the log start on.
+//! Builds the next manifest (the list of segment objects) of a partition. It can be committed only
+//! if it still covers every offset of the previous one, from the log start offset on. So a rewrite
+//! or a repair cannot drop records by mistake.
 
 use std::ops::Range;
 
@@ -16,14 +17,14 @@ pub struct Draft {
     replaced: Vec<Range<i64>>,
 }
 
-/// The evidence that a manifest loses no offset.
+/// Proof that a manifest loses no offset.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Verified {
     end: i64,
     bytes: i64,
 }
 
-/// A manifest lacks this offset, and the bucket has it.
+/// The new manifest lacks this offset, which the previous one covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the new objects lack offset {0}, so the bucket keeps its old ones")]
 pub struct Gap(pub i64);

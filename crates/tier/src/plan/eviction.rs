@@ -1,6 +1,8 @@
-//! Which objects a replica must see before it deletes local segments.
+//! Plans *eviction*: the deletion of uploaded segments from a replica's disk under
+//! `local.retention.*`.
 //!
-//! The replica's own permit for retention then takes only the offsets whose objects were seen.
+//! It returns the offsets whose objects the broker must first verify in the bucket. The replica
+//! then deletes only segments whose objects were verified.
 
 use std::ops::Range;
 
@@ -9,7 +11,7 @@ use odradek_metadata::tier_records::Pointer;
 /// One replica, whether it leads or follows.
 #[derive(Debug, Clone, Copy)]
 pub struct Replica {
-    /// The first offset on the disk.
+    /// The local log start offset.
     pub local_start: i64,
     /// The high watermark.
     pub committed: i64,
@@ -22,8 +24,8 @@ pub fn may_be_due(pointer: &Pointer, local_start: i64) -> bool {
     pointer.rules_log_start() && local_start < pointer.start.max(pointer.tiered_end)
 }
 
-/// The offsets whose objects must be seen; `None` if no segment can go. The range is empty if only
-/// expired segments go. `is_owner` is false if another cluster may delete the objects.
+/// The offsets whose objects must be verified; `None` if no segment can go. The range is empty if
+/// only expired segments go. `is_owner` is false if another cluster may delete the objects.
 pub fn due(pointer: &Pointer, replica: Replica, is_owner: bool) -> Option<Range<i64>> {
     let start = replica.local_start.max(pointer.start);
     let end = replica.evictable_end.min(pointer.tiered_end);

@@ -1,7 +1,8 @@
-//! Retention over both tiers, for a partition whose pointer rules the log start.
+//! Evaluates `retention.ms` and `retention.bytes` for a tiered partition, over its remote and local
+//! segments together.
 //!
-//! It only raises the start in the pointer. The replicas then delete their segments, and the
-//! sweeper deletes the objects.
+//! It only raises the log start offset in the partition's *pointer*, its record in the metadata.
+//! The replicas then delete their segments, and the [sweep](crate::sweep) deletes the objects.
 //!
 //! **Invariant:** each offset counts once: the objects up to the pointer's end, and the local log
 //! from there on.
@@ -26,7 +27,7 @@ pub struct Limits {
 /// The local log under [`Limits::of_log`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Local {
-    /// The first offset on the disk.
+    /// The local log start offset.
     pub start: i64,
     /// The end of the committed segments that are beyond the limits.
     pub expired_end: i64,
@@ -34,7 +35,7 @@ pub struct Local {
     pub bytes: i64,
 }
 
-/// A walk over the objects of a pointer, oldest first, until one of them stays.
+/// A walk over a partition's objects, oldest first, up to the first that has not expired.
 #[derive(Debug)]
 pub struct Walk {
     limits: Limits,
@@ -60,8 +61,8 @@ impl Limits {
         self.retention.bytes.is_some_and(|keep| keep <= rest) || self.is_old(object.newest_ms())
     }
 
-    /// The limits of the local segments, which expire by age only together with the whole history.
-    /// So a store that is down does not keep expired records on the disk.
+    /// The limits for the local segments, which expire by age only once all remote segments have.
+    /// That needs no request, so a store that is down does not keep expired records on the disk.
     #[must_use]
     pub fn of_log(self, pointer: &Pointer, local_start: i64) -> Self {
         let is_history_old = local_start <= pointer.start
@@ -83,7 +84,8 @@ impl Walk {
         }
     }
 
-    /// Passes the next objects. Breaks with the first one that stays.
+    /// Advances over the expired ones of the next objects. Breaks with the first that has not
+    /// expired.
     pub fn pass<'a>(&mut self, objects: &'a [Entry]) -> ControlFlow<&'a Entry> {
         for object in objects {
             let bytes = self.bytes + self.local_bytes;
@@ -109,7 +111,7 @@ pub fn change(
     walk: Option<&Walk>,
     committed: i64,
 ) -> Option<Change> {
-    // The segments below the local start are evicted, not expired.
+    // The segments below the local log start offset are in the bucket, and need not have expired.
     let of_log = Some(local.expired_end).filter(|it| local.start < *it);
     let start = walk.map(Walk::start).max(of_log).unwrap_or(0);
     let start = start.max(pointer.start).min(committed);

@@ -1,10 +1,10 @@
-//! The decisions of a broker about its records in the bucket. A snapshot goes in, and a plan comes
-//! out. Nothing here does I/O, or reads a clock.
+//! Decides what a broker uploads, expires and deletes from its disk. Each function takes a snapshot
+//! of one partition, and returns a plan. Nothing here does I/O, or reads a clock.
 //!
-//! - [`change`]: the changes of a pointer, and the permits of those that remove records
+//! - [`change`]: the changes of a *pointer*, the metadata record that names a partition's objects
 //! - [`draft`]: the next manifest, which may replace objects only by others with their offsets
 //! - [`upload`]: which change and which upload is due
-//! - [`expiry`]: retention over both tiers
+//! - [`expiry`]: retention over remote and local segments together
 //! - [`eviction`]: which local segments a replica may try to delete
 //!
 //! **Invariant:** a record leaves the bucket only for retention, for a user's request, or for a
@@ -26,8 +26,8 @@ use odradek_protocol::LeaderEpoch;
 
 use crate::{bucket::folder_of, names::Folder};
 
-/// A partition that a broker leads or holds. Its pointer and its configs are from one image: with
-/// older configs, a new leader would turn the tiering of its predecessor off.
+/// A partition of which a broker is the elected leader. Its pointer and its configs are from one
+/// metadata image: with older configs, a new leader would turn the tiering of its predecessor off.
 #[derive(Debug, Clone)]
 pub struct Leadership {
     /// The epoch in which the broker leads.
@@ -38,8 +38,8 @@ pub struct Leadership {
     pub uploads: Uploads,
     /// `remote.storage.enable`.
     pub wants_tiering: bool,
-    /// Whether the log must get records from the bucket before it serves.
-    pub is_held: bool,
+    /// Whether the leader must download records from the bucket before it serves.
+    pub is_catching_up: bool,
 }
 
 /// Which records of a partition go to the bucket.

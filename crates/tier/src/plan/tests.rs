@@ -37,7 +37,7 @@ fn led(pointer: Pointer, uploads: Uploads) -> Leadership {
         wants_tiering: pointer.is_tiered,
         pointer: Arc::new(pointer),
         uploads,
-        is_held: false,
+        is_catching_up: false,
     }
 }
 
@@ -106,7 +106,7 @@ fn a_backup_is_forgotten_only_for_a_config_and_after_the_replicas_have_it() {
     };
     assert_eq!(upload::change(&led(copy(), Uploads::Disabled), alone), None);
     let held = |uploads| Leadership {
-        is_held: true,
+        is_catching_up: true,
         ..led(copy(), uploads)
     };
     assert_eq!(upload::change(&held(Uploads::OnlyTiered), upkeep(40)), None);

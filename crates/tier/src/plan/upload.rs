@@ -1,4 +1,9 @@
-//! Which change of its pointer, and which upload, is due for one led partition.
+//! Decides for a partition's leader whether segment objects must be uploaded ([`due`]), and whether
+//! its *pointer*, the metadata record that names its objects, needs another change ([`change`]).
+//!
+//! The objects of a tiered topic are its remote segments. Those of any other topic are only a
+//! *backup copy*, which may be dropped or rewritten. The newest records are backed up in *tails*,
+//! objects that many partitions share, until they are *folded*: uploaded again as a segment object.
 
 use std::time::Duration;
 
@@ -20,10 +25,10 @@ const REWRITE_AFTER_FOLDS: u32 = 24;
 /// After this many intervals, the pointer notes that the backup lacks records.
 const BEHIND_INTERVALS: u32 = 3;
 
-/// The facts about the leader's log that need no look at the disk.
+/// The facts about the leader's log that need no disk access.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Log {
-    /// The first offset on the disk.
+    /// The local log start offset.
     pub local_start: i64,
     /// Whether files before it are missing.
     pub lacks_start: bool,
@@ -95,12 +100,12 @@ pub enum Cause {
     Loss,
 }
 
-/// The snapshot for [`change`].
+/// The input of [`change`].
 #[derive(Debug)]
 pub struct Upkeep {
     /// The log start, as far as retention or a request has moved it.
     pub decided_start: StartPermit,
-    /// The first offset on the disk. A user who turns tiering off gives up the records below it.
+    /// The local log start offset. A user who turns tiering off gives up the records below it.
     pub local_start: i64,
     /// Whether all in-sync replicas have the records of the bucket. After a restore they do not.
     pub is_replicated: bool,
@@ -111,7 +116,7 @@ pub struct Upkeep {
     pub has_orphans: bool,
 }
 
-/// The change that needs no store.
+/// The change of the pointer that is due, and needs no request to the store.
 pub fn change(led: &Leadership, upkeep: Upkeep) -> Option<Change> {
     let pointer = &*led.pointer;
     let start = upkeep.decided_start;
@@ -119,8 +124,8 @@ pub fn change(led: &Leadership, upkeep: Upkeep) -> Option<Change> {
     let is_backed_up = led.uploads == Uploads::All;
     let has_copy = !pointer.rules_log_start() && 0 < pointer.backup_end();
     let permit = ForgetPermit(());
-    if led.is_held {
-        // A person has given the backup up, so the partition need not wait for it.
+    if led.is_catching_up {
+        // With `remote.log.copy.disable`, the partition drops its backup and need not wait for it.
         let change = match (led.wants_tiering, has_tails) {
             (false, _) if 0 < pointer.backup_end() => Change::Forget(permit),
             (true, true) => Change::ForgetTails(permit),
@@ -152,8 +157,8 @@ fn follows_log_start(led: &Leadership) -> bool {
     }
 }
 
-/// Drops a backup copy that is unfit to become a history, so that it is uploaded again. `None`
-/// unless the log is sound, and has all its offsets.
+/// Drops a backup copy that cannot serve as remote segments, so that it is uploaded again. `None`
+/// unless the log has all its offsets, without corruption.
 pub fn drop_unfit_copy(led: &Leadership, log: &Log, sound_end: i64) -> Option<Change> {
     let pointer = &*led.pointer;
     let has_all = !log.lacks_start && pointer.backup_end() <= sound_end;
@@ -175,7 +180,7 @@ pub fn lateness(
         Uploads::Disabled => false,
     };
     let is_new = led.pointer.backup_end() < committed && led.pointer.late_since_ms().is_none();
-    (is_late && is_new && !led.is_held).then(|| Change::Late {
+    (is_late && is_new && !led.is_catching_up).then(|| Change::Late {
         end: committed,
         since_ms: now_ms - age.as_millis() as i64,
     })
@@ -188,8 +193,11 @@ pub fn may_be_due(led: &Leadership, log: &Log, has_lost_objects: bool) -> bool {
         Uploads::OnlyTiered => led.pointer.is_tiered,
         Uploads::Disabled => false,
     };
-    let has_news = led.pointer.end < log.committed || has_lost_objects;
-    is_wanted && !led.is_held && !log.lacks_start && (has_news || is_compacted_since(led, log))
+    let has_work = led.pointer.end < log.committed || has_lost_objects;
+    is_wanted
+        && !led.is_catching_up
+        && !log.lacks_start
+        && (has_work || is_compacted_since(led, log))
 }
 
 /// Whether compaction has removed records that the copy has.
