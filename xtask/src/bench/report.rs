@@ -153,7 +153,7 @@ impl Figures {
     }
 
     /// The mark of a subject that was short of CPU in this row, or nothing.
-    pub(super) fn mark(&self, row: &str, subject: &str) -> &'static str {
+    fn mark(&self, row: &str, subject: &str) -> &'static str {
         match median(self.values(row, BUSY, subject)) {
             Some(busy) if SHORT_OF_CPU_PERCENT <= busy => "†",
             _ => "",

@@ -14,14 +14,13 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    bystander, charts,
+    charts,
     limit::{LIMIT, TLS_LIMIT},
     loads::{
-        CONTROLLER_KILL, CPU_PER_GB, CPU_SHARE, FREEZE, LARGE_BATCHES, LATENCY, LEADER_KILL,
-        MEGABYTES_PER_SECOND, MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, START, TAIL_LATENCY,
-        WIDE_BATCHES,
+        CPU_PER_GB, CPU_SHARE, FREEZE, LARGE_BATCHES, LATENCY, LEADER_KILL, MEGABYTES_PER_SECOND,
+        MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, TAIL_LATENCY, WIDE_BATCHES,
     },
-    one_slow_disk,
+    one_slow_disk::TITLE as SLOW_DISK,
     report::{
         COMPILER, Figures, MACHINE, OTHERS, SHORT_OF_CPU_PERCENT, THROUGHPUT, Table, short, spread,
     },
@@ -32,21 +31,18 @@ use crate::{markdown, peer, statistics::median, workspace};
 const RESULTS: &str = "docs/benchmarks.json";
 const BEGIN: &str = "<!-- Written by `cargo xtask docs` from docs/benchmarks.json, from here -->";
 
-/// The lines of the README: title, row, figure and unit.
+/// The lines of the README: title, row, figure and unit. They are the figures by which people
+/// choose a broker, and each one in which Kafka is better.
 #[rustfmt::skip]
-const HEADLINES: [(&str, &str, &str, &str); 12] = [
-    ("pause of writes when a leader is killed", LEADER_KILL, PAUSE, "ms"),
-    ("… when that leader is also the controller", CONTROLLER_KILL, PAUSE, "ms"),
-    ("… when that broker freezes, like a dead machine", FREEZE, PAUSE, "ms"),
+const HEADLINES: [(&str, &str, &str, &str); 8] = [
+    ("produce throughput, batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
+    ("produce throughput, TLS, 600 partitions, batches of 16 KiB", WIDE_BATCHES, THROUGHPUT, "MB/s"),
+    ("produce latency of single records, p50", SINGLE_RECORDS, LATENCY, "ms"),
+    ("produce latency while another topic overloads a disk, p99.9", SLOW_DISK, sustained::TAIL, "ms"),
+    ("pause of writes after a partition's leader is killed", LEADER_KILL, PAUSE, "ms"),
+    ("pause of writes after the controller's machine freezes", FREEZE, PAUSE, "ms"),
     ("memory of an idle broker", NEW_CLUSTER, MEMORY, "MB"),
-    ("start of a new cluster", NEW_CLUSTER, START, "ms"),
-    ("produce in batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
-    ("produce with TLS to 600 partitions, in batches of 16 KiB", WIDE_BATCHES, THROUGHPUT, "MB/s"),
-    ("acknowledgement of a single record", SINGLE_RECORDS, LATENCY, "ms"),
-    ("… at p99.9, under sustained writes at full speed", sustained::TITLE, sustained::TAIL, "ms"),
-    ("… the same on a disk of 125 MB/s", sustained::THROTTLED, sustained::TAIL, "ms"),
-    ("… at p99.9, beside another topic's heavy producer", bystander::TITLE, sustained::TAIL, "ms"),
-    ("… the same while one disk has only 20 MB/s", one_slow_disk::TITLE, sustained::TAIL, "ms"),
+    ("CPU with an fsync for each write, 600 partitions", synced::TITLE, CPU_SHARE, "% of a core"),
 ];
 
 /// The figures of one command, and how they were measured.
@@ -210,9 +206,8 @@ impl Results {
         let mut text = self.warning().to_owned() + &markdown::head(&["Median", "Odradek", &kafka]);
         for (title, row, name, unit) in HEADLINES {
             let [ours, theirs] = ["odradek", "kafka"].map(|subject| {
-                let mark = self.figures.mark(row, subject);
                 match median(self.figures.values(row, name, subject)) {
-                    Some(value) => format!("{} {unit}{mark}", short(value)),
+                    Some(value) => format!("{} {unit}", short(value)),
                     None => "no figure".to_owned(),
                 }
             });
@@ -283,12 +278,12 @@ mod tests {
         ] {
             results
                 .figures
-                .add(Table::Products, NEW_CLUSTER, START, subject, value);
+                .add(Table::Products, NEW_CLUSTER, MEMORY, subject, value);
         }
         assert!(
             results
                 .headlines()
-                .contains("cluster (a tie) | 2.00 ms | 3.00 ms |")
+                .contains("broker (a tie) | 2.00 MB | 3.00 MB |")
         );
     }
 }

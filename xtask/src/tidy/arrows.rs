@@ -1,4 +1,4 @@
-//! Checks the dependencies (arrows) between packages against the table of ARCHITECTURE.md.
+//! Checks the dependencies (arrows) between packages against a table. ARCHITECTURE.md repeats it.
 
 use std::process::Command;
 
