@@ -7,7 +7,7 @@ use odradek_coordinator::{
 };
 use odradek_metadata::MetadataImage;
 
-use super::{Coordinator, offsets::tombstone, shard::Shard, state_log::StateLogError};
+use super::{Coordinator, group_offsets::tombstone, shard::Shard, state_log::StateLogError};
 
 impl Coordinator {
     /// Checks that the cluster serves this kind of group.

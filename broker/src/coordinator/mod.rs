@@ -9,19 +9,20 @@
 //! - [`replay`], [`load`]: read that partition from the first record to the last, when its shard is
 //!   loaded.
 //! - [`restore`]: rebuilds groups and committed offsets from these records.
-//! - [`offsets`]: the committed offsets of a group: commit, fetch, delete.
+//! - [`group_offsets`]: the committed offsets of a group, in memory.
+//! - [`offsets`]: commits, deletes and expires them.
 //! - [`internal_topic`]: the topic itself.
 //!
 //! Other modules:
 //! - [`membership`], [`heartbeats`], [`administration`]: the requests of members and of operators.
 //! - [`share_offsets`]: changes the states of a share group's partitions.
-//! - [`timers`]: runs the groups' timers.
 //! - [`report`]: the description of a group on the admin port.
 //! - [`lag`]: consumer lag.
 
 pub(crate) mod administration;
 #[cfg(test)]
 mod follow_tests;
+mod group_offsets;
 mod heartbeats;
 pub(crate) mod internal_topic;
 pub(crate) mod lag;
@@ -36,7 +37,6 @@ mod shards;
 pub(crate) mod share_offsets;
 pub(crate) mod share_state;
 pub(crate) mod state_log;
-mod timers;
 pub(crate) mod transaction;
 
 use std::sync::Arc;
@@ -57,10 +57,9 @@ use crate::{
     telemetry::metrics::Metrics,
 };
 use internal_topic::{OFFSETS_TOPIC, offsets_log};
-use shard::{Shard, Shared};
+use shard::{Shard, Shared, timers::Timers};
 use shards::Shards;
 use state_log::StateLog;
-use timers::Timers;
 
 /// All groups of this broker. See the module's documentation.
 #[derive(Debug)]

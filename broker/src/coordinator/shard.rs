@@ -2,7 +2,8 @@
 //!
 //! The shard drives the pure state machine of [`group`](odradek_coordinator::group). It passes each
 //! event in under the lock, and carries out the effects before it releases the lock.
-//! [`consumer_groups`] does the same for consumer groups and share groups.
+//! [`consumer_groups`] does the same for consumer groups and share groups. [`timers`] runs the
+//! timers of all groups.
 //!
 //! **Invariants:**
 //! - Records for the state log are enqueued under the lock, so the log has the same order as the
@@ -11,6 +12,7 @@
 //! - Every waiting request gets a response: from its group, or when the shard ends.
 
 mod consumer_groups;
+pub(super) mod timers;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -33,11 +35,11 @@ use odradek_protocol::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::oneshot, time::Instant};
 
+use self::timers::Timers;
 use super::{
-    offsets::{CommittedOffset, GroupOffsets},
+    group_offsets::{CommittedOffset, GroupOffsets},
     shards::StateShard,
     state_log::{StateLog, StateLogError, StateRecord},
-    timers::Timers,
 };
 use crate::{
     diagnostics::error_chain::ErrorChain, machine::clock::Clock, metadata::MetadataHandle,
@@ -275,7 +277,7 @@ impl Shard {
     }
 
     /// Passes an expired timer to its group.
-    pub(super) fn on_ring(self: &Arc<Self>, group: &str, timer: &Timer) {
+    fn on_ring(self: &Arc<Self>, group: &str, timer: &Timer) {
         if let Ok(mut state) = self.active() {
             self.on_group(&mut state, group, |group, now, effects| {
                 group.on_ring(timer, now, effects);

@@ -14,7 +14,7 @@ use odradek_protocol::{
     EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::Outcome,
 };
 
-use super::{CommittedOffset, origin::Origin, tombstone};
+use super::{CommittedOffset, Origin, tombstone};
 use crate::{
     coordinator::{
         Coordinator,

@@ -13,10 +13,9 @@ use odradek_metadata::{MetadataImage, TopicImage};
 use odradek_protocol::{LeaderEpoch, TopicPartition, Uuid};
 
 use super::{
-    CommittedOffset, GroupOffsets,
+    CommittedOffset, GroupOffsets, Origin,
     commit::{self, Pending},
     delete,
-    origin::Origin,
 };
 use crate::coordinator::{Coordinator, state_log::StateLogError};
 

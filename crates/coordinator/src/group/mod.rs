@@ -13,6 +13,7 @@
 //! output is [`Effects`]: responses to send, records to append, and timers to set. This code does
 //! not read a clock, do I/O, take a lock or use random numbers.
 //!
+//! - [`join_request`]: the JoinGroup request.
 //! - [`join`]: JoinGroup: which members are admitted, and the effects of a join.
 //! - [`rebalance`]: the change to the next generation, and its timeouts.
 //! - [`sync`]: SyncGroup: the leader's assignment, stored and handed out.
@@ -31,6 +32,7 @@
 pub mod alarm;
 pub mod error;
 mod join;
+mod join_request;
 mod member;
 mod presence;
 mod rebalance;
@@ -53,7 +55,8 @@ use tokio::time::Instant;
 use crate::history::{Change, Changes, Rebalance, What, members_in_words};
 use alarm::Alarm;
 pub use error::{GroupError, WriteFailure};
-pub use join::{JoinAnswer, JoinRefusal, JoinRequest, Joined, JoinedMember, Protocol};
+pub use join::{JoinAnswer, JoinRefusal, Joined, JoinedMember};
+pub use join_request::{JoinRequest, Protocol};
 use member::Member;
 pub use member::drop_repetition;
 pub use presence::{Claim, Leaver};

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use odradek_protocol::group_records::{GroupValue, MemberValue};
 
 use super::{
-    Effects, Group, GroupError, GroupState, MemberId, Now, Protocol, RequestId, Settings, Storing,
-    join::JoinRequest, member::Member,
+    Effects, Group, GroupError, GroupState, JoinRequest, MemberId, Now, Protocol, RequestId,
+    Settings, Storing, member::Member,
 };
 
 /// The record of the group's current state. It has `assignments` if given, or else the members'

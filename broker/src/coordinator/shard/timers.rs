@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::shard::Shard;
+use super::Shard;
 
 /// How many timers fire before the task yields.
 const RINGS_AT_ONCE: usize = 64;
@@ -75,7 +75,7 @@ impl Timers {
     }
 
     /// Fires timers until `stop` is cancelled.
-    pub(super) async fn run(&self, stop: &CancellationToken) {
+    pub(crate) async fn run(&self, stop: &CancellationToken) {
         loop {
             let earliest = self.ring_due();
             let sleep = async {

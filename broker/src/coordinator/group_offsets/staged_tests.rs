@@ -10,7 +10,7 @@ fn at(offset: i64) -> CommittedOffset {
         commit_timestamp_ms: 0,
         expire_timestamp_ms: None,
         topic_id: Uuid::nil(),
-        origin: crate::coordinator::offsets::Origin::Client,
+        origin: crate::coordinator::group_offsets::Origin::Client,
         loss_epoch: 0,
     }
 }

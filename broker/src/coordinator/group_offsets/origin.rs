@@ -18,7 +18,7 @@ pub(crate) enum Origin {
 
 impl Origin {
     /// The origin of an offset that a client commits now.
-    pub(super) fn of_commit(image: &MetadataImage, topic_id: Uuid) -> Self {
+    pub(crate) fn of_commit(image: &MetadataImage, topic_id: Uuid) -> Self {
         let copy = image
             .mirrors
             .topic(topic_id)
@@ -45,7 +45,7 @@ impl Origin {
 
 impl CommittedOffset {
     /// Whether the group committed it here since the topic last became a copy.
-    pub(super) fn has_moved(&self, image: &MetadataImage) -> bool {
+    pub(crate) fn has_moved(&self, image: &MetadataImage) -> bool {
         self.origin != Origin::Client && self.origin == Origin::of_commit(image, self.topic_id)
     }
 
@@ -84,7 +84,7 @@ impl CommittedOffset {
     }
 
     /// A copied offset ages only from the promotion on, because its group was in use elsewhere.
-    pub(super) fn was_mirrored_after(&self, image: &MetadataImage, time_ms: i64) -> bool {
+    pub(crate) fn was_mirrored_after(&self, image: &MetadataImage, time_ms: i64) -> bool {
         let topic = image
             .mirrors
             .topic(self.topic_id)
