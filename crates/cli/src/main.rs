@@ -11,6 +11,7 @@
 //! - `connection`: options that all tools share
 //! - `java_number`: floating-point numbers as Java prints them
 //! - `json_file`: reads JSON input files
+//! - `key_value`: parses option values of the form `key=value`
 //! - `outages`: warnings about a broker that does not answer, or a missing quorum
 //! - `output`: the standard streams
 //! - `progress`: a progress bar on the terminal
@@ -36,6 +37,7 @@ mod client_settings;
 mod connection;
 mod java_number;
 mod json_file;
+mod key_value;
 mod outages;
 mod output;
 mod progress;

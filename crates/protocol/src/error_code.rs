@@ -3,8 +3,6 @@
 //! The table is complete up to Kafka 4.3. The numbers are part of the protocol, and the texts are
 //! our own. The broker maps its internal errors to these codes.
 
-use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire};
-
 macro_rules! error_codes {
     ($( $code:literal $name:ident $(($retriable:ident))?: $text:literal; )*) => {
         /// The outcome of a request or of one part of it.
@@ -215,17 +213,6 @@ impl ErrorCode {
 impl std::fmt::Display for ErrorCode {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(self.text())
-    }
-}
-
-impl Wire for ErrorCode {
-    fn decode(decoder: &mut Decoder<'_>, _: Format) -> Result<Self, DecodeError> {
-        decoder.read_i16().map(Self::from)
-    }
-
-    fn encode(&self, encoder: &mut Encoder, _: Format) -> Result<(), EncodeError> {
-        encoder.write_error_code(*self);
-        Ok(())
     }
 }
 

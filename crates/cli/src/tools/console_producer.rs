@@ -31,9 +31,9 @@ use self::{
 };
 use crate::{
     Outcome,
-    arguments::key_value,
     client_settings::ClientSettings,
     connection::ClientOptions,
+    key_value::key_value,
     output,
     properties_file::{self, PropertiesFile},
     signals::EndSignals,

@@ -27,7 +27,7 @@ use self::{
     statistics::{INTERVAL_HEADER, Progress, SUMMARY_HEADER},
 };
 use crate::{
-    Outcome, arguments::key_value, connection::ClientOptions, output, progress::ProgressBar,
+    Outcome, connection::ClientOptions, key_value::key_value, output, progress::ProgressBar,
     signals::EndSignals,
 };
 

@@ -82,6 +82,17 @@ pub(crate) struct Options {
     max_bytes: u32,
 }
 
+/// A key or a value cannot be decoded.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum NotDecoded {
+    #[error("the number needs {expected} bytes, but has only {found}")]
+    TooShort { expected: usize, found: usize },
+    #[error("the record has no key, so it is not a record of a coordinator")]
+    NoKey,
+    #[error("its key cannot be read: {0}")]
+    Key(odradek_protocol::primitives::DecodeError),
+}
+
 /// Why a file was not printed to its end.
 #[derive(Debug, thiserror::Error)]
 enum DumpError {

@@ -26,8 +26,8 @@ use tokio::{
 use self::{payload::Payload, statistics::Statistics};
 use crate::{
     Outcome,
-    arguments::key_value,
     client_settings::ClientSettings,
+    key_value::key_value,
     output,
     progress::ProgressBar,
     properties_file::{self, PropertiesFile},

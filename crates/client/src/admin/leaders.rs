@@ -8,7 +8,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_protocol::{ErrorCode, request::Request};
 
-use super::offsets::ByPartition;
 use crate::{
     TopicPartition,
     cluster::{
@@ -17,6 +16,9 @@ use crate::{
     },
     error::Error,
 };
+
+/// The result for each partition.
+pub type ByPartition<T> = BTreeMap<TopicPartition, T>;
 
 /// A request about partitions, with a parameter for each partition.
 pub(crate) struct Question<'a, Q, Ask, Read> {

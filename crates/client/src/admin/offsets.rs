@@ -1,6 +1,6 @@
 //! Finds offsets of partitions: the first, the last, or by time.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use odradek_protocol::messages::list_offsets::{
     EARLIEST_LOCAL_TIMESTAMP, EARLIEST_PENDING_UPLOAD_TIMESTAMP, EARLIEST_TIMESTAMP,
@@ -8,6 +8,7 @@ use odradek_protocol::messages::list_offsets::{
     ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic, MAX_TIMESTAMP,
 };
 
+pub use super::leaders::ByPartition;
 use super::{Admin, leaders::Question};
 use crate::{LeaderEpoch, by_topic::by_topic, cluster::Cluster, error::Error};
 
@@ -42,9 +43,6 @@ pub struct FoundOffset {
 /// A topic's name and a partition's number, as a pair. Functions and fields have the struct
 /// [`crate::TopicPartition`], and `into()` converts in both directions.
 pub type TopicPartition = (String, i32);
-
-/// The result for each partition.
-pub type ByPartition<T> = BTreeMap<crate::TopicPartition, T>;
 
 type FoundOffsets = ByPartition<Result<FoundOffset, Error>>;
 

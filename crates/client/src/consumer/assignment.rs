@@ -12,16 +12,11 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-use super::{chunk::Chunk, record::ConsumerRecord};
+use super::{
+    chunk::{Chunk, Position},
+    record::ConsumerRecord,
+};
 use crate::{LeaderEpoch, TopicPartition, admin::offsets::OffsetSpec, error::Error};
-
-/// The position of the next record to read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Position {
-    pub(crate) offset: i64,
-    /// The leader epoch of the record before it, if that is known.
-    pub(crate) leader_epoch: Option<LeaderEpoch>,
-}
 
 /// How to find the start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,8 +19,16 @@ use odradek_protocol::{
     },
 };
 
-use super::{assignment::Position, record::ConsumerRecord};
+use super::record::ConsumerRecord;
 use crate::{LeaderEpoch, TopicPartition, error::Error};
+
+/// The position of the next record to read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Position {
+    pub(crate) offset: i64,
+    /// The leader epoch of the record before it, if that is known.
+    pub(crate) leader_epoch: Option<LeaderEpoch>,
+}
 
 /// Fetched records that polls have not returned yet.
 #[derive(Debug)]

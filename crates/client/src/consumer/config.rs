@@ -4,7 +4,7 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use crate::{
     config::ClientConfig,
-    consumer::group::assignor::Assignor,
+    consumer::assignor::Assignor,
     properties::{ConfigError, Properties},
 };
 

@@ -12,19 +12,19 @@ use odradek_protocol::{
     ErrorCode, Records,
     messages::fetch::{FetchRequest, FetchResponse, PartitionData},
 };
-use parking_lot::Mutex;
 use tokio::{
-    sync::{Notify, mpsc},
+    sync::mpsc,
     time::{Instant, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    assignment::{Assignment, Start, Whereabouts},
+    assignment::{Start, Whereabouts},
     chunk::Chunk,
     config::{ConsumerConfig, IsolationLevel},
     positions::Positions,
     session::{FetchSession, Wanted},
+    shared::Shared,
 };
 use crate::{
     TopicPartition,
@@ -39,16 +39,6 @@ use crate::{
 
 /// The capacity of the fetcher's event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
-
-/// The state that the poll and the fetcher share.
-#[derive(Debug, Default)]
-pub(crate) struct Shared {
-    pub(crate) assignment: Mutex<Assignment>,
-    /// Wakes the poll: there may be records to return.
-    pub(crate) arrived: Arc<Notify>,
-    /// Wakes the fetcher: there may be a partition to fetch.
-    pub(crate) wanted: Notify,
-}
 
 /// See the module's documentation.
 #[derive(Debug)]

@@ -7,16 +7,19 @@
 //! - `fetcher`: fetches records
 //! - `session`: makes requests that name only changes
 //! - `chunk`: takes the records out of a response
+//! - `shared`: passes the records from the fetcher to the poll
 //! - [`record`]: the records that a poll returns
 //! - [`stream`]: returns records one by one
 //!
 //! For groups:
 //! - [`protocol`]: chooses the group protocol
+//! - `assignor`: the values of `partition.assignment.strategy`
 //! - [`group`]: membership in a group
 //! - `rebalance`: gives up and takes partitions, within a poll
 //! - `commits`: commits offsets
 
 mod assignment;
+mod assignor;
 pub(crate) mod chunk;
 mod commits;
 pub mod config;
@@ -27,6 +30,7 @@ pub mod protocol;
 mod rebalance;
 pub mod record;
 mod session;
+mod shared;
 pub mod stream;
 mod validation;
 
@@ -48,10 +52,11 @@ use tokio::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::{
-    assignment::{Position, Start, Whereabouts},
+    assignment::{Start, Whereabouts},
+    chunk::Position,
     commits::AutoCommit,
     config::ConsumerConfig,
-    fetcher::{Fetcher, Shared},
+    fetcher::Fetcher,
     group::{
         Group, GroupMembership, Requests,
         committer::Committer,
@@ -68,6 +73,7 @@ use self::{
     protocol::GroupProtocol,
     rebalance::{LastCommit, SharedListener},
     record::ConsumerRecord,
+    shared::Shared,
 };
 use crate::{
     TopicPartition,

@@ -11,10 +11,11 @@ use tokio::{
 };
 
 use super::{
-    assignment::{Assigned, Position, Start, Whereabouts},
+    assignment::{Assigned, Start, Whereabouts},
+    chunk::Position,
     config::{ConsumerConfig, IsolationLevel, OffsetReset},
-    fetcher::Shared,
     group::offsets as group_offsets,
+    shared::Shared,
     validation::{self, EpochEnd, PositionCheck},
 };
 use crate::{

@@ -16,9 +16,9 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     Consumer,
     assignment::{Start, Whereabouts},
+    assignor::is_cooperative,
     group::{
         Group,
-        assignor::is_cooperative,
         committer::{Offsets, PendingCommit},
         events::{Done, NO_GENERATION, Notice},
         listener::RebalanceListener,

@@ -10,7 +10,7 @@ use odradek_protocol::messages::offset_for_leader_epoch::{
     OffsetForLeaderTopic,
 };
 
-use super::assignment::Position;
+use super::chunk::Position;
 use crate::{
     LeaderEpoch, TopicPartition, admin::offsets::ByPartition, by_topic::by_topic, error::Error,
 };

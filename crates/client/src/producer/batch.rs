@@ -5,10 +5,18 @@ use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use super::{
     delivery::{Delivered, Delivery, Promise},
-    lane::Identity,
     record::ProducerRecord,
 };
 use crate::error::Error;
+
+/// The producer id and epoch that a lane sends with its batches (KIP-98).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) producer_id: i64,
+    pub(crate) epoch: i16,
+    /// Whether its batches belong to a transaction.
+    pub(crate) is_transactional: bool,
+}
 
 /// A batch that still takes records.
 #[derive(Debug)]

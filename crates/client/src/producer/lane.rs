@@ -20,17 +20,8 @@ use std::collections::{BTreeSet, VecDeque};
 use odradek_protocol::records::{Compression, RecordBatch};
 use tokio::time::Instant;
 
-use super::batch::{OpenBatch, SealedBatch};
+use super::batch::{Identity, OpenBatch, SealedBatch};
 use crate::error::Error;
-
-/// The producer id and epoch that a lane sends with its batches (KIP-98).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Identity {
-    pub(crate) producer_id: i64,
-    pub(crate) epoch: i16,
-    /// Whether its batches belong to a transaction.
-    pub(crate) is_transactional: bool,
-}
 
 /// Orders the batches of a lane: the batch's number, and for a part of a split batch, the index of
 /// its first record.

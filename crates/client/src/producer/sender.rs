@@ -21,10 +21,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     accumulator::{Accumulator, NextBatch},
+    batch::Identity,
     config::ProducerConfig,
     courier::{self, Answer, Item, Returned, Shipment, Terms},
     delivery::Delivered,
-    lane::{Identity, Lane, Next, Parcel},
+    lane::{Lane, Next, Parcel},
     partitioner::Partitioner,
     transactional::membership::Membership,
 };

@@ -9,7 +9,7 @@
 //! - `varint`: variable-length integers over plain slices
 //! - `decoder`: bounded reads from one frame
 //! - `encoder`: writes into a buffer that may contain gaps for file ranges
-//! - `wire`: the [`Wire`] trait and its implementations for the primitive types
+//! - `wire`: the implementations of [`Wire`] for the primitive types
 //! - `float`: floating-point numbers
 //! - `records`: the record set of a fetch response
 //! - `sample`: random values of every type, for tests only
@@ -29,7 +29,26 @@ pub use float::Float64;
 pub use records::Records;
 #[cfg(feature = "test-util")]
 pub use sample::{Sample, SampleSource};
-pub use wire::{Nullable, Wire};
+pub use wire::Nullable;
+
+/// A value that can be read from and written to the wire.
+pub trait Wire: Sized {
+    /// Reads a value laid out in `format`.
+    fn decode(decoder: &mut Decoder<'_>, format: Format) -> Result<Self, DecodeError>;
+
+    /// Writes the value laid out in `format`.
+    fn encode(&self, encoder: &mut Encoder, format: Format) -> Result<(), EncodeError>;
+
+    /// Whether this is the null of a nullable type.
+    fn is_null(&self) -> bool {
+        false
+    }
+
+    /// The field `throttle_time_ms`, if this is a response that has one (KIP-219).
+    fn throttle_time_ms_mut(&mut self) -> Option<&mut i32> {
+        None
+    }
+}
 
 /// How a structure is laid out: the API version it belongs to, and whether that is flexible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

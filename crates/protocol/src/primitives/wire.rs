@@ -1,29 +1,11 @@
-//! The [`Wire`] trait for message fields, and its implementations for the primitive types.
+//! The implementations of [`Wire`] for the primitive types and for error codes.
 //!
 //! The `message!` macro implements it for structures.
 
-use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format};
+use crate::ErrorCode;
+use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire};
 use bytes::Bytes;
 use uuid::Uuid;
-
-/// A value that can be read from and written to the wire.
-pub trait Wire: Sized {
-    /// Reads a value laid out in `format`.
-    fn decode(decoder: &mut Decoder<'_>, format: Format) -> Result<Self, DecodeError>;
-
-    /// Writes the value laid out in `format`.
-    fn encode(&self, encoder: &mut Encoder, format: Format) -> Result<(), EncodeError>;
-
-    /// Whether this is the null of a nullable type.
-    fn is_null(&self) -> bool {
-        false
-    }
-
-    /// The field `throttle_time_ms`, if this is a response that has one (KIP-219).
-    fn throttle_time_ms_mut(&mut self) -> Option<&mut i32> {
-        None
-    }
-}
 
 macro_rules! fixed_width {
     ($($type:ty),*) => { $(
@@ -41,6 +23,17 @@ macro_rules! fixed_width {
 }
 
 fixed_width!(i8, i16, u16, i32, i64);
+
+impl Wire for ErrorCode {
+    fn decode(decoder: &mut Decoder<'_>, _: Format) -> Result<Self, DecodeError> {
+        decoder.read_i16().map(Self::from)
+    }
+
+    fn encode(&self, encoder: &mut Encoder, _: Format) -> Result<(), EncodeError> {
+        encoder.write_error_code(*self);
+        Ok(())
+    }
+}
 
 impl Wire for bool {
     /// Any byte but zero is true, as in Kafka.

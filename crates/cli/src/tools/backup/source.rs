@@ -18,7 +18,7 @@ use odradek_tier::{
 };
 
 use crate::{
-    arguments::key_value,
+    key_value::key_value,
     properties_file::{self, PropertiesFile},
 };
 

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use odradek_protocol::records::{BatchRecords, Record};
 
-use super::{group_records, share_records};
+use super::{NotDecoded, group_records, share_records};
 
 /// How to decode keys and values.
 #[derive(Debug, Clone)]
@@ -24,17 +24,6 @@ pub(super) enum Primitive {
     Int,
     Long,
     Double,
-}
-
-/// A key or a value cannot be decoded.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum NotDecoded {
-    #[error("the number needs {expected} bytes, but has only {found}")]
-    TooShort { expected: usize, found: usize },
-    #[error("the record has no key, so it is not a record of a coordinator")]
-    NoKey,
-    #[error("its key cannot be read: {0}")]
-    Key(odradek_protocol::primitives::DecodeError),
 }
 
 impl FromStr for Primitive {

@@ -13,7 +13,7 @@ use odradek_protocol::{
 use serde::Serialize;
 
 use super::{
-    decoder::NotDecoded,
+    NotDecoded,
     json::{base64, json, version},
     membership_records,
 };

@@ -9,8 +9,8 @@ use super::{
     schemas::SchemaProperties,
 };
 use crate::{
-    arguments::key_value,
     client_settings::ClientSettings,
+    key_value::key_value,
     output,
     properties_file::{self, PropertiesFile},
 };

@@ -20,7 +20,7 @@ use crate::{
     cluster::{Cluster, coordinator_link::CoordinatorLink, coordinators::Kind},
     consumer::group::GroupMembership,
     error::Error,
-    producer::lane::Identity,
+    producer::batch::Identity,
 };
 
 /// The feature, and its lowest level, at which all brokers support `Protocol::Newer`.

@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use super::coordinator::{Protocol, TransactionCoordinator};
 use crate::{
     TopicPartition, admin::group_offsets::CommittedOffset, consumer::group::GroupMembership,
-    error::Error, producer::lane::Identity,
+    error::Error, producer::batch::Identity,
 };
 
 /// One transaction, shared by its records and its offset commits.

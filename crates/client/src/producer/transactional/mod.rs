@@ -30,7 +30,7 @@ use self::{
     membership::Membership,
 };
 use super::{
-    Producer, config::ProducerConfig, delivery::Delivery, lane::Identity, partitioner_of,
+    Producer, batch::Identity, config::ProducerConfig, delivery::Delivery, partitioner_of,
     record::ProducerRecord,
 };
 use crate::{
