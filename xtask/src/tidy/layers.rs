@@ -101,25 +101,6 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Arrows that close a cycle and are older than the rule: folder, using module, used module. Add
-/// none.
-const KNOWN: &[(&str, &str, &str)] = &[
-    ("broker/src/coordinator", "offsets", "shard"),
-    ("broker/src/coordinator", "timers", "shard"),
-    ("crates/coordinator/src/group", "member", "join"),
-    ("crates/coordinator/src/group", "stored", "join"),
-    ("crates/cli/src", "tools", "arguments"),
-    ("crates/cli/src/tools/dump_log", "group_records", "decoder"),
-    ("crates/client/src/admin", "leaders", "offsets"),
-    ("crates/client/src/consumer", "chunk", "assignment"),
-    ("crates/client/src/consumer", "config", "group"),
-    ("crates/client/src/consumer", "positions", "fetcher"),
-    ("crates/client/src/producer", "batch", "lane"),
-    ("crates/protocol/src", "primitives", "error_code"),
-    ("crates/protocol/src/primitives", "decoder", "wire"),
-    ("crates/protocol/src/primitives", "encoder", "wire"),
-];
-
 pub(super) fn check(modules: &Modules<'_>, findings: &mut Findings) {
     let arrows = modules.arrows();
     for (folder, layers) in LAYERS {
@@ -129,8 +110,8 @@ pub(super) fn check(modules: &Modules<'_>, findings: &mut Findings) {
     for arrow in arrows.iter().filter(|arrow| arrow.from != arrow.to) {
         by_folder.entry(arrow.folder).or_default().push(arrow);
     }
-    for (folder, arrows) in &by_folder {
-        check_circles(folder, arrows, KNOWN, findings);
+    for (folder, arrows) in by_folder {
+        check_circles(folder, arrows, findings);
     }
 }
 
@@ -161,15 +142,8 @@ fn check_layers(
     }
 }
 
-fn check_circles(
-    folder: &str,
-    arrows: &[&Arrow<'_>],
-    known: &[(&str, &str, &str)],
-    findings: &mut Findings,
-) {
-    let is_known = |arrow: &&&Arrow<'_>| known.contains(&(folder, arrow.from, arrow.to));
-    let (closing, mut others): (Vec<&Arrow<'_>>, _) = arrows.iter().partition(is_known);
-    while let Some(circle) = circle(&others) {
+fn check_circles(folder: &str, mut arrows: Vec<&Arrow<'_>>, findings: &mut Findings) {
+    while let Some(circle) = circle(&arrows) {
         let steps = circle.iter().map(|arrow| {
             let Arrow {
                 from, to, place, ..
@@ -179,17 +153,7 @@ fn check_circles(
         let steps: Vec<_> = steps.collect();
         findings.add_whole(format!("{folder}: a circle: {}", steps.join(", ")));
         // Look for other cycles without this one.
-        others.retain(|arrow| !circle.iter().any(|step| step.from == arrow.from));
-    }
-    for (_, from, to) in known.iter().filter(|known| known.0 == folder) {
-        let is_there = closing
-            .iter()
-            .any(|arrow| (arrow.from, arrow.to) == (*from, *to));
-        if !is_there || way(to, from, arrows).is_none() {
-            let what =
-                "no longer causes a dependency cycle: remove it from xtask/src/tidy/layers.rs";
-            findings.add_whole(format!("{folder}: {from} -> {to} {what}"));
-        }
+        arrows.retain(|arrow| !circle.iter().any(|step| step.from == arrow.from));
     }
 }
 
@@ -235,11 +199,7 @@ mod tests {
     };
 
     /// The findings for a folder `a/src` with these files.
-    fn findings(
-        files: &[(&str, &str)],
-        layers: &[&str],
-        known: &[(&str, &str, &str)],
-    ) -> Vec<String> {
+    fn findings(files: &[(&str, &str)], layers: &[&str]) -> Vec<String> {
         let files: Vec<File> = files
             .iter()
             .map(|(name, text)| File {
@@ -261,7 +221,7 @@ mod tests {
             .iter()
             .filter(|arrow| arrow.folder == "a/src")
             .collect();
-        check_circles("a/src", &arrows, known, &mut findings);
+        check_circles("a/src", arrows, &mut findings);
         findings.0
     }
 
@@ -272,13 +232,13 @@ mod tests {
             ("fetch", "use crate::disk::Pool;"),
             ("disk", ""),
         ];
-        assert_eq!(findings(&files, &["api", "fetch", "disk"], &[]), [""; 0]);
+        assert_eq!(findings(&files, &["api", "fetch", "disk"]), [""; 0]);
         let expected = ["a/src/fetch.rs:1: fetch may not use disk"];
-        assert_eq!(findings(&files, &["api", "fetch disk"], &[]), expected);
+        assert_eq!(findings(&files, &["api", "fetch disk"]), expected);
         let expected = ["a/src/disk: add this module to xtask/src/tidy/layers.rs"];
-        let without_disk = findings(&files[..1], &["api"], &[]);
+        let without_disk = findings(&files[..1], &["api"]);
         assert_eq!(without_disk, [""; 0]);
-        assert_eq!(findings(&files[2..], &["api"], &[]), expected);
+        assert_eq!(findings(&files[2..], &["api"]), expected);
     }
 
     #[test]
@@ -291,11 +251,6 @@ mod tests {
         ];
         let circle = "a/src: a circle: manager uses partition (a/src/manager.rs:1), partition uses \
                       manager (a/src/partition/queue.rs:1)";
-        assert_eq!(findings(&files, &[], &[]), [circle]);
-        let known = [("a/src", "partition", "manager")];
-        assert_eq!(findings(&files, &[], &known), [""; 0]);
-        let expected = "a/src: partition -> manager no longer causes a dependency cycle: remove it \
-                        from xtask/src/tidy/layers.rs";
-        assert_eq!(findings(&files[1..], &[], &known), [expected]);
+        assert_eq!(findings(&files, &[]), [circle]);
     }
 }
