@@ -1,4 +1,9 @@
-//! A log's use of the [journal](crate::journal): offers it appends, and replays them after a crash.
+//! Connects a partition's log to the [journal](crate::journal), the write-ahead log that lets all
+//! partitions with `flush.messages=1` share one fsync.
+//!
+//! After an append, the log copies the batches into the journal as an *entry*, in place of an fsync
+//! of its segment. The append may be acknowledged once the journal has fsynced that entry, which a
+//! [`Ticket`] tells. After a crash, the log replays the entries that its segments lack.
 
 use std::{
     io,
@@ -27,19 +32,19 @@ use crate::{
 pub(crate) struct Replayed {
     /// The bytes of the batches that the log lacked.
     pub(crate) bytes: u64,
-    /// Whether the log has every entry that was synced.
+    /// Whether the log has the records of every fsynced entry.
     pub(crate) is_complete: bool,
 }
 
 impl LogView {
-    /// The entries that must be synced before anything is acknowledged; `None` if all are.
+    /// The ticket of the entries that must be fsynced before an acknowledgement; `None` if all are.
     pub fn awaited_ticket(&self) -> Option<Ticket> {
         self.state
             .journaled
             .awaited_ticket(&self.state.context.journal)
     }
 
-    /// The first offset that waits for a sync of the journal.
+    /// The first offset that waits for an fsync of the journal.
     pub fn awaits_journal_from(&self) -> Option<i64> {
         self.state
             .journaled
@@ -53,7 +58,8 @@ impl LogView {
 }
 
 impl LogState {
-    /// The end of the records that are synced, or that the journal has taken.
+    /// The end offset of the records that are fsynced, or that the journal has accepted. The latter
+    /// may still be only in memory.
     pub(crate) fn covered_end(&self) -> i64 {
         self.recovery_point().max(self.journaled.end())
     }
@@ -83,7 +89,8 @@ impl JournaledLog for LogState {
 }
 
 impl Log {
-    /// Offers the journal the batches that were just written, before they are published.
+    /// Copies the batches that were just written into the journal, if it accepts them. Call this
+    /// before readers can see them. `has_gap` says whether their offsets have a gap.
     pub(crate) fn journal(&self, batches: &[PlacedBatch], has_gap: bool) {
         let state = &self.state;
         if self.config.syncs_each_append() && state.journaled.has_mark.load(Ordering::Relaxed) {
@@ -94,8 +101,8 @@ impl Log {
         }
     }
 
-    /// Appends the records that only the journal has, and flushes. It never removes a record, so it
-    /// can be repeated.
+    /// Appends the records that only the journal has, and flushes. `mark` names the first frame
+    /// that is valid for this log. A replay never removes a record, so it can be repeated.
     pub(crate) fn replay_journal(
         &mut self,
         mark: Mark,
@@ -122,13 +129,14 @@ impl Log {
         Ok(replayed)
     }
 
-    /// The batches are synced even if a full disk keeps the recovery point from moving.
+    /// Flushes after a replay. The batches are fsynced even if a full disk keeps the recovery point
+    /// from moving.
     pub(crate) fn flush_replayed(&mut self, now_ms: i64) -> Result<(), OpenError> {
         let flushed = self.flush(now_ms).map(drop);
         flushed.map_err(|error| self.replay_error(error.is_no_space(), error))
     }
 
-    /// Appends the batches that continue the log, and returns their bytes.
+    /// Appends the batches that begin at the log end offset, and returns their size in bytes.
     pub(crate) fn replay_batches(&mut self, batches: Bytes, now_ms: i64) -> Result<u64, OpenError> {
         let context = AppendContext {
             origin: AppendOrigin::Leader,

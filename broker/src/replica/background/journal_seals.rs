@@ -1,7 +1,9 @@
-//! Seals the journal once a second, while it takes entries.
+//! A background task that *seals* the [journal](odradek_storage::journal), the write-ahead log for
+//! `flush.messages=1`, once a second while it gets appends. A seal records in the journal's header
+//! how far the file is fsynced.
 //!
-//! Recovery takes a bad last frame for a torn write, which was never acknowledged. The seal lets it
-//! tell a frame that was synced and then corrupted.
+//! Without it, recovery would take a bad checksum at the end of the journal for a torn write, which
+//! was never acknowledged. With it, recovery detects data that was fsynced and later corrupted.
 
 use std::time::Duration;
 

@@ -1,13 +1,17 @@
-//! Syncs the journal, one sync at a time, and then lets the partitions go on that waited for it.
+//! Group commit for `flush.messages=1`: schedules the fsyncs of the [`Journal`], the write-ahead
+//! log that all partitions share. After each fsync, the partitions that waited for it may advance
+//! their high watermarks and answer their producers.
 //!
-//! No thread and no log waits meanwhile. Followers copy the records during the leader's sync, and
-//! the appends that arrive during one sync share the next.
+//! One fsync runs at a time, and the appends that arrive meanwhile share the next. No other thread
+//! and no log blocks on it, so followers replicate the records during the leader's fsync. An append
+//! is represented by a [`Ticket`], which tells whether its copy in the journal is durable.
 //!
-//! A fetcher that a sync has released brings new records one round trip later. It would just miss
-//! the next sync, and wait for two. So that sync waits for it, for at most half a sync's time.
+//! On a follower, each replica fetcher waits for the fsync before its next fetch, and brings new
+//! records one round trip later. It would just miss the next fsync, and wait for two. So the next
+//! fsync is delayed until these fetchers return, by at most half the duration of the last one.
 //!
-//! **Invariant:** until its entry is synced, a record is not acknowledged, not committed by this
-//! replica, and not reported in a fetch of this replica.
+//! **Invariant:** until the journal has fsynced a record, this replica does not acknowledge it,
+//! commit it, or include it in its fetch offset.
 
 use std::{
     sync::{Arc, Weak},
@@ -28,10 +32,10 @@ use tokio::{
 use super::{Partition, PartitionServices, wakeups::Wake, writer::Answers};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work, replica::flow::Syncing};
 
-/// A sync never waits longer for fetchers, however long the last one has lasted.
+/// The maximum delay of an fsync for fetchers, however long the last fsync took.
 const GATHER_MAX: Duration = Duration::from_millis(5);
 
-/// The pause after a sync that has found the disk full.
+/// The backoff after a sync that failed because the disk was full.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// See the module's documentation.
@@ -39,9 +43,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 pub(crate) struct JournalSyncs {
     journal: Arc<Journal>,
     state: Mutex<State>,
-    /// Notified when the last expected fetcher is back.
-    are_back: Condvar,
-    /// Changes when waiting partitions have gone on. `false` once a sync has failed.
+    /// Notified when the last expected fetcher has returned.
+    fetchers_returned: Condvar,
+    /// Notifies when waiting partitions are released. `false` once an fsync has failed.
     is_working: watch::Sender<bool>,
     /// Notified when a sync has found the disk full.
     lacks_space: Notify,
@@ -55,16 +59,17 @@ struct State {
     fetchers: Fetchers,
 }
 
-/// The fetchers that wait for a sync, and the ones that the next sync waits for.
+/// The replica fetchers that wait for an fsync, and the ones that the next fsync waits for.
 #[derive(Debug, Default)]
 struct Fetchers {
     waiting: Vec<Ticket>,
+    /// The number of fetchers that the last fsync released, and that have not returned yet.
     expected: usize,
     expected_until: Option<Instant>,
 }
 
 impl Fetchers {
-    /// A sync has ended, which took this long.
+    /// Notes the end of an fsync that lasted `took`, and expects the fetchers that waited for it.
     fn release(&mut self, journal: &Journal, took: Duration, now: Instant) {
         self.expected = self
             .waiting
@@ -73,7 +78,7 @@ impl Fetchers {
         self.expected_until = Some(now + GATHER_MAX.min(took / 2));
     }
 
-    /// Returns whether this was the last expected one.
+    /// Notes a fetcher that waits for `ticket`. Returns whether it was the last expected one.
     fn arrive(&mut self, ticket: Ticket) -> bool {
         self.waiting.push(ticket);
         let is_last = self.expected == 1;
@@ -90,6 +95,7 @@ impl Fetchers {
     }
 }
 
+/// A partition whose produce responses wait for an fsync.
 #[derive(Debug)]
 struct Waiting {
     /// `None` if the entries are synced already.
@@ -104,24 +110,25 @@ impl JournalSyncs {
         Self {
             journal,
             state: Mutex::default(),
-            are_back: Condvar::new(),
+            fetchers_returned: Condvar::new(),
             is_working: watch::Sender::new(true),
             lacks_space: Notify::new(),
         }
     }
 
-    /// Resolves when these entries are synced, or with `false` when they never will be.
+    /// Lets a fetcher wait until its appends are fsynced. Resolves with `false` if they never will
+    /// be.
     pub(crate) async fn until_synced(&self, ticket: Ticket) -> bool {
         if *self.is_working.borrow() && self.state.lock().fetchers.arrive(ticket) {
-            self.are_back.notify_one();
+            self.fetchers_returned.notify_one();
         }
-        let is_decided = |is_working: &bool| !is_working || self.journal.has_synced(ticket);
+        let is_finished = |is_working: &bool| !is_working || self.journal.has_synced(ticket);
         // Never fails: `self` has the sender.
-        let _ = self.activity().wait_for(is_decided).await;
+        let _ = self.activity().wait_for(is_finished).await;
         self.journal.has_synced(ticket)
     }
 
-    /// Changes after each sync of entries.
+    /// Notifies after each fsync for which appends have waited.
     pub(crate) fn activity(&self) -> watch::Receiver<bool> {
         self.is_working.subscribe()
     }
@@ -130,29 +137,29 @@ impl JournalSyncs {
         self.state.lock().busy_since
     }
 
-    /// Blocks until the expected fetchers are back, or late.
-    fn gather(&self) {
+    /// Blocks until the expected fetchers have returned, or their time is up.
+    fn wait_for_fetchers(&self) {
         let mut state = self.state.lock();
         if let Some(left) = state.fetchers.time_left(Instant::now()) {
-            self.are_back.wait_for(&mut state, left);
+            self.fetchers_returned.wait_for(&mut state, left);
         }
     }
 
-    /// Lets the partitions go on whose entries are synced. After a failure, the others fail.
+    /// Finishes the appends that are fsynced. If `has_failed`, it fails all others.
     fn release(&self, has_failed: bool) {
         let is_synced = |it: &Waiting| it.ticket.is_none_or(|it| self.journal.has_synced(it));
-        let decided: Vec<_> = {
+        let finished: Vec<_> = {
             let waiting = &mut self.state.lock().waiting;
             waiting
                 .extract_if(.., |it| has_failed || is_synced(it))
                 .collect()
         };
-        if !decided.is_empty() || has_failed {
+        if !finished.is_empty() || has_failed {
             self.is_working.send_modify(|it| *it &= !has_failed);
         }
-        for waiting in decided {
+        for waiting in finished {
             if let Some(partition) = waiting.partition.upgrade() {
-                partition.go_on(is_synced(&waiting), waiting.answers);
+                partition.finish_appends(is_synced(&waiting), waiting.answers);
             }
         }
     }
@@ -184,7 +191,7 @@ impl PartitionServices {
     fn sync_journal_once(&self) {
         let syncs = &self.journal;
         syncs.release(false);
-        syncs.gather();
+        syncs.wait_for_fetchers();
         let has_work = syncs.journal.has_work();
         let began = Instant::now();
         let synced = syncs.journal.sync();
@@ -220,7 +227,8 @@ impl PartitionServices {
 }
 
 impl Partition {
-    /// Call this after an append, before the state learns the log end. Returns whether the caller
+    /// Keeps the high watermark below the records that wait for the fsync. Call this after an
+    /// append, before the replica state learns the new log end offset. Returns whether the caller
     /// must then [wait for the journal](Self::wait_for_journal).
     pub(super) fn note_unsynced(&self) -> bool {
         let waits = self.view.awaited_ticket().is_some();
@@ -230,8 +238,8 @@ impl Partition {
         waits
     }
 
-    /// Commits and answers when the present entries are synced. The caller must then call
-    /// [`sync_journal`](PartitionServices::sync_journal).
+    /// Defers the commit and the responses until the appends so far are fsynced. The caller must
+    /// then call [`sync_journal`](PartitionServices::sync_journal).
     pub(super) fn wait_for_journal(&self, answers: Answers) {
         let syncing = self.count_as_syncing();
         self.services.journal.state.lock().waiting.push(Waiting {
@@ -242,7 +250,8 @@ impl Partition {
         });
     }
 
-    fn go_on(&self, is_synced: bool, answers: Answers) {
+    /// Lets the high watermark advance and sends the responses, or fails them if not `is_synced`.
+    fn finish_appends(&self, is_synced: bool, answers: Answers) {
         if is_synced {
             self.update(|it| it.awaits_sync_from(self.view.awaits_journal_from()));
         } else {

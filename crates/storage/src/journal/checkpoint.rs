@@ -1,29 +1,35 @@
-//! Frees the frames whose records are synced in their own logs.
+//! Reclaims space in the [journal](super), as a database checkpoints its write-ahead log.
+//!
+//! A checkpoint flushes (fsyncs) each partition log that has appends in the journal. The journal's
+//! copies are then redundant, so the header's *tail* moves past their *frames* (numbered groups of
+//! appends), and new frames can overwrite them. A checkpoint has two steps, so that the caller can
+//! flush the logs in parallel between them.
 
 use std::{mem, sync::Weak};
 
 use super::{Journal, of_log::JournaledLog};
 use crate::error::LogError;
 
-/// The frames up to one moment, and the logs that need them.
+/// A checkpoint in progress.
 #[derive(Debug)]
 #[must_use]
 pub struct JournalCheckpoint {
+    /// The checkpoint frees the frames below this sequence number.
     tail: u64,
-    /// Each with the end of its entries.
+    /// The logs to flush, each with the end offset of its records in the journal.
     logs: Vec<(Weak<dyn JournaledLog>, i64)>,
 }
 
 impl Journal {
-    /// Whether half of the room is used. Does not block.
+    /// Whether half of the journal's maximum size is in use. Does not block.
     pub fn needs_checkpoint(&self) -> bool {
         let queue = self.queue.lock();
         !queue.logs.is_empty() && self.chunks_max(&queue) <= 2 * queue.ring.chunks().0
     }
 
-    /// Begins to free all present frames, if there are any. The caller should flush the logs in
-    /// parallel before it [finishes](Self::finish_checkpoint), and must finish before it begins
-    /// again. Does not block.
+    /// Begins a checkpoint of all current frames, if there are any. The caller should flush the
+    /// logs in parallel before it [finishes](Self::finish_checkpoint), and must finish before it
+    /// begins again. Does not block.
     pub fn begin_checkpoint(&self) -> Option<JournalCheckpoint> {
         let (tail, logs) = {
             let queue = &mut *self.queue.lock();
@@ -39,7 +45,7 @@ impl Journal {
         (!logs.is_empty()).then_some(JournalCheckpoint { tail, logs })
     }
 
-    /// Flushes the logs that still need the frames, and then frees those. Returns `false` if a log
+    /// Flushes the logs that still need the frames, and frees the frames. Returns `false` if a log
     /// could not be flushed far enough. The next checkpoint then includes these frames.
     pub fn finish_checkpoint(&self, checkpoint: JournalCheckpoint) -> Result<bool, LogError> {
         let mut is_flushed = Ok(true);
@@ -56,9 +62,9 @@ impl Journal {
         if !is_flushed? {
             return Ok(false);
         }
-        if let Some(file) = &mut self.stored.lock().file {
+        if let Some(file) = &mut self.file_state.lock().file {
             file.tail = file.tail.max(checkpoint.tail);
-            self.queue.lock().has_news = true;
+            self.queue.lock().is_header_dirty = true;
         }
         self.sync().map(|()| true)
     }

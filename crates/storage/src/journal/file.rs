@@ -1,10 +1,14 @@
-//! The journal's file: its creation, its growth, and the writes of one sync.
+//! The file I/O of the [journal](super): creates the file, preallocates space, writes and fsyncs.
 //!
-//! The file grows by zeros, ahead of its frames. So the sync of a frame changes no metadata of the
-//! file system, and does not wait for the writes of other files.
+//! The file has two header blocks, and then fixed-size *chunks*. These hold *frames*: numbered,
+//! checksummed groups of appends. The header has the file's length, and the *tail*: the sequence
+//! number of the oldest frame that a replay still needs.
 //!
-//! **Invariant:** a part of the file gets frames only after a synced header has announced it, as a
-//! new part or as one below the tail.
+//! New chunks are filled with zeros in advance. The fsync of a frame then changes no file system
+//! metadata, and does not wait for the writes of other files.
+//!
+//! **Invariant:** a chunk gets frames only after an fsynced header has declared it free, either by
+//! a greater length or by a tail beyond its old frames.
 
 use std::{
     io::{self, IoSlice},
@@ -19,7 +23,7 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile, OpenMode, write_file_atomically};
 
-/// One sync writes at most this many zeros, because acknowledgements wait for it.
+/// One sync preallocates at most this many bytes, because produce responses wait for it.
 const GROWTH_STEP_BYTES: u64 = 256 << 10;
 
 /// See the module's documentation.
@@ -30,11 +34,11 @@ pub(super) struct JournalFile {
     pub(super) header: Header,
     /// The tail for the next header.
     pub(super) tail: u64,
-    /// The same for [`Header::synced_below`].
+    /// The [`Header::synced_below`] for the next header.
     pub(super) sealed_below: u64,
-    /// The frames below this sequence number are synced.
+    /// The frames below this sequence number are fsynced.
     pub(super) synced_below: u64,
-    /// The file has synced zeros or frames up to here.
+    /// The length of the file that is preallocated and fsynced.
     len: u64,
 }
 
@@ -69,10 +73,10 @@ impl JournalFile {
     }
 
     /// Drops all frames, and their disk space. The next frame has the sequence number `tail`.
-    pub(super) fn clear(&mut self, tail: u64, was_damaged: bool) -> io::Result<()> {
+    pub(super) fn clear(&mut self, tail: u64, was_corrupt: bool) -> io::Result<()> {
         let header = Header {
             version: self.header.version + 1,
-            intact_from: if was_damaged {
+            intact_from: if was_corrupt {
                 tail
             } else {
                 self.header.intact_from
@@ -84,12 +88,12 @@ impl JournalFile {
         self.write(&header.encode(), header.position())?;
         self.handle.sync_data()?;
         *self = Self::existing(Arc::clone(&self.handle), header);
-        // Frames below the tail do not count, so a file that stays long is harmless.
+        // Recovery ignores frames below the tail, so a failed truncation is harmless.
         let _ = self.handle.set_len(FRAMES_START);
         Ok(())
     }
 
-    /// The header that the next sync writes, if it says something new.
+    /// The header that the next sync writes, if it differs from the one on disk.
     pub(super) fn next_header(&self, chunk_bytes: u64) -> Option<Header> {
         let header = Header {
             tail: self.tail,
@@ -103,7 +107,7 @@ impl JournalFile {
         })
     }
 
-    /// Writes some zeros of the next chunk. Returns the new length, which counts after a sync.
+    /// Preallocates part of the next chunk. Returns the new length, which is valid after an fsync.
     pub(super) fn extend(&self, chunk_bytes: u64) -> io::Result<u64> {
         let missing = chunk_bytes - (self.len - FRAMES_START) % chunk_bytes;
         let step = missing.min(GROWTH_STEP_BYTES);
@@ -128,8 +132,8 @@ impl JournalFile {
         }
     }
 
-    /// Syncs the [written](Self::write_frames) frames, which are those below `end`. `len` is the
-    /// result of [`extend`](Self::extend). Returns the part of the file that is new for frames.
+    /// Fsyncs the [written](Self::write_frames) frames, whose sequence numbers are below `end`.
+    /// `len` is the result of [`extend`](Self::extend). Returns the byte range of the new chunks.
     pub(super) fn sync(
         &mut self,
         end: u64,

@@ -1,14 +1,19 @@
-//! The bytes of the journal, and of a log's mark. Pure.
+//! Encodes and decodes the on-disk format of the [journal](super). No I/O.
+//!
+//! The file has two blocks with a [`Header`] each, and then *frames*. A frame is the unit of a
+//! write: a [`FrameHead`] with a sequence number, followed by *entries*. An entry is the copy of
+//! one append: an [`EntryHead`], followed by record batches. A [`Mark`] is stored in a partition's
+//! directory, and names the first frame that is valid for that partition.
 //!
 //! Headers, frames and marks begin with a magic number and a CRC-32C of the rest. All numbers are
 //! big-endian.
 
 use std::ops::Range;
 
-/// Frames and headers begin at multiples of this, so no write touches a page that is synced.
+/// The alignment of frames and headers, so that no write touches a page with fsynced data.
 pub(super) const BLOCK_BYTES: u64 = 4096;
 
-/// The first two blocks have one header each.
+/// The position of the first frame, after the two header blocks.
 pub(super) const FRAMES_START: u64 = 2 * BLOCK_BYTES;
 
 /// The bytes of a frame before its entries.
@@ -18,20 +23,22 @@ const HEADER_MAGIC: [u8; 4] = *b"ODJH";
 const FRAME_MAGIC: [u8; 4] = *b"ODJF";
 const MARK_MAGIC: [u8; 4] = *b"ODJM";
 
-/// Says which frames the file must have.
+/// The file's header. Recovery uses it to tell which frames must be present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Header {
-    /// A random number. It tells frames from records that look like one.
+    /// A random id that each frame repeats, so that record data is never mistaken for a frame.
     pub(super) id: u64,
-    /// Counts the headers. They take turns in two blocks, so a torn write leaves the last one.
+    /// Increases with each write. Writes alternate between two blocks, so a torn write leaves the
+    /// previous header intact.
     pub(super) version: u64,
-    /// Frames below this sequence number may have been lost.
+    /// Frames below this sequence number may have been lost to corruption.
     pub(super) intact_from: u64,
-    /// The records of the frames below this sequence number are synced in their logs.
+    /// The oldest frame that a replay needs. The records of earlier frames are fsynced in their
+    /// logs.
     pub(super) tail: u64,
     /// The file is at least this long.
     pub(super) len: u64,
-    /// The frames below this sequence number were synced before this header was written.
+    /// The frames below this sequence number were fsynced before this header was written.
     pub(super) synced_below: u64,
 }
 
@@ -50,13 +57,13 @@ impl Header {
             self.len,
             self.synced_below,
         ];
-        seal(&mut block, HEADER_MAGIC, numbers, 0);
+        encode_with_crc(&mut block, HEADER_MAGIC, numbers, 0);
         block
     }
 
     pub(super) fn decode(block: &[u8]) -> Option<Self> {
         let ([id, version, intact_from, tail, len, synced_below], _) =
-            unseal(block, HEADER_MAGIC, |_| 0)?;
+            decode_with_crc(block, HEADER_MAGIC, |_| 0)?;
         Some(Self {
             id,
             version,
@@ -68,28 +75,29 @@ impl Header {
     }
 }
 
-/// The place of a frame in the journal's history.
+/// The header of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FrameHead {
     /// See [`Header::id`].
     pub(super) id: u64,
     pub(super) sequence: u64,
-    /// The frames below this sequence number were synced before this one was written.
+    /// The frames below this sequence number were fsynced before this one was written.
     pub(super) synced_below: u64,
 }
 
 impl FrameHead {
-    /// Completes a frame that has room for its head, and pads it to whole blocks.
+    /// Writes this header into the space at the start of `frame`, and pads it to whole blocks.
     pub(super) fn encode(&self, frame: &mut Vec<u8>) {
         let len = frame.len() - FRAME_HEAD_BYTES;
         let numbers = [self.id, self.sequence, self.synced_below, len as u64];
-        seal(frame, FRAME_MAGIC, numbers, len);
+        encode_with_crc(frame, FRAME_MAGIC, numbers, len);
         frame.resize(frame.len().next_multiple_of(BLOCK_BYTES as usize), 0);
     }
 
     /// The frame at the start of `bytes`, with its entries.
     pub(super) fn decode(bytes: &[u8]) -> Option<(Self, &[u8])> {
-        let ([id, sequence, synced_below, _], entries) = unseal(bytes, FRAME_MAGIC, |it| it[3])?;
+        let ([id, sequence, synced_below, _], entries) =
+            decode_with_crc(bytes, FRAME_MAGIC, |it| it[3])?;
         let head = Self {
             id,
             sequence,
@@ -99,10 +107,10 @@ impl FrameHead {
     }
 }
 
-/// The batches of one append. They follow this in their frame.
+/// The header of an entry. The batches of one append follow it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct EntryHead<'a> {
-    /// The name of the log's folder, which has at most 255 bytes.
+    /// The name of the log's directory, which has at most 255 bytes.
     pub(super) log: &'a [u8],
     pub(super) end_offset: i64,
     pub(super) batch_bytes: u32,
@@ -121,7 +129,7 @@ impl<'a> EntryHead<'a> {
         frame.extend(self.batch_bytes.to_be_bytes());
     }
 
-    /// Each entry, with the place of its batches in `entries`.
+    /// Each entry of a frame, with the byte range of its batches in `entries`.
     pub(super) fn all_in(entries: &'a [u8]) -> impl Iterator<Item = (Self, Range<usize>)> {
         let mut at = 0;
         std::iter::from_fn(move || {
@@ -139,13 +147,13 @@ impl<'a> EntryHead<'a> {
     }
 }
 
-/// Says which entries belong to a log. Earlier ones have records that were truncated, or records of
-/// another log with the same name.
+/// Says from which frame on the entries with the name of a log are valid for it. Earlier entries
+/// have truncated records, or belong to a deleted log with the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Mark {
     /// See [`Header::id`].
     pub(super) id: u64,
-    /// The first frame that counts.
+    /// The sequence number of the first valid frame.
     pub(super) sequence: u64,
 }
 
@@ -155,20 +163,25 @@ impl Mark {
     /// Two copies, because a log without its mark loses its entries.
     pub(crate) fn encode(self) -> Vec<u8> {
         let mut bytes = [0; Self::BYTES];
-        seal(&mut bytes, MARK_MAGIC, [self.id, self.sequence], 0);
+        encode_with_crc(&mut bytes, MARK_MAGIC, [self.id, self.sequence], 0);
         bytes.repeat(2)
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let ([id, sequence], _) = bytes
             .chunks(Self::BYTES)
-            .find_map(|it| unseal(it, MARK_MAGIC, |_| 0))?;
+            .find_map(|it| decode_with_crc(it, MARK_MAGIC, |_| 0))?;
         Some(Self { id, sequence })
     }
 }
 
 /// Writes the magic number, the checksum and the numbers in front of a payload.
-fn seal<const N: usize>(bytes: &mut [u8], magic: [u8; 4], numbers: [u64; N], payload_len: usize) {
+fn encode_with_crc<const N: usize>(
+    bytes: &mut [u8],
+    magic: [u8; 4],
+    numbers: [u64; N],
+    payload_len: usize,
+) {
     let (head, covered) = bytes.split_at_mut(8);
     let (covered, _) = covered.split_at_mut(8 * N + payload_len);
     for (place, number) in covered.chunks_exact_mut(8).zip(numbers) {
@@ -177,8 +190,8 @@ fn seal<const N: usize>(bytes: &mut [u8], magic: [u8; 4], numbers: [u64; N], pay
     head.copy_from_slice([magic, crc32c::crc32c(covered).to_be_bytes()].as_flattened());
 }
 
-/// The numbers and the payload, if the magic number and the checksum are right.
-fn unseal<const N: usize>(
+/// The numbers and the payload, if the magic number and the checksum match.
+fn decode_with_crc<const N: usize>(
     bytes: &[u8],
     magic: [u8; 4],
     payload_len: fn([u64; N]) -> u64,
@@ -187,8 +200,8 @@ fn unseal<const N: usize>(
     let numbers = rest.as_chunks().0.first_chunk()?.map(u64::from_be_bytes);
     let payload_len = usize::try_from(payload_len(numbers)).ok()?;
     let covered = rest.get(..payload_len.checked_add(8 * N)?)?;
-    let is_right = crc32c::crc32c(covered) == u32::from_be_bytes(*crc);
-    is_right.then_some((numbers, covered.get(8 * N..)?))
+    let crc_matches = crc32c::crc32c(covered) == u32::from_be_bytes(*crc);
+    crc_matches.then_some((numbers, covered.get(8 * N..)?))
 }
 
 #[cfg(test)]

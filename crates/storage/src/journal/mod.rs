@@ -1,24 +1,36 @@
-//! The journal: one file per log directory, whose sync makes the appends of many logs durable.
+//! The journal: a write-ahead log that all partitions of a log directory share, so that one fsync
+//! makes the appends of many partitions durable (group commit, ADR 63).
 //!
-//! A log with `flush.messages=1` writes its own file as any log does, and gives the journal a copy
-//! of the batches. The journal is read only at a start. An append that it does not take, because it
-//! is large or the journal is full, syncs its own file.
+//! A log with `flush.messages=1` writes its segment file as any log does. In place of an fsync of
+//! that file, it copies the batches into the journal. The journal is read only at startup, to
+//! replay the records that a crash has removed from the segments. An append that the journal
+//! refuses, because it is large or the journal is full, fsyncs its own segment.
 //!
-//! On btrfs and ZFS an overwrite needs space too. While the disk has none, the frames wait in
-//! memory, their logs are flushed instead, and the journal takes no new entries.
+//! Terms:
+//! - An *entry* is the copy of one append.
+//! - A *frame* is a checksummed group of entries, the unit of a write. Each has a sequence number.
+//! - A *chunk* is a preallocated, fixed-size region of the file that holds frames, and is reused.
+//! - A *checkpoint* flushes (fsyncs) the logs that have entries, so that their chunks can be
+//!   reused.
+//! - The *tail* is the sequence number of the oldest frame that a replay still needs.
+//! - A log's *mark* names the first frame that is valid for that log.
 //!
-//! - this file: entries and their sync.
-//! - `format`: the bytes; `ring`: their places; `file`: their writes.
-//! - `checkpoint`: frees the frames whose logs are flushed.
-//! - `start`, `scan`: the journal of the last process.
-//! - `of_log`: the side of one log.
+//! On btrfs and ZFS an overwrite needs free space too. While the disk is full, the frames wait in
+//! memory, their logs are flushed instead, and the journal accepts no new entries.
+//!
+//! Modules:
+//! - this file: the shared state, and the fsync.
+//! - `of_log`: adds the entries of one log.
+//! - `format`: the on-disk format; `ring`: allocates space for frames; `file`: writes them.
+//! - `checkpoint`: frees chunks.
+//! - `start`, `scan`: recovery at startup.
 //!
 //! **Invariants:**
-//! - The entries of a log continue its synced records without a gap.
-//! - An entry stays until its log is synced beyond it.
+//! - The entries of a log continue its fsynced records without a gap.
+//! - An entry stays until its log is flushed beyond it.
 //! - A log that may have lost an entry never claims that it was [synced](crate::synced).
 //!
-//! Lock order: a log's entries or its flush, then `stored`, then `queue`.
+//! Lock order: a log's entries or its flush, then `file_state`, then `queue`.
 
 mod checkpoint;
 mod file;
@@ -43,7 +55,9 @@ use parking_lot::Mutex;
 
 pub use self::checkpoint::JournalCheckpoint;
 pub(crate) use self::format::Mark;
-use self::{file::JournalFile, format::BLOCK_BYTES, of_log::JournaledLog, ring::Ring, scan::Found};
+use self::{
+    file::JournalFile, format::BLOCK_BYTES, of_log::JournaledLog, ring::Ring, scan::Scanned,
+};
 use crate::{
     disk::Disk,
     error::{IoError, LogError, is_no_space},
@@ -56,11 +70,11 @@ pub const FILE_NAME: &str = "journal";
 const CHUNK_BYTES_MIN: u64 = 4 * BLOCK_BYTES;
 const CHUNK_BYTES_MAX: u64 = 1 << 20;
 
-/// The file grows while fewer chunks are free.
+/// The file grows while it has fewer free chunks than this.
 const FREE_CHUNKS_MIN: u64 = 2;
 
-/// The file takes at most the disk's spare space divided by this.
-const SPARE_PARTS: u64 = 16;
+/// The file may grow to the disk's spare space divided by this.
+const FREE_SPACE_DIVISOR: u64 = 16;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -73,22 +87,24 @@ pub struct Journal {
     bytes_max: u64,
     chunk_bytes: u64,
     is_enabled: AtomicBool,
-    /// The entries of the frames below this sequence number are synced, here or in their logs.
+    /// The entries of the frames below this sequence number are fsynced, here or in their logs.
     durable_below: AtomicU64,
     /// Held during all I/O.
-    stored: Mutex<Stored>,
+    file_state: Mutex<FileState>,
     queue: Mutex<Queue>,
 }
 
+/// The open file, and the result of the scan at startup.
 #[derive(Debug, Default)]
-struct Stored {
-    is_read: bool,
+struct FileState {
+    is_scanned: bool,
     /// `None` until a log needs it.
     file: Option<JournalFile>,
-    /// The entries of the last process, until their logs have them.
-    found: Option<Found>,
+    /// The entries from before the restart, until their logs have replayed them.
+    scanned: Option<Scanned>,
 }
 
+/// The in-memory state. Appends lock it, so it is never locked during I/O.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 struct Queue {
@@ -99,19 +115,20 @@ struct Queue {
     checkpointed: Vec<Weak<dyn JournaledLog>>,
     /// The number of checkpoints that have begun.
     checkpoints: u64,
-    /// Whether the file exists, and has no entry of the last process.
+    /// Whether the file exists, and has no entries left from before the restart.
     is_open: bool,
-    /// Whether a log has asked for room since the disk last refused some.
+    /// Whether a log has tried to add an entry since the file last failed to grow.
     may_grow: bool,
-    /// Whether the last write has found the disk full.
+    /// Whether the last write failed because the disk was full.
     lacks_space: bool,
-    /// Whether the next sync writes a header.
-    has_news: bool,
+    /// Whether the header on disk may be outdated, so that a sync is due even without frames.
+    is_header_dirty: bool,
     /// See [`Journal::seal`].
     is_seal_due: bool,
 }
 
-/// Stands for the entries that a log has added so far.
+/// Identifies the entries that a log has added so far: the sequence number of their last frame,
+/// plus one. [`Journal::has_synced`] tells whether they are durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(u64);
 
@@ -135,12 +152,13 @@ impl Journal {
             chunk_bytes: chunk_bytes.next_multiple_of(BLOCK_BYTES),
             is_enabled: AtomicBool::new(false),
             durable_below: AtomicU64::new(0),
-            stored: Mutex::default(),
+            file_state: Mutex::default(),
             queue: Mutex::default(),
         })
     }
 
-    /// Takes entries from now on. Call this once no build that would ignore them can start here.
+    /// Accepts entries from now on. Call this once `metadata.version` rules out a downgrade to a
+    /// build that would ignore them.
     pub fn enable(&self) {
         self.is_enabled.store(true, Ordering::Relaxed);
     }
@@ -155,26 +173,27 @@ impl Journal {
         let queue = self.queue.lock();
         self.health.offline().is_none()
             && (queue.ring.has_frames()
-                || queue.has_news
+                || queue.is_header_dirty
                 || queue.is_seal_due
                 || self.wants_growth(&queue))
     }
 
-    /// Makes all entries durable that were added before this call, with one sync. If the disk is
-    /// full, call it again later. Any other failure takes the log directory offline.
+    /// Writes the queued frames and fsyncs once, which makes all entries added before this call
+    /// durable. If the disk is full, call it again later. Any other failure takes the log directory
+    /// offline.
     pub fn sync(&self) -> Result<(), LogError> {
-        let mut stored = self.stored.lock();
+        let mut file_state = self.file_state.lock();
         self.check_online()?;
-        let Some(file) = stored.file.as_mut().filter(|_| self.has_work()) else {
+        let Some(file) = file_state.file.as_mut().filter(|_| self.has_work()) else {
             return Ok(());
         };
-        // A chunk that waits for its header is about to be free.
+        // A new chunk becomes usable with the next header, so do not preallocate another one.
         let is_growing = file
             .next_header(self.chunk_bytes)
             .is_some_and(|it| file.header.len < it.len);
         let mut len = None;
         if !is_growing && self.wants_growth(&self.queue.lock()) {
-            // Without more room, appends sync their own files.
+            // If the file cannot grow, appends fsync their own segments.
             len = file.extend(self.chunk_bytes).ok();
             self.queue.lock().may_grow = len.is_some();
         }
@@ -190,9 +209,9 @@ impl Journal {
                 let mut queue = self.queue.lock();
                 queue.ring.put_back(frames);
                 queue.lacks_space = true;
-                queue.has_news = true;
-                drop((queue, stored));
-                self.sync_logs()?;
+                queue.is_header_dirty = true;
+                drop((queue, file_state));
+                self.flush_logs_instead()?;
                 return Err(self.error("write", source).into());
             }
             written => written.and_then(|()| file.sync(end, self.chunk_bytes, len)),
@@ -203,12 +222,12 @@ impl Journal {
         queue.lacks_space = false;
         queue.ring.grow(added);
         queue.ring.release(file.header.tail);
-        queue.has_news = file.next_header(self.chunk_bytes).is_some();
+        queue.is_header_dirty = file.next_header(self.chunk_bytes).is_some();
         Ok(())
     }
 
-    /// Makes all entries durable without the journal, if their logs can be flushed.
-    fn sync_logs(&self) -> Result<(), LogError> {
+    /// Makes all entries durable by flushing their logs, because the journal cannot be written.
+    fn flush_logs_instead(&self) -> Result<(), LogError> {
         let (end, logs) = {
             let queue = &mut *self.queue.lock();
             let logs = [&queue.checkpointed[..], &queue.logs].concat();
@@ -224,8 +243,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Has the next sync note in the header which frames are synced. So recovery does not take the
-    /// last frames for a torn write, if the disk has lost them. Does not block.
+    /// Makes the next sync record in the header which frames are fsynced. Recovery can then tell
+    /// corruption of the last frames from a torn write. Does not block.
     pub fn seal(&self) {
         let mut queue = self.queue.lock();
         queue.is_seal_due |= !queue.logs.is_empty();
@@ -244,7 +263,8 @@ impl Journal {
     /// The number of chunks that the file may have.
     fn chunks_max(&self, queue: &Queue) -> u64 {
         let (used, free) = queue.ring.chunks();
-        let bytes = self.bytes_max.min(self.health.spare_bytes() / SPARE_PARTS);
+        let disk_share = self.health.spare_bytes() / FREE_SPACE_DIVISOR;
+        let bytes = self.bytes_max.min(disk_share);
         let allowed = Some(bytes / self.chunk_bytes).filter(|_| queue.is_open && queue.may_grow);
         allowed.unwrap_or(0).max(used + free)
     }
@@ -259,7 +279,8 @@ impl Journal {
         IoError::on(action, &self.path)(source)
     }
 
-    /// The content of the file is unknown after a failed write, so no later frame would count.
+    /// Takes the log directory offline. The file's content is unknown after a failed write or
+    /// fsync, so recovery could not trust any later frame.
     fn poison(&self, source: io::Error) -> LogError {
         let error = self.error("sync", source);
         self.health.poison(format!("{error}: {}", error.source));

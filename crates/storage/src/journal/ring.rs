@@ -1,10 +1,13 @@
-//! Gives each frame its place in the file, and keeps the frames that are not written yet. Pure.
+//! Allocates space in the file of the [journal](super), and buffers the writes until the next
+//! fsync. No I/O.
 //!
-//! The file consists of chunks. Frames fill one chunk after the other, in any order, because
-//! recovery sorts them by their sequence numbers.
+//! The file consists of fixed-size *chunks*, which are reused like a ring buffer. A chunk holds
+//! *frames*: groups of *entries* (copies of appends) that are written together. Frames fill one
+//! chunk, and then any free one. Their order in the file does not matter, because recovery sorts
+//! them by sequence number. A chunk is free again when the logs of all its frames are flushed.
 //!
-//! **Invariant:** an entry is accepted only together with a place that exists on the disk. So a
-//! full disk fails a write of frames only if the file system copies on write.
+//! **Invariant:** an entry is accepted only if preallocated space is reserved for it. So a full
+//! disk can fail the write of a frame only on a copy-on-write file system.
 
 use std::{collections::VecDeque, mem, ops::Range};
 
@@ -18,7 +21,7 @@ const QUEUED_CHUNKS_MAX: u64 = 8;
 pub(super) struct Frame {
     pub(super) position: u64,
     pub(super) sequence: u64,
-    /// Room for the head, and then the entries.
+    /// Space for the frame's header, followed by the entries.
     pub(super) bytes: Vec<u8>,
 }
 
@@ -26,14 +29,15 @@ pub(super) struct Frame {
 #[derive(Debug, Default)]
 pub(super) struct Ring {
     chunk_bytes: u64,
-    /// The positions of the chunks without a needed frame.
+    /// The file positions of the chunks that have no frame which a replay needs.
     free: Vec<u64>,
     /// The positions of the other chunks, the oldest first, each with its last sequence number.
     used: VecDeque<(u64, u64)>,
-    /// The part of the newest chunk after its closed frames.
-    room: Range<u64>,
-    /// The frame that still takes entries.
+    /// The byte range of the newest chunk that follows its closed frames.
+    remaining: Range<u64>,
+    /// The frame that still accepts entries.
     open: Option<Frame>,
+    /// The complete frames that wait for their write.
     closed: Vec<Frame>,
     next_sequence: u64,
 }
@@ -48,7 +52,7 @@ impl Ring {
         }
     }
 
-    /// Adds the chunks of a new part of the file.
+    /// Adds the chunks in a newly preallocated byte range of the file.
     pub(super) fn grow(&mut self, positions: Range<u64>) {
         self.free
             .extend(positions.step_by(self.chunk_bytes as usize));
@@ -59,11 +63,12 @@ impl Ring {
         (self.used.len() as u64, self.free.len() as u64)
     }
 
-    /// The frame to which the caller may add this many bytes, if there is room.
+    /// The frame to which the caller may add this many bytes. `None` if the file or the buffer is
+    /// full, or the bytes exceed a chunk.
     pub(super) fn frame_for(&mut self, bytes: usize) -> Option<&mut Frame> {
-        let fits = |room: &Range<u64>, len: usize| (len + bytes) as u64 <= room.end - room.start;
+        let fits = |space: &Range<u64>, len: usize| (len + bytes) as u64 <= space.end - space.start;
         let open = self.open.as_ref();
-        if open.is_some_and(|it| fits(&self.room, it.bytes.len())) {
+        if open.is_some_and(|it| fits(&self.remaining, it.bytes.len())) {
             return self.open.as_mut();
         }
         let sequence = self.close();
@@ -73,15 +78,15 @@ impl Ring {
         {
             return None;
         }
-        if !fits(&self.room, FRAME_HEAD_BYTES) {
+        if !fits(&self.remaining, FRAME_HEAD_BYTES) {
             let chunk = self.free.pop()?;
             self.used.push_back((chunk, sequence));
-            self.room = chunk..chunk + self.chunk_bytes;
+            self.remaining = chunk..chunk + self.chunk_bytes;
         }
         self.used.back_mut()?.1 = sequence;
         self.next_sequence += 1;
         Some(self.open.insert(Frame {
-            position: self.room.start,
+            position: self.remaining.start,
             sequence,
             bytes: vec![0; FRAME_HEAD_BYTES],
         }))
@@ -90,7 +95,7 @@ impl Ring {
     /// Ends the open frame. Returns the sequence number of the frame for the next entry.
     pub(super) fn close(&mut self) -> u64 {
         if let Some(frame) = self.open.take() {
-            self.room.start += (frame.bytes.len() as u64).next_multiple_of(BLOCK_BYTES);
+            self.remaining.start += (frame.bytes.len() as u64).next_multiple_of(BLOCK_BYTES);
             self.closed.push(frame);
         }
         self.next_sequence
@@ -106,18 +111,18 @@ impl Ring {
         mem::take(&mut self.closed)
     }
 
-    /// Returns frames that could not be written.
+    /// Queues frames again after their write has failed.
     pub(super) fn put_back(&mut self, frames: Vec<Frame>) {
         self.closed.splice(..0, frames);
     }
 
-    /// Frees the chunks whose frames are all below `tail`.
+    /// Frees the chunks whose frames all have sequence numbers below `tail`.
     pub(super) fn release(&mut self, tail: u64) {
         while let Some((chunk, _)) = self.used.pop_front_if(|it| it.1 < tail) {
             self.free.push(chunk);
         }
         if self.used.is_empty() {
-            self.room = 0..0;
+            self.remaining = 0..0;
         }
     }
 }

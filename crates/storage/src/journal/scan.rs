@@ -1,7 +1,10 @@
-//! Reads the journal of the last process, and decides whether it is complete.
+//! Scans the file of the [journal](super) at startup: indexes its *entries* (copies of appends) by
+//! partition, and tells a torn write from corruption.
 //!
-//! A power loss can tear or drop only the frames of the last sync. The header and each frame say
-//! which frames were synced, so a frame that is missing below that number was lost in another way.
+//! Entries are written in checksummed *frames* with consecutive sequence numbers. A power loss can
+//! tear or drop only the frames of the last, unfinished fsync. These were never acknowledged, so
+//! the scan drops all frames from the first gap on. The header and each frame record which earlier
+//! frames were fsynced. A gap among those is corruption: acknowledged records may be lost.
 
 use std::{collections::BTreeMap, io, ops::Range};
 
@@ -13,7 +16,7 @@ use super::{
 };
 use crate::disk::DiskFile;
 
-/// The place of one append's batches in the file.
+/// The location of the batches of one append in the file.
 #[derive(Debug, Clone)]
 pub(crate) struct Entry {
     pub(super) sequence: u64,
@@ -21,15 +24,15 @@ pub(crate) struct Entry {
     pub(crate) end_offset: i64,
 }
 
-/// The content of a journal.
+/// The result of a scan.
 #[derive(Debug, Default)]
-pub(super) struct Found {
-    /// By the name of their log's folder, the oldest first.
+pub(super) struct Scanned {
+    /// By the name of their log's directory, the oldest first.
     pub(super) entries: BTreeMap<Vec<u8>, Vec<Entry>>,
     /// The highest sequence number in the file.
     pub(super) last_sequence: u64,
-    /// Why synced frames may be missing.
-    pub(super) damage: Option<&'static str>,
+    /// The kind of corruption, if fsynced frames may be missing.
+    pub(super) corruption: Option<&'static str>,
 }
 
 /// The newer of the valid headers.
@@ -42,9 +45,9 @@ pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
         .max_by_key(|it| it.version))
 }
 
-/// Reads the whole file.
-pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> {
-    let mut found = Found::default();
+/// Reads the whole file, and indexes the frames that a replay needs according to `header`.
+pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Scanned> {
+    let mut scanned = Scanned::default();
     let len = file.len()?;
     let mut sequences = Vec::new();
     let mut synced_below = header.synced_below;
@@ -55,32 +58,33 @@ pub(super) fn frames(file: &dyn DiskFile, header: &Header) -> io::Result<Found> 
         sequences.push(head.sequence);
         synced_below = synced_below.max(head.synced_below);
         let start = position + FRAME_HEAD_BYTES as u64;
-        for (entry, place) in EntryHead::all_in(entries) {
-            let of_log = found.entries.entry(entry.log.to_vec()).or_default();
+        for (entry, range) in EntryHead::all_in(entries) {
+            let of_log = scanned.entries.entry(entry.log.to_vec()).or_default();
             of_log.push(Entry {
                 sequence: head.sequence,
-                positions: start + place.start as u64..start + place.end as u64,
+                positions: start + range.start as u64..start + range.end as u64,
                 end_offset: entry.end_offset,
             });
         }
     })?;
     sequences.sort_unstable();
-    let in_a_row = sequences.iter().zip(header.tail..);
-    let first_missing = header.tail + in_a_row.take_while(|(it, due)| *it == due).count() as u64;
-    found.last_sequence = sequences.last().copied().unwrap_or(header.tail);
+    let with_expected = sequences.iter().zip(header.tail..);
+    let consecutive = with_expected.take_while(|(it, expected)| *it == expected);
+    let first_missing = header.tail + consecutive.count() as u64;
+    scanned.last_sequence = sequences.last().copied().unwrap_or(header.tail);
     if len < header.len {
-        found.damage = Some("the file is cut short");
+        scanned.corruption = Some("the file is cut short");
     } else if !is_readable {
-        found.damage = Some("the disk cannot read a block");
+        scanned.corruption = Some("the disk cannot read a block");
     } else if first_missing < synced_below {
-        found.damage = Some("a synced frame is corrupt");
+        scanned.corruption = Some("a synced frame is corrupt");
     }
-    for entries in found.entries.values_mut() {
-        entries.retain(|it| it.sequence < first_missing || found.damage.is_some());
+    for entries in scanned.entries.values_mut() {
+        entries.retain(|it| it.sequence < first_missing || scanned.corruption.is_some());
         entries.sort_by_key(|it| it.sequence);
     }
-    found.entries.retain(|_, it| !it.is_empty());
-    Ok(found)
+    scanned.entries.retain(|_, it| !it.is_empty());
+    Ok(scanned)
 }
 
 /// Visits each valid frame, with its position and its entries. Returns whether all blocks could
@@ -111,7 +115,8 @@ fn for_each_frame(
     Ok(is_readable)
 }
 
-/// Reads a bad sector as zeros, and then returns `false`. An error would keep all logs offline.
+/// Fills unreadable blocks (`EIO`) with zeros, and then returns `false`. An error would keep all
+/// logs offline.
 fn read_blocks(file: &dyn DiskFile, buffer: &mut [u8], position: u64) -> io::Result<bool> {
     let read = |buffer: &mut [u8], position| match file.read_at(buffer, position) {
         Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => {

@@ -1,6 +1,11 @@
-//! Takes over the journal of the last process, and leaves an empty one at a clean stop.
+//! Startup and shutdown of the [journal](super).
 //!
-//! **Invariant:** the journal takes no entry until each log has replayed its old ones, or is gone.
+//! At startup, the file may have *entries* (copies of appends) from before the restart. It is
+//! scanned once, and each log that opens gets its entries for a replay. A log's [`Mark`] says which
+//! entries are valid for it. [`Journal::resume`] then empties the file, as a clean shutdown does.
+//!
+//! **Invariant:** the journal accepts no new entry until each log has replayed its old entries, or
+//! no longer exists.
 
 use std::io;
 
@@ -8,7 +13,7 @@ use bytes::Bytes;
 use parking_lot::MutexGuard;
 
 use super::{
-    Journal, Mark, Stored,
+    FileState, Journal, Mark,
     file::JournalFile,
     ring::Ring,
     scan::{self, Entry},
@@ -18,71 +23,72 @@ use crate::{
     error::{IoError, LogError},
 };
 
-/// Each process skips this many sequence numbers, which is more than a file has frames. So its
-/// numbers are above those of all older marks and frames, also of the frames that were lost.
+/// Each restart skips at least this many frame sequence numbers, more than a file can hold. New
+/// numbers are then above those of all older marks and frames, including lost frames.
 const SEQUENCE_GAP: u64 = 1 << 32;
 
-/// The entries of one log.
+/// One log's entries from before the restart.
 #[derive(Debug)]
 pub(crate) struct Inherited {
     pub(crate) entries: Vec<Entry>,
-    /// Whether no synced entry can be missing.
+    /// Whether it is certain that no fsynced entry is missing.
     pub(crate) is_complete: bool,
 }
 
 impl Journal {
-    /// Drops the entries of the last process, and lets the journal take new ones. Call this when
-    /// all logs have been opened, with the folder names of those that may still open later.
-    /// Returns `false` and does nothing if one of these has entries.
+    /// Drops the entries from before the restart, and lets the journal accept new ones. Call this
+    /// after all logs have been opened. `offline` has the directory names of the logs that may
+    /// still open later. Returns `false` and does nothing if one of these has entries.
     pub fn resume(&self, offline: &[String]) -> Result<bool, LogError> {
-        let stored = &mut *self.read()?;
-        let (Some(found), Some(file)) = (&stored.found, &mut stored.file) else {
+        let file_state = &mut *self.lock_and_scan()?;
+        let (Some(scanned), Some(file)) = (&file_state.scanned, &mut file_state.file) else {
             return Ok(true);
         };
-        let has_entries = |log: &String| found.entries.contains_key(log.as_bytes());
+        let has_entries = |log: &String| scanned.entries.contains_key(log.as_bytes());
         if offline.iter().any(has_entries) {
             return Ok(false);
         }
         self.check_online()?;
-        self.clear_file(file, found.damage.is_some())?;
-        stored.found = None;
+        self.clear_file(file, scanned.corruption.is_some())?;
+        file_state.scanned = None;
         Ok(true)
     }
 
     /// Whether [`resume`](Self::resume) has nothing to do. Does not block.
     pub fn has_resumed(&self) -> bool {
-        let stored = self.stored.try_lock();
-        self.queue.lock().is_open || stored.is_some_and(|it| it.is_read && it.found.is_none())
+        let file_state = self.file_state.try_lock();
+        self.queue.lock().is_open
+            || file_state.is_some_and(|it| it.is_scanned && it.scanned.is_none())
     }
 
     /// Drops all entries. Call this only when every log is closed cleanly.
     pub fn clear(&self) -> Result<(), LogError> {
-        let stored = &mut *self.stored.lock();
-        match &mut stored.file {
-            Some(file) if stored.found.is_none() => self.clear_file(file, false),
+        let file_state = &mut *self.file_state.lock();
+        match &mut file_state.file {
+            Some(file) if file_state.scanned.is_none() => self.clear_file(file, false),
             _ => Ok(()),
         }
     }
 
-    fn clear_file(&self, file: &mut JournalFile, was_damaged: bool) -> Result<(), LogError> {
+    fn clear_file(&self, file: &mut JournalFile, was_corrupt: bool) -> Result<(), LogError> {
         let tail = self.queue.lock().ring.close();
-        // After a failed write the other header still counts, so a full disk only delays this.
-        let cleared = file.clear(tail, was_damaged);
+        // After a failed write the other header stays valid, so a full disk only delays this.
+        let cleared = file.clear(tail, was_corrupt);
         cleared.map_err(|source| self.error("clear", source))?;
-        self.begin_at(tail, true);
+        self.reset_at(tail, true);
         Ok(())
     }
 
     /// A mark for the entries that a log adds from now on. Creates the file if there is none.
     pub(crate) fn mark(&self) -> Result<Mark, IoError> {
-        let stored = &mut *self.read()?;
-        let file = if let Some(file) = &stored.file {
+        let file_state = &mut *self.lock_and_scan()?;
+        let file = if let Some(file) = &file_state.file {
             file
         } else {
             let file = JournalFile::create(&*self.disk, &self.path, self.new_id, SEQUENCE_GAP);
             let file = file.map_err(|source| self.error("create", source))?;
-            self.begin_at(SEQUENCE_GAP, true);
-            stored.file.insert(file)
+            self.reset_at(SEQUENCE_GAP, true);
+            file_state.file.insert(file)
         };
         Ok(Mark {
             id: file.header.id,
@@ -90,13 +96,13 @@ impl Journal {
         })
     }
 
-    /// The entries that the last process has left for the log with this name and mark.
+    /// The entries from before the restart for the log with this directory name and mark.
     pub(crate) fn inherited(&self, log: &[u8], mark: Mark) -> Result<Inherited, IoError> {
-        let stored = self.read()?;
-        let header = stored.file.as_ref().map(|it| it.header);
+        let file_state = self.lock_and_scan()?;
+        let header = file_state.file.as_ref().map(|it| it.header);
         let header = header.filter(|it| it.id == mark.id);
-        let found = stored.found.as_ref();
-        let all = found.filter(|_| header.is_some());
+        let scanned = file_state.scanned.as_ref();
+        let all = scanned.filter(|_| header.is_some());
         let all = all.and_then(|it| it.entries.get(log)).into_iter().flatten();
         let next = self.queue.lock().ring.close();
         Ok(Inherited {
@@ -104,14 +110,16 @@ impl Journal {
                 .filter(|it| mark.sequence <= it.sequence)
                 .cloned()
                 .collect(),
-            is_complete: found.is_none_or(|it| it.damage.is_none())
+            is_complete: scanned.is_none_or(|it| it.corruption.is_none())
                 && header.is_some_and(|it| (it.intact_from..=next).contains(&mark.sequence)),
         })
     }
 
     /// The batches of an [inherited](Self::inherited) entry.
     pub(crate) fn batches_of(&self, entry: &Entry) -> Result<Bytes, IoError> {
-        let handle = self.stored.lock().file.as_ref().map(|it| it.handle.clone());
+        let file_state = self.file_state.lock();
+        let handle = file_state.file.as_ref().map(|it| it.handle.clone());
+        drop(file_state);
         let mut bytes = vec![0; (entry.positions.end - entry.positions.start) as usize];
         let read = handle.map(|it| it.read_exact_at(&mut bytes, entry.positions.start));
         read.transpose()
@@ -119,52 +127,52 @@ impl Journal {
         Ok(bytes.into())
     }
 
-    /// Locks the file, and reads it if this is the first use.
-    fn read(&self) -> Result<MutexGuard<'_, Stored>, IoError> {
-        let mut stored = self.stored.lock();
-        if !stored.is_read {
-            *stored = self.scan().map_err(|source| self.error("read", source))?;
+    /// Locks the file's state, and scans the file if this is the first use.
+    fn lock_and_scan(&self) -> Result<MutexGuard<'_, FileState>, IoError> {
+        let mut file_state = self.file_state.lock();
+        if !file_state.is_scanned {
+            *file_state = self.scan().map_err(|source| self.error("read", source))?;
         }
-        Ok(stored)
+        Ok(file_state)
     }
 
-    fn scan(&self) -> io::Result<Stored> {
-        let nothing = Stored {
-            is_read: true,
-            ..Stored::default()
+    fn scan(&self) -> io::Result<FileState> {
+        let no_file = FileState {
+            is_scanned: true,
+            ..FileState::default()
         };
         let handle = match self.disk.open(&self.path, OpenMode::Write) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(nothing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(no_file),
             handle => handle?,
         };
         let path = self.path.display();
         let Some(header) = scan::header(&*handle)? else {
             tracing::warn!(%path, "the journal has no valid header, and is renamed");
             let aside = self.path.with_extension("corrupt");
-            return self.disk.rename(&self.path, &aside).map(|()| nothing);
+            return self.disk.rename(&self.path, &aside).map(|()| no_file);
         };
-        // New marks depend on this header, which a process may have left in the page cache.
+        // New marks depend on this header, which may be only in the page cache after a crash.
         handle.sync_data()?;
-        let found = scan::frames(&*handle, &header)?;
-        if let Some(reason) = found.damage {
+        let scanned = scan::frames(&*handle, &header)?;
+        if let Some(reason) = scanned.corruption {
             tracing::warn!(%path, reason, "the journal is corrupt");
         }
-        let last = found.last_sequence.max(header.tail);
-        self.begin_at((last / SEQUENCE_GAP + 2) * SEQUENCE_GAP, false);
-        Ok(Stored {
-            is_read: true,
+        let last = scanned.last_sequence.max(header.tail);
+        self.reset_at((last / SEQUENCE_GAP + 2) * SEQUENCE_GAP, false);
+        Ok(FileState {
+            is_scanned: true,
             file: Some(JournalFile::existing(handle, header)),
-            found: Some(found),
+            scanned: Some(scanned),
         })
     }
 
-    /// Forgets all chunks.
-    fn begin_at(&self, sequence: u64, is_open: bool) {
+    /// Forgets all chunks and queued frames. The next frame gets the number `sequence`.
+    fn reset_at(&self, sequence: u64, is_open: bool) {
         let mut queue = self.queue.lock();
         queue.ring = Ring::new(self.chunk_bytes, sequence);
         queue.is_open = is_open;
         queue.may_grow = false;
-        queue.has_news = false;
+        queue.is_header_dirty = false;
         queue.lacks_space = false;
         self.durable_below
             .store(sequence, std::sync::atomic::Ordering::Release);

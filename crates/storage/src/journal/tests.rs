@@ -1,4 +1,5 @@
-//! A journal that is corrupt, missing or full. The crash sweep covers the one that is not.
+//! Tests recovery and appends with a journal that is corrupt, missing or full. The crash sweep in
+//! `tests/crash_sweep` covers crashes with an intact journal.
 
 #![allow(clippy::unwrap_used)]
 
@@ -352,7 +353,7 @@ fn a_bad_sector_is_reported_and_hides_at_most_its_own_frame() {
     for position in (0..file.len().unwrap()).step_by(BLOCK_BYTES as usize) {
         let bad = BadSector(Arc::clone(&file), position);
         let found = scan::frames(&bad, &scan::header(&bad).unwrap().unwrap()).unwrap();
-        assert_eq!(found.damage.is_some(), FRAMES_START <= position);
+        assert_eq!(found.corruption.is_some(), FRAMES_START <= position);
         assert!(2 <= found.entries[&b"t-0"[..]].len(), "{position}");
     }
 }
