@@ -1,4 +1,9 @@
-//! Answers a follower in another rack with references to the bucket, in place of records.
+//! Builds the leader's fetch response for a follower in another rack, if the topic is *relayed*:
+//! replicated through object storage (`replication.path=bucket`).
+//!
+//! In place of records, the response has references to *chunks*: byte ranges of objects that the
+//! leader has uploaded. The [`Offer`] of each partition says whether the follower gets chunks,
+//! waits for an upload, or gets the records *directly* in the response, as in Kafka.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +21,8 @@ use super::{
 };
 use crate::replica::Partition;
 
-/// Sets the offer for an admitted follower of a relayed partition. Returns whether the follower
-/// needs no records besides.
+/// Sets `reading.offer` for a follower whose fetch has passed validation, with as many chunks as
+/// fit into the response. Returns `false` if the caller must read the records from the log.
 pub(super) fn offer(
     partition: &Partition,
     follower: BrokerId,
@@ -25,7 +30,8 @@ pub(super) fn offer(
     room: Room,
     reading: &mut Reading,
 ) -> bool {
-    let is_direct = partition.relay().direct_for().is_some();
+    let relay = partition.relay();
+    let is_direct = relay.direct_for().is_some();
     if is_direct {
         reading.offer = Offer::Direct(Bypass::Saturation);
     }
@@ -34,11 +40,9 @@ pub(super) fn offer(
         partition.update(|it| it.takes_records(follower));
         return false;
     };
-    reading.offer = partition
-        .relay()
-        .offer(follower, epoch, wanted.fetch_offset);
+    reading.offer = relay.offer(follower, epoch, wanted.fetch_offset);
     if let Offer::Chunks(chunks) = &mut reading.offer {
-        // The limit of a partition does not apply: it would allow one MiB for each download.
+        // The fetch limit per partition does not apply: it would cap each download at 1 MiB.
         let mut bytes = 0;
         let fitting = chunks.iter().take_while(|chunk| {
             bytes += u64::from(chunk.len);
@@ -52,16 +56,15 @@ pub(super) fn offer(
     !matches!(reading.offer, Offer::Direct(_))
 }
 
-/// The relay's fields for a response that has these partitions, if it needs any.
+/// The extra fields of a response with these partitions: the chunks by object, and the partitions
+/// that leave the relay because a producer is saturated. `None` if there are neither.
 pub(crate) fn fields(looked: &[Looked]) -> Option<RelayFetchResponse> {
     let mut objects = BTreeMap::<Uuid, Vec<RelayChunk>>::new();
     let mut direct = Vec::new();
     for (place, Looked { candidate, reading }) in (0..).zip(looked) {
         if reading.offer == Offer::Direct(Bypass::Saturation)
-            && let Ok(Some(left)) = candidate
-                .partition
-                .as_ref()
-                .map(|it| it.relay().direct_for())
+            && let Ok(partition) = &candidate.partition
+            && let Some(left) = partition.relay().direct_for()
         {
             let duration_ms = left.as_millis() as i32;
             direct.push(DirectPartition { place, duration_ms });

@@ -1,4 +1,9 @@
-//! Deletes relay objects: those of this process when their time is over, and all leftovers.
+//! Deletes the temporary objects through which the [relay](super) replicates records.
+//!
+//! A broker deletes its own objects after a fixed lifetime, and at shutdown. A periodic *sweep*
+//! lists the relay's prefix in the bucket, and deletes *orphans*: objects that stayed after a
+//! crash, or whose upload completed after its timeout. Any broker may delete any object, because a
+//! follower that misses one fetches the records from the leader.
 
 use std::time::Duration;
 
@@ -10,27 +15,27 @@ use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::{
-    LIFE_WAITS, SWEEP_WAITS, Transfers,
-    report::{Operation, within},
+    OBJECT_LIFETIME_WAITS, SWEEP_INTERVAL_WAITS, Transfers,
+    report::{Operation, with_timeout},
 };
 
-/// The deletions in flight. Not every store has a request for many objects.
+/// The maximum number of concurrent DELETE requests. Not every store has a bulk delete.
 const DELETIONS_MAX: usize = 32;
 
-/// All brokers find the same leftovers, and some stores stall if many requests wait for one key. So
-/// each broker deletes few of them at a time, in an order of its own.
-const SWEPT_MAX: usize = 4;
+/// The same for orphans. All brokers find the same ones, and some stores stall if many requests
+/// wait for one key. So each broker deletes few at a time, in an order of its own.
+const ORPHAN_DELETIONS_MAX: usize = 4;
 
-/// The time limit of a deletion or a listing, for which no record waits.
-const CALL_TIME_MAX: Duration = Duration::from_secs(20);
+/// The timeout of a DELETE or a LIST. It can be long, because no record waits for them.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A stop waits this long for the store. A sweep finds the rest.
-const STOP_TIME_MAX: Duration = Duration::from_secs(2);
+/// A shutdown spends at most this long on deletions. A later sweep finds the rest.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A write that has timed out may land later, so this many empty listings follow the last use.
+/// A PUT that has timed out may still complete, so this many sweeps follow the last use.
 const SWEEPS_AFTER_USE: u32 = 4;
 
-/// Runs until it is dropped.
+/// Deletes the expired objects of this process. Runs until it is dropped.
 pub(super) async fn delete_own(transfers: &Transfers) {
     loop {
         sleep(transfers.relay.config.relay.wait).await;
@@ -39,8 +44,8 @@ pub(super) async fn delete_own(transfers: &Transfers) {
 }
 
 pub(super) async fn delete_at_stop(transfers: &Transfers) {
-    let all = Instant::now() + LIFE_WAITS * transfers.relay.config.relay.wait;
-    let _ = timeout(STOP_TIME_MAX, delete_due(transfers, all)).await;
+    let all = Instant::now() + OBJECT_LIFETIME_WAITS * transfers.relay.config.relay.wait;
+    let _ = timeout(SHUTDOWN_TIMEOUT, delete_due(transfers, all)).await;
 }
 
 async fn delete_due(transfers: &Transfers, now: Instant) {
@@ -48,18 +53,14 @@ async fn delete_due(transfers: &Transfers, now: Instant) {
     delete(transfers, &due, DELETIONS_MAX).await;
 }
 
-/// Lists the folder after the start, and while the relay is in use. Runs until it is dropped.
+/// Deletes orphans, once after startup and then while the relay is in use. Runs until it is
+/// dropped.
 pub(super) async fn sweep(transfers: &Transfers) {
-    let Transfers {
-        relay,
-        store,
-        garbage,
-        ..
-    } = transfers;
+    let Transfers { relay, garbage, .. } = transfers;
     let mut sweeps_left = 1;
     let mut transferred = 0;
     loop {
-        sleep(SWEEP_WAITS * relay.config.relay.wait).await;
+        sleep(SWEEP_INTERVAL_WAITS * relay.config.relay.wait).await;
         let before = std::mem::replace(&mut transferred, relay.report.transfers());
         let is_used = before < transferred
             || relay
@@ -73,46 +74,39 @@ pub(super) async fn sweep(transfers: &Transfers) {
         if sweeps_left == 0 || relay.metadata.image().metadata_version() < ZONES {
             continue;
         }
-        let listing = within(CALL_TIME_MAX, store.list(FOLDER));
+        let listing = with_timeout(REQUEST_TIMEOUT, transfers.store.list(FOLDER));
         match relay.report.counted(Operation::List, listing).await {
             Ok(listing) => {
                 sweeps_left -= 1;
-                let mut leftovers = garbage.lock().leftovers(&listing);
-                let count = leftovers.len();
+                let mut orphans = garbage.lock().orphans(&listing);
+                let count = orphans.len();
                 let me = relay.config.node_id.0 as usize;
-                leftovers.rotate_left(me * 3 * SWEPT_MAX % count.max(1));
-                delete(transfers, &leftovers, SWEPT_MAX).await;
+                orphans.rotate_left(me * 3 * ORPHAN_DELETIONS_MAX % count.max(1));
+                delete(transfers, &orphans, ORPHAN_DELETIONS_MAX).await;
             }
-            Err(error) if is_used => relay.report.explain(Bypass::Deletion, &error),
+            Err(error) if is_used => relay.report.note_error(Bypass::Deletion, &error),
             Err(_) => {}
         }
     }
 }
 
-/// Gives up for now when a whole group of deletions fails.
+/// Deletes `group_size` objects at a time. Gives up for now if a whole group fails.
 async fn delete(transfers: &Transfers, ids: &[Uuid], group_size: usize) {
-    let Transfers {
-        relay,
-        store,
-        garbage,
-        ..
-    } = transfers;
+    let Transfers { relay, garbage, .. } = transfers;
     let delete_one = |id: Uuid| async move {
         let key = key(id);
-        let deletion = within(CALL_TIME_MAX, store.delete(&key));
+        let deletion = with_timeout(REQUEST_TIMEOUT, transfers.store.delete(&key));
         let deleted = relay.report.counted(Operation::Delete, deletion).await;
         match &deleted {
             Ok(()) => garbage.lock().deleted(id),
-            Err(error) => relay.report.explain(Bypass::Deletion, error),
+            Err(error) => relay.report.note_error(Bypass::Deletion, error),
         }
         relay.report.count_objects(garbage.lock().own_count());
         deleted.is_ok()
     };
     for group in ids.chunks(group_size) {
-        if !join_all(group.iter().copied().map(delete_one))
-            .await
-            .contains(&true)
-        {
+        let are_deleted = join_all(group.iter().copied().map(delete_one)).await;
+        if !are_deleted.contains(&true) {
             return;
         }
     }

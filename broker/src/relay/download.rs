@@ -1,7 +1,12 @@
-//! The follower's side: decides whether a fetch asks for chunks, and fills in their records.
+//! The follower's side of the [relay](super): downloads replicated records from object storage.
 //!
-//! After a failure, the response stays without those records, and the next fetch asks for them
-//! directly. Each leader has its own breaker, because one of them may write to another bucket.
+//! Before each fetch, [`Downloader`] decides whether the replica fetcher asks for *chunks* (byte
+//! ranges of the leader's objects) in place of records. It then has the relay thread download them,
+//! and puts the records into the response, so the fetcher appends them as usual.
+//!
+//! After a failed download, the response lacks those records, and the next fetch asks the leader to
+//! send them directly. Each leader has its own circuit breaker, because one of them may be
+//! configured with another bucket.
 
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
@@ -28,33 +33,34 @@ use tokio::{
 
 use super::{
     Relay, Transfers,
-    report::{Operation, within},
+    report::{Operation, with_timeout},
 };
 use crate::replica::RelayEndpoint;
 
-/// The fetcher of each leader has one job at a time, and the thread starts each job at once.
+/// The capacity of the job queue. Each leader's fetcher has one job at a time, and the relay thread
+/// starts each job at once.
 pub(super) const QUEUE_MAX: usize = 16;
 
-/// The requests that one download has in flight.
+/// The maximum number of concurrent GET requests of one download.
 const READS_MAX: usize = 32;
 
-/// The records by their place in the response.
+/// The records of each partition, by its index (`place`) among all partitions of the response.
 type Downloaded = Result<BTreeMap<i32, Bytes>, StoreError>;
 
 pub(super) type Job = (Vec<RelayObject>, oneshot::Sender<Downloaded>);
 
-/// The fetchers' end of the queue.
+/// The replica fetchers' handle to the relay thread.
 #[derive(Debug)]
 pub(super) struct Downloader {
     relay: Arc<Relay>,
     jobs: mpsc::Sender<Job>,
-    sources: Mutex<BTreeMap<BrokerId, Source>>,
+    leaders: Mutex<BTreeMap<BrokerId, LeaderState>>,
 }
 
 #[derive(Debug, Default)]
-struct Source {
+struct LeaderState {
     breaker: Breaker,
-    /// Whether the last response has lacked its records.
+    /// Whether the last download failed, so that the next fetch must ask for records.
     has_failed: bool,
 }
 
@@ -63,25 +69,23 @@ impl Downloader {
         Self {
             relay,
             jobs,
-            sources: Mutex::default(),
+            leaders: Mutex::default(),
         }
     }
 
-    /// Lets the fetcher move the partitions that the leader sends directly to another connection.
-    fn leave_relay(&self, response: &RelayFetchResponse) {
+    /// Takes partitions out of the relay for as long as the leader asks. The fetcher then moves
+    /// them to another connection.
+    fn apply_direct_partitions(&self, response: &RelayFetchResponse) {
+        let replicas = &self.relay.replicas;
         let topics = response.responses.iter();
         let all = topics.flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, it)));
         let mut direct = response.direct.iter().peekable();
         for (place, (topic_id, data)) in (0..).zip(all) {
             if let Some(direct) = direct.next_if(|it| it.place == place)
-                && let Ok(partition) = self
-                    .relay
-                    .replicas
-                    .replica_by_id(topic_id, data.partition_index)
+                && let Ok(partition) = replicas.replica_by_id(topic_id, data.partition_index)
             {
-                partition.relay().go_directly_for(Duration::from_millis(
-                    direct.duration_ms.unsigned_abs().into(),
-                ));
+                let duration = Duration::from_millis(direct.duration_ms.unsigned_abs().into());
+                partition.relay().go_directly_for(duration);
             }
         }
     }
@@ -90,7 +94,7 @@ impl Downloader {
         let wait = self.relay.config.relay.wait;
         let (reply, answer) = oneshot::channel();
         let began = Instant::now();
-        let downloaded = within(wait, async {
+        let downloaded = with_timeout(wait, async {
             // A job that is refused drops its reply.
             let _ = self.jobs.send((objects, reply)).await;
             answer
@@ -98,14 +102,12 @@ impl Downloader {
                 .map_err(|_| StoreError::Failed("the relay has stopped".to_owned()))?
         })
         .await;
-        let mut sources = self.sources.lock();
-        let source = sources.entry(leader).or_default();
-        source.has_failed = downloaded.is_err();
-        source.breaker.note(
-            downloaded.is_ok(),
-            began..Instant::now(),
-            self.relay.config.relay.pause(),
-        );
+        let mut leaders = self.leaders.lock();
+        let state = leaders.entry(leader).or_default();
+        state.has_failed = downloaded.is_err();
+        let pause = self.relay.config.relay.pause();
+        let time = began..Instant::now();
+        state.breaker.note(downloaded.is_ok(), time, pause);
         downloaded
     }
 }
@@ -117,9 +119,9 @@ impl RelayEndpoint for Downloader {
             return Err(Bypass::MetadataVersion);
         }
         self.relay.store()?;
-        if let Some(source) = self.sources.lock().get_mut(&leader)
-            && (mem::take(&mut source.has_failed)
-                || source.breaker.open_until(Instant::now()).is_some())
+        if let Some(state) = self.leaders.lock().get_mut(&leader)
+            && (mem::take(&mut state.has_failed)
+                || state.breaker.open_until(Instant::now()).is_some())
         {
             return Err(Bypass::Download);
         }
@@ -132,7 +134,7 @@ impl RelayEndpoint for Downloader {
         mut response: RelayFetchResponse,
     ) -> BoxFuture<'_, FetchResponse> {
         Box::pin(async move {
-            self.leave_relay(&response);
+            self.apply_direct_partitions(&response);
             let objects = mem::take(&mut response.objects);
             let mut response = response.into_plain();
             if objects.is_empty() {
@@ -143,13 +145,11 @@ impl RelayEndpoint for Downloader {
                 .await
                 .unwrap_or_else(|error| {
                     let cause = format!("{error} (records of broker {leader})");
-                    self.relay.report.explain(Bypass::Download, &cause);
+                    self.relay.report.note_error(Bypass::Download, &cause);
                     BTreeMap::new()
                 });
-            let partitions = response
-                .responses
-                .iter_mut()
-                .flat_map(|it| &mut it.partitions);
+            let topics = response.responses.iter_mut();
+            let partitions = topics.flat_map(|it| &mut it.partitions);
             for (place, partition) in (0..).zip(partitions) {
                 if let Some(records) = records.remove(&place) {
                     self.relay.report.count_downloaded(records.len());
@@ -181,18 +181,13 @@ pub(super) async fn run(transfers: &Transfers, mut queue: mpsc::Receiver<Job>) {
 }
 
 async fn read(transfers: &Transfers, objects: Vec<RelayObject>) -> Downloaded {
-    let Transfers {
-        relay,
-        store,
-        budget,
-        ..
-    } = transfers;
+    let Transfers { store, budget, .. } = transfers;
     let download = Download::plan(objects, budget.loan_max());
     let loan = Arc::new(budget.lend_for_response(download.memory_bytes).await);
     let mut reads = Vec::new();
     for read in &download.reads {
         let call = async { store.read(&read.key, Some(read.range.clone())).await };
-        reads.push(relay.report.counted(Operation::Get, call));
+        reads.push(transfers.relay.report.counted(Operation::Get, call));
     }
     let answers: Vec<_> = stream::iter(reads)
         .buffered(READS_MAX)

@@ -1,15 +1,22 @@
-//! Replication between racks through the bucket (ADR 66). The decisions are in
-//! [`odradek_replication::relay`] and [`odradek_tier::relay`], and this module carries them out.
+//! The relay: replication between racks through object storage (`replication.path=bucket`, ADR 66),
+//! which avoids the cost of cross-zone traffic.
 //!
-//! All transfers run on the thread `relay`, with connections of their own, so cold reads and the
-//! backup cannot delay them. Their memory is part of the replica fetchers' budget.
+//! A leader uploads the new records of all its partitions as one temporary object. A follower in
+//! another rack gets references to *chunks* in its fetch response, and downloads them. A chunk is
+//! the byte range of an object that belongs to one partition. Records that *bypass* the relay go
+//! *directly*: in the fetch response, as in Kafka. The rules for the ISR and the high watermark do
+//! not change. The decisions are in [`odradek_replication::relay`] and [`odradek_tier::relay`], and
+//! this module does the I/O.
 //!
-//! - [`object`]: reads the waiting records of the led partitions; [`upload`]: stores them
+//! All transfers run on the thread `relay`, with connections of their own, so reads of tiered
+//! storage and the backup cannot delay them. Their memory is part of the replica fetchers' budget.
+//!
+//! - [`object`]: builds an object from the leader's logs; [`upload`]: stores it
 //! - [`download`]: fills in the records of a follower's fetch response
 //! - [`cleanup`]: deletes the objects
 //! - [`report`]: metrics, warnings and the status
 //!
-//! **Invariant:** no fetch depends on this thread for longer than a deadline. Each failure only
+//! **Invariant:** no fetch depends on this thread for longer than a deadline. Any failure only
 //! makes records go directly.
 
 mod cleanup;
@@ -41,15 +48,15 @@ use crate::{
     replica::{RelayEndpoint, Replicas},
 };
 
-/// In units of `replication.bucket.wait.ms`: the life of an object, and the time between two
-/// listings.
-const LIFE_WAITS: u32 = 10;
-const SWEEP_WAITS: u32 = 30;
+/// In multiples of `replication.bucket.wait.ms`: the time until an object is deleted, and the time
+/// between two listings that look for orphaned objects.
+const OBJECT_LIFETIME_WAITS: u32 = 10;
+const SWEEP_INTERVAL_WAITS: u32 = 30;
 
-/// The time from the end of a notice until the leader knows its successor.
+/// The time from the end of the wait for a planned election until the old leader learns its result.
 const ELECTION_TIME: Duration = Duration::from_secs(1);
 
-/// How often a leader that hands over looks whether its followers have caught up.
+/// How often a leader that is about to be replaced checks whether its ISR has caught up.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// See the module's documentation.
@@ -63,7 +70,7 @@ pub(crate) struct Relay {
     pub(crate) report: Report,
 }
 
-/// The state of the thread.
+/// The state of the relay thread.
 struct Transfers {
     relay: Arc<Relay>,
     store: Arc<dyn Store>,
@@ -92,18 +99,11 @@ impl Relay {
 
     /// The store, or the reason why this broker cannot use the relay.
     fn store(&self) -> Result<&Arc<dyn Store>, Bypass> {
-        let store = self
-            .config
-            .relay
-            .store
-            .as_ref()
-            .and(self.machine.relay_store.as_ref());
-        let store = store.ok_or(Bypass::NoBucket)?;
-        self.config
-            .rack
-            .as_ref()
-            .map(|_| store)
-            .ok_or(Bypass::NoRack)
+        match (&self.config.relay.store, &self.machine.relay_store) {
+            (None, _) | (_, None) => Err(Bypass::NoBucket),
+            _ if self.config.rack.is_none() => Err(Bypass::NoRack),
+            (_, Some(store)) => Ok(store),
+        }
     }
 
     /// Starts the thread, if this broker has a store and a rack.
@@ -128,7 +128,7 @@ impl Relay {
         };
         let relay = Arc::clone(self);
         let stop = tasks.stop.clone();
-        let life = async move {
+        let work = async move {
             tokio::select! {
                 biased; // The simulation must be repeatable.
                 () = stop.cancelled() => {}
@@ -140,7 +140,7 @@ impl Relay {
             cleanup::delete_at_stop(&transfers).await;
         };
         tasks.tracker.spawn(async move {
-            if let Err(error) = relay.machine.threads.run("relay", Box::pin(life)).await {
+            if let Err(error) = relay.machine.threads.run("relay", Box::pin(work)).await {
                 tracing::error!(%error, "cannot start the thread of the relay");
             }
             relay.replicas.outbox().close(Bypass::Upload);
@@ -154,7 +154,7 @@ impl Relay {
         self.drain().await;
     }
 
-    /// Sends all records directly, until the controller has elected or has given up.
+    /// Sends all records directly, until a planned leader election has ended or timed out.
     pub(crate) async fn prepare_for_election(&self) {
         self.replicas
             .outbox()
@@ -162,21 +162,19 @@ impl Relay {
         self.drain().await;
     }
 
-    /// Waits briefly until the followers have the records that were on their way.
+    /// Waits, with a timeout, until the ISR of each relayed partition has the records appended so
+    /// far.
     async fn drain(&self) {
-        let relayed = self
-            .replicas
-            .online()
-            .into_iter()
-            .filter(|it| it.relay().is_relayed());
-        let mut open: Vec<_> = relayed.map(|it| (it.view().log_end_offset(), it)).collect();
-        for (_, partition) in &open {
+        let online = self.replicas.online().into_iter();
+        let relayed = online.filter(|it| it.relay().is_relayed());
+        let mut lagging: Vec<_> = relayed.map(|it| (it.view().log_end_offset(), it)).collect();
+        for (_, partition) in &lagging {
             partition.relay().wake_followers();
         }
         let until = Instant::now() + NOTICE_TIME_MAX;
-        while !open.is_empty() && Instant::now() < until {
+        while !lagging.is_empty() && Instant::now() < until {
             sleep(DRAIN_INTERVAL).await;
-            open.retain(|(end, partition)| {
+            lagging.retain(|(end, partition)| {
                 partition.state(|it| it.leading().is_some_and(|it| !it.in_sync_have(*end)))
             });
         }

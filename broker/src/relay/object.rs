@@ -1,6 +1,11 @@
-//! Reads the waiting records of many partitions into one object.
+//! Builds one object for the [relay](super), on the leader: concatenates the record batches of many
+//! partitions that followers in other racks still need. Each partition's byte range is a [`Chunk`].
 //!
-//! Like a fetch response, an object has the bytes of the logs unchecked. The followers check them.
+//! Records are first *claimed*: the partition notes which object will carry them. Records that
+//! cannot be read, or that fit into no object, *bypass* the relay and go directly in fetch
+//! responses.
+//!
+//! As with a fetch response, the leader does not validate the batches. The followers do.
 
 use std::{ops::Range, sync::Arc};
 
@@ -16,10 +21,10 @@ use crate::replica::Partition;
 pub(super) struct Object {
     pub(super) bytes: Vec<u8>,
     pub(super) chunks: Vec<(Arc<Partition>, Chunk)>,
-    /// Whether records had to stay behind for the next object.
+    /// Whether some records did not fit, and wait for the next object.
     pub(super) is_full: bool,
-    /// Whether a batch goes directly, because no object has room for it.
-    pub(super) lacks_large_batch: bool,
+    /// Whether a batch goes directly because it is larger than a whole object.
+    pub(super) has_oversized_batch: bool,
 }
 
 impl Object {
@@ -27,15 +32,15 @@ impl Object {
     pub(super) fn read(id: Uuid, partitions: Vec<Arc<Partition>>, bytes_max: u32) -> Self {
         let mut object = Self::default();
         let mut located = Vec::new();
-        let mut room = bytes_max;
+        let mut bytes_left = bytes_max;
         for partition in partitions {
             let Some(offsets) = partition.update(|it| it.claim_upload(id)) else {
                 continue;
             };
-            match locate(&partition, offsets.clone(), room) {
+            match locate(&partition, offsets.clone(), bytes_left) {
                 None => bypass(&partition, id, Bypass::CatchingUp),
-                Some((slices, _)) if slices.is_empty() && room == bytes_max => {
-                    object.lacks_large_batch = true;
+                Some((slices, _)) if slices.is_empty() && bytes_left == bytes_max => {
+                    object.has_oversized_batch = true;
                     bypass(&partition, id, Bypass::Upload);
                 }
                 Some((slices, end)) => {
@@ -43,16 +48,17 @@ impl Object {
                         object.is_full = true;
                         partition.update(|it| it.upload_is_full(id, end));
                     }
-                    room -= slices.iter().map(|it| it.len).sum::<u32>();
+                    bytes_left -= slices.iter().map(|it| it.len).sum::<u32>();
                     located.push((partition, slices));
                 }
             }
         }
-        object.bytes.reserve_exact((bytes_max - room) as usize);
+        let len = bytes_max - bytes_left;
+        object.bytes.reserve_exact(len as usize);
         for (partition, slices) in located {
             match object.append(id, &slices) {
                 Some(chunk) => object.chunks.push((partition, chunk)),
-                // The fetch meets the same error, and reports it.
+                // The follower's fetch hits the same error, and reports it.
                 None => bypass(&partition, id, Bypass::CatchingUp),
             }
         }
@@ -85,12 +91,12 @@ pub(super) fn bypass(partition: &Partition, object: Uuid, reason: Bypass) {
     partition.relay().wake_followers();
 }
 
-/// The first batches of `offsets` that fit into `room`, and their end. `None` if the log cannot be
-/// read, or has a gap.
+/// Finds the first batches of `offsets` that fit into `bytes_left`, and their end offset. `None` if
+/// the log cannot be read, or has a gap in its offsets.
 fn locate(
     partition: &Partition,
     offsets: Range<i64>,
-    mut room: u32,
+    mut bytes_left: u32,
 ) -> Option<(Vec<LogSlice>, i64)> {
     let mut slices = Vec::new();
     let mut offset = offsets.start;
@@ -98,17 +104,17 @@ fn locate(
         let request = ReadRequest {
             offset,
             upper_offset: offsets.end,
-            max_bytes: room,
+            max_bytes: bytes_left,
             at_least_one: true,
         };
         let Ok(Located::Slice(slice)) = partition.view().locate_on_disk(&request) else {
             return None;
         };
-        if room < slice.len {
+        if bytes_left < slice.len {
             break;
         }
         offset = slice.end_offset.filter(|_| slice.first_offset == offset)?;
-        room -= slice.len;
+        bytes_left -= slice.len;
         slices.push(slice);
     }
     Some((slices, offset))

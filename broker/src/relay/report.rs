@@ -1,6 +1,9 @@
-//! The relay's metrics, warnings and status.
+//! The metrics, the warnings and the admin API status of the [relay](super), which replicates
+//! records between racks through object storage.
 //!
-//! Each direct byte is counted once, by the broker that has decided against the bucket. So the
+//! Records that *bypass* the relay go *directly* in fetch responses, and cost cross-zone traffic.
+//! This file counts their bytes by [reason](Bypass), and reports each reason that needs an operator
+//! as a *problem*. Each such byte is counted once, by the broker that decided on the bypass. So the
 //! broker that shows a problem is the one to look at.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
@@ -22,10 +25,11 @@ use tokio::time::{Instant, timeout};
 
 use crate::telemetry::traffic::ClientKey;
 
-/// A problem is shown for this long after its last sign, and is logged once in this time.
-const PROBLEM_LASTS: Duration = Duration::from_mins(1);
+/// A problem is shown for this long after it last occurred, and is logged once in this time.
+const PROBLEM_DURATION: Duration = Duration::from_mins(1);
 
-/// The status names at most this many saturated producers.
+/// The status lists at most this many saturated producers, whose throughput the relay's latency
+/// limits.
 const SATURATED_MAX: usize = 20;
 
 /// A kind of request to the store.
@@ -40,7 +44,7 @@ pub(super) enum Operation {
 /// The labels of [`Operation`], in its order.
 const OPERATIONS: [&str; 4] = ["put", "get", "delete", "list"];
 
-/// The label of each reason, and its description if a person should act.
+/// The metric label of each reason, and its description if an operator should act.
 const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
     match reason {
         Bypass::LowTraffic => ("low_traffic", None),
@@ -96,24 +100,24 @@ pub(crate) struct Report {
     requests: Family<RequestLabels, Counter>,
     direct: Family<ReasonLabels, Counter>,
     objects: Gauge,
-    signs: Mutex<BTreeMap<Bypass, Signs>>,
-    /// By client id: the setting that would help, and the end of the direct path.
+    symptoms: Mutex<BTreeMap<Bypass, Symptoms>>,
+    /// By client id: the producer config to raise, and when its partitions return to the relay.
     saturated: Mutex<BTreeMap<Arc<str>, (&'static str, Instant)>>,
 }
 
-/// The last events with one reason.
+/// For one reason: when records last went directly, the last error, and the last warning.
 #[derive(Debug, Default)]
-struct Signs {
+struct Symptoms {
     went_directly: Option<Instant>,
     cause: Option<(Instant, String)>,
     logged: Option<Instant>,
 }
 
 fn is_recent(at: Instant) -> bool {
-    at.elapsed() < PROBLEM_LASTS
+    at.elapsed() < PROBLEM_DURATION
 }
 
-impl Signs {
+impl Symptoms {
     fn problem(&self, reason: Bypass) -> Option<RelayProblem> {
         let (name, Some(what)) = describe(reason) else {
             return None;
@@ -133,10 +137,10 @@ impl Signs {
     }
 }
 
-/// Counts a request when it ends. One that is cancelled has failed.
-struct Pending<'a>(&'a Report, RequestLabels);
+/// Counts a request when it is dropped. A cancelled request counts as failed.
+struct PendingRequest<'a>(&'a Report, RequestLabels);
 
-impl Drop for Pending<'_> {
+impl Drop for PendingRequest<'_> {
     fn drop(&mut self) {
         self.0.requests.get_or_create(&self.1).inc();
     }
@@ -150,7 +154,7 @@ impl Report {
             requests: Family::default(),
             direct: Family::default(),
             objects: Gauge::default(),
-            signs: Mutex::default(),
+            symptoms: Mutex::default(),
             saturated: Mutex::default(),
         };
         registry.register(
@@ -176,19 +180,15 @@ impl Report {
         report
     }
 
+    /// Runs a request to the store, and counts it by operation and result.
     pub(super) async fn counted<T>(
         &self,
         operation: Operation,
         call: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         let operation = OPERATIONS[operation as usize];
-        let mut pending = Pending(
-            self,
-            RequestLabels {
-                operation,
-                result: "failed",
-            },
-        );
+        let result = "failed";
+        let mut pending = PendingRequest(self, RequestLabels { operation, result });
         call.await.inspect(|_| pending.1.result = "ok")
     }
 
@@ -201,8 +201,8 @@ impl Report {
 
     pub(super) fn count_downloaded(&self, bytes: usize) {
         self.relayed.get_or_create(&DOWNLOAD).inc_by(bytes as u64);
-        if let Some(signs) = self.signs.lock().get_mut(&Bypass::MetadataVersion) {
-            signs.went_directly = None;
+        if let Some(symptoms) = self.symptoms.lock().get_mut(&Bypass::MetadataVersion) {
+            symptoms.went_directly = None;
         }
     }
 
@@ -220,7 +220,7 @@ impl Report {
         }
     }
 
-    /// Names a producer whose partitions go directly until that time.
+    /// Reports a saturated producer, whose partitions go directly until `until`.
     pub(crate) fn note_saturated(&self, client_id: &str, setting: &'static str, until: Instant) {
         let client_id = ClientKey::new("", client_id).client_id;
         let mut saturated = self.saturated.lock();
@@ -233,20 +233,20 @@ impl Report {
         }
     }
 
-    /// Notes the error behind a reason.
-    pub(super) fn explain(&self, reason: Bypass, cause: &dyn fmt::Display) {
+    /// Records the error that has caused a bypass, for the warning and the status.
+    pub(super) fn note_error(&self, reason: Bypass, cause: &dyn fmt::Display) {
         let cause = self.masked(&cause.to_string());
         self.note(reason, |it| it.cause = Some((Instant::now(), cause)));
     }
 
-    fn note(&self, reason: Bypass, change: impl FnOnce(&mut Signs)) {
-        let mut all = self.signs.lock();
-        let signs = all.entry(reason).or_default();
-        change(signs);
-        if !signs.logged.is_some_and(is_recent)
-            && let Some(problem) = signs.problem(reason)
+    fn note(&self, reason: Bypass, change: impl FnOnce(&mut Symptoms)) {
+        let mut all = self.symptoms.lock();
+        let symptoms = all.entry(reason).or_default();
+        change(symptoms);
+        if !symptoms.logged.is_some_and(is_recent)
+            && let Some(problem) = symptoms.problem(reason)
         {
-            signs.logged = Some(Instant::now());
+            symptoms.logged = Some(Instant::now());
             drop(all);
             tracing::warn!("the relay has a problem: {}", problem.message);
         }
@@ -257,17 +257,11 @@ impl Report {
     }
 
     fn requests_with(&self, operation: &'static str, results: &[&'static str]) -> u64 {
-        let count = |&result| {
-            Some(
-                self.requests
-                    .get(&RequestLabels { operation, result })?
-                    .get(),
-            )
-        };
-        results.iter().filter_map(count).sum()
+        let counter = |&result| self.requests.get(&RequestLabels { operation, result });
+        results.iter().filter_map(counter).map(|it| it.get()).sum()
     }
 
-    /// The uploads and downloads so far.
+    /// The number of PUT and GET requests so far.
     pub(super) fn transfers(&self) -> u64 {
         ["put", "get"]
             .into_iter()
@@ -282,15 +276,13 @@ impl Report {
                 .map(|it| (it.to_owned(), self.requests_with(it, results)))
                 .into()
         };
-        let signs = self.signs.lock();
-        let direct = signs.keys().filter_map(|reason| {
+        let symptoms = self.symptoms.lock();
+        let direct = symptoms.keys().filter_map(|reason| {
             let reason = describe(*reason).0;
-            Some((
-                reason.to_owned(),
-                self.direct.get(&ReasonLabels { reason })?.get(),
-            ))
+            let bytes = self.direct.get(&ReasonLabels { reason })?.get();
+            Some((reason.to_owned(), bytes))
         });
-        let problems = signs.iter().filter_map(|(reason, it)| it.problem(*reason));
+        let problems = symptoms.iter().filter_map(|(why, it)| it.problem(*why));
         let of_defaults = disagreement.map(|message| RelayProblem {
             reason: "default_path".to_owned(),
             falls_back: false,
@@ -304,13 +296,9 @@ impl Report {
             client_id: client_id.to_string(),
             setting: it.0.to_owned(),
         });
+        let store = self.config.relay.store.as_ref();
         RelayStatus {
-            url: self
-                .config
-                .relay
-                .store
-                .as_ref()
-                .map(|it| self.masked(&it.url)),
+            url: store.map(|it| self.masked(&it.url)),
             uploaded_bytes: bytes(&UPLOAD),
             downloaded_bytes: bytes(&DOWNLOAD),
             requests: requests(&["ok", "failed"]),
@@ -325,8 +313,8 @@ impl Report {
     }
 }
 
-/// Gives a call of the store a time limit.
-pub(super) async fn within<T>(
+/// Fails a request to the store that takes longer than `limit`.
+pub(super) async fn with_timeout<T>(
     limit: Duration,
     call: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, StoreError> {

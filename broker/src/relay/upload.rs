@@ -1,5 +1,12 @@
-//! Writes one object in each `replication.bucket.interval.ms`, and one more whenever enough records
-//! wait to fill it. Uploads overlap, as far as their memory allows.
+//! The leader's side of the [relay](super): uploads new records to object storage, from which
+//! followers in other racks download them.
+//!
+//! One object with the records of all partitions is written per `replication.bucket.interval.ms`,
+//! and another one whenever enough records wait to fill it. The broker's *outbox* lists the
+//! partitions with such records. Uploads run concurrently, as far as the memory budget allows.
+//!
+//! If an upload fails, its records *bypass* the relay: they go directly in fetch responses. After
+//! repeated failures, a circuit breaker pauses the uploads.
 
 use std::sync::Arc;
 
@@ -15,19 +22,21 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::{
-    LIFE_WAITS, Transfers,
+    OBJECT_LIFETIME_WAITS, Transfers,
     object::{self, Object},
-    report::{Operation, within},
+    report::{Operation, with_timeout},
 };
 use crate::replica::Partition;
 
-/// A larger object would take longer, and save little.
+/// A larger object would take longer to transfer, and save few requests.
 const OBJECT_BYTES_MAX: usize = 8 << 20;
 
+/// Decides when the next object is due, and builds it.
 struct Collector<'a> {
     transfers: &'a Transfers,
-    /// The two halves of an object's id.
+    /// The first half of each object id: a random number for this process.
     process: Option<u64>,
+    /// The second half: counts the objects.
     sequence: u64,
     /// When the next object is written, even if it is not full.
     due: Instant,
@@ -57,26 +66,21 @@ pub(super) async fn run(transfers: &Transfers) {
 impl Collector<'_> {
     /// Waits until an object is due, and reads it. `None` if no record needs one.
     async fn collect(&mut self) -> Option<(Uuid, Object, Loan)> {
-        let Transfers {
-            relay,
-            budget,
-            garbage,
-            ..
-        } = self.transfers;
+        let Transfers { relay, budget, .. } = self.transfers;
         let outbox = relay.replicas.outbox();
         let config = &relay.config.relay;
         let bytes_max = OBJECT_BYTES_MAX.min(budget.loan_max());
         outbox.due.has_work().await;
-        let _ = timeout_at(self.due, outbox.has(bytes_max as u64)).await;
+        let _ = timeout_at(self.due, outbox.wait_for_bytes(bytes_max as u64)).await;
         let mut loan = budget.lend(bytes_max).await;
         let id = self.next_id();
         let now = Instant::now();
         let due = std::mem::replace(&mut self.due, now + config.interval);
-        if outbox.bypass(now).is_none() && garbage.lock().is_full(now) {
-            outbox.pause(Bypass::Deletion, now + LIFE_WAITS * config.wait);
+        if outbox.bypass(now).is_none() && self.transfers.garbage.lock().is_full(now) {
+            outbox.pause(Bypass::Deletion, now + OBJECT_LIFETIME_WAITS * config.wait);
         }
-        let waiting = outbox.take_count();
-        let partitions = self.by_replicas(outbox.due.take());
+        let waiting = outbox.take_waiting_bytes();
+        let partitions = self.sorted_by_replicas(outbox.due.take());
         if let Some(reason) = outbox.bypass(now) {
             for partition in partitions {
                 if partition.update(|it| it.claim_upload(id)).is_some() {
@@ -89,11 +93,11 @@ impl Collector<'_> {
         let object = relay.disk.submit(read).await.ok()?;
         if object.is_full {
             self.due = due;
-            outbox.count_again(waiting.saturating_sub(object.bytes.len() as u64));
+            outbox.add_waiting_bytes(waiting.saturating_sub(object.bytes.len() as u64));
         }
-        if object.lacks_large_batch {
+        if object.has_oversized_batch {
             let problem = format!("a batch is larger than a relay object ({bytes_max} bytes)");
-            relay.report.explain(Bypass::Upload, &problem);
+            relay.report.note_error(Bypass::Upload, &problem);
         }
         loan.shrink_to(object.bytes.len());
         (!object.chunks.is_empty()).then_some((id, object, loan))
@@ -105,8 +109,9 @@ impl Collector<'_> {
         Uuid::from_u64_pair(*self.process.get_or_insert_with(draw), self.sequence)
     }
 
-    /// Makes neighbours of the partitions with the same followers, so that those need few reads.
-    fn by_replicas(&self, mut partitions: Vec<Arc<Partition>>) -> Vec<Arc<Partition>> {
+    /// Puts partitions with the same replicas side by side, so that a follower needs few range
+    /// reads.
+    fn sorted_by_replicas(&self, mut partitions: Vec<Arc<Partition>>) -> Vec<Arc<Partition>> {
         let image = self.transfers.relay.metadata.image();
         partitions.sort_by_cached_key(|it| {
             let topic = image.topic_by_id(it.identity().topic_id)?;
@@ -118,36 +123,32 @@ impl Collector<'_> {
     }
 }
 
-/// Uploads an object, and tells its partitions the result.
+/// Uploads an object, reports the result to its partitions, and wakes their followers' fetches.
 async fn store(
     transfers: &Transfers,
     breaker: &Mutex<Breaker>,
     (id, object, _loan): (Uuid, Object, Loan),
 ) {
-    let Transfers {
-        relay,
-        store,
-        garbage,
-        ..
-    } = transfers;
+    let Transfers { relay, garbage, .. } = transfers;
     let report = &relay.report;
     let wait = relay.config.relay.wait;
     let began = Instant::now();
-    garbage.lock().add(id, began + LIFE_WAITS * wait);
+    garbage.lock().add(id, began + OBJECT_LIFETIME_WAITS * wait);
     report.count_objects(garbage.lock().own_count());
     let key = key(id);
     let len = object.bytes.len();
     let write = async {
-        match store.create(&key, object.bytes.into()).await {
-            // The client has repeated a request whose answer was lost.
+        match transfers.store.create(&key, object.bytes.into()).await {
+            // The store's client has retried a PUT whose response was lost.
             Err(StoreError::Exists(_)) => Ok(()),
             written => written,
         }
     };
-    let written = report.counted(Operation::Put, within(wait, write)).await;
+    let write = with_timeout(wait, write);
+    let written = report.counted(Operation::Put, write).await;
     match &written {
         Ok(()) => report.count_uploaded(len),
-        Err(error) => report.explain(Bypass::Upload, error),
+        Err(error) => report.note_error(Bypass::Upload, error),
     }
     let mut breaker = breaker.lock();
     let now = Instant::now();
@@ -156,10 +157,7 @@ async fn store(
         relay.replicas.outbox().pause(Bypass::Upload, until);
     }
     for (partition, chunk) in &object.chunks {
-        let result = written
-            .as_ref()
-            .map(|()| *chunk)
-            .map_err(|_| Bypass::Upload);
+        let result = written.is_ok().then_some(*chunk).ok_or(Bypass::Upload);
         partition.update(|it| it.upload_ended(id, result));
     }
     for (partition, _) in &object.chunks {

@@ -1,5 +1,10 @@
-//! The relay's settings in each broker's registration. They are entries in its list of features,
-//! which no cluster finalizes, so they need no new record.
+//! Publishes each broker's settings for the *relay* (replication through object storage,
+//! `replication.path=bucket`) in the cluster metadata: whether it has an object store, and whether
+//! its `default.replication.path` is `bucket`.
+//!
+//! The controller uses the first to decide which leaders it must notify before a planned election.
+//! The second lets brokers warn of differing defaults. Both are flags among the supported features
+//! in the broker's registration. No cluster finalizes them, and they need no new metadata record.
 
 use odradek_protocol::BrokerId;
 
@@ -12,24 +17,26 @@ use crate::{
 const HAS_STORE: &str = "odradek.relay.store";
 const IS_DEFAULT: &str = "odradek.relay.default";
 
-/// The entries for a broker. `is_default` says whether its file has the path `bucket`.
+/// The flags for a broker's registration. `is_default` says whether its static config has
+/// `default.replication.path=bucket`.
 pub fn features(has_store: bool, is_default: bool) -> [BrokerFeature; 2] {
-    [(HAS_STORE, has_store), (IS_DEFAULT, is_default)].map(|(name, holds)| BrokerFeature {
+    [(HAS_STORE, has_store), (IS_DEFAULT, is_default)].map(|(name, is_set)| BrokerFeature {
         name: name.to_owned(),
         min_level: 0,
-        max_level: holds.into(),
+        max_level: is_set.into(),
     })
 }
 
-/// `None` for a broker of an earlier version.
-fn fact(broker: &BrokerImage, name: &str) -> Option<bool> {
+/// `None` for a broker of an older version, which does not register the flag.
+fn flag(broker: &BrokerImage, name: &str) -> Option<bool> {
     let entry = broker.features.iter().find(|it| it.name == name)?;
     Some(0 < entry.max_level)
 }
 
-/// Whether records that this broker has acknowledged may be on their way through a bucket.
+/// Whether this broker may have acknowledged records that have yet to reach its followers through
+/// object storage.
 pub fn may_relay(broker: &BrokerImage) -> bool {
-    broker.rack.is_some() && fact(broker, HAS_STORE) != Some(false)
+    broker.rack.is_some() && flag(broker, HAS_STORE) != Some(false)
 }
 
 /// A warning, if the running brokers have different values of `default.replication.path`.
@@ -47,7 +54,7 @@ pub fn disagreement(image: &MetadataImage) -> Option<String> {
         let mut running = image.brokers.values().filter(|it| !it.fenced);
         let found = running.find(|it| {
             let own = dynamic(ConfigResource::broker(it.id));
-            own.or(of_cluster).or_else(|| fact(it, IS_DEFAULT)) == Some(is_bucket)
+            own.or(of_cluster).or_else(|| flag(it, IS_DEFAULT)) == Some(is_bucket)
         });
         Some(found?.id)
     };

@@ -1,5 +1,10 @@
-//! The uncommitted records of a leader with `replication.path=bucket`, and the way that each of
-//! them takes to the followers in other racks.
+//! The leader's state for the *relay*, which replicates a partition to followers in other racks
+//! through object storage (`replication.path=bucket`). No I/O.
+//!
+//! The records above the high watermark are divided into *spans*: offset ranges that share a stage
+//! of the upload. The stage decides the [`Offer`] for a follower's fetch: a reference to the stored
+//! batches (a [`Chunk`]), a wait for the upload, or the records themselves. In the last case they
+//! *bypass* the relay, and go *directly* in the fetch response, as in Kafka.
 //!
 //! ```text
 //!   append --> Waiting --claim--> Uploading --> Stored
@@ -19,10 +24,10 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-/// Limits the memory of a partition that commits nothing, as below `min.insync.replicas`.
+/// Bounds the memory of a partition whose high watermark is stuck, as below `min.insync.replicas`.
 const SPANS_MAX: usize = 256;
 
-/// The way of a partition's records to other racks, according to the metadata.
+/// The `replication.path` of a partition: how its records reach other racks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Path {
     /// In fetch responses.
@@ -34,9 +39,9 @@ pub enum Path {
 /// Why records of a relayed topic go directly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bypass {
-    /// The requests would cost more than the traffic.
+    /// The requests to the store would cost more than the cross-zone traffic.
     LowTraffic,
-    /// The records are committed, or no follower has asked for their upload.
+    /// The records are below the high watermark, or no follower in the ISR needs their upload.
     CatchingUp,
     /// The leader is about to be replaced, and the next one should have all records.
     HandOver,
@@ -48,27 +53,27 @@ pub enum Bypass {
     Saturation,
     /// Too many objects wait for their deletion.
     Deletion,
-    /// This broker has no store.
+    /// This broker has no object store configured.
     NoBucket,
     /// The leader or the follower has no `broker.rack`.
     NoRack,
-    /// The cluster may have older brokers.
+    /// `metadata.version` is too low: the cluster may have brokers without the relay.
     MetadataVersion,
 }
 
-/// The time limits for records, from their append on.
+/// The timeouts after which records go directly, measured from their append.
 #[derive(Debug, Clone, Copy)]
 pub struct Deadlines {
-    /// Until they are stored.
+    /// Until they are uploaded.
     pub upload: Duration,
     /// Until a follower asks for them. It may have to finish another download first.
     pub offer: Duration,
 }
 
-/// Stored batches of one partition.
+/// The byte range of an uploaded object that holds consecutive batches of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Chunk {
-    /// The object. A later object of a process has a higher id.
+    /// The object's id. The ids of one broker process increase.
     pub object: Uuid,
     /// The base offset of the first batch.
     pub first_offset: i64,
@@ -80,12 +85,12 @@ pub struct Chunk {
     pub crc: i32,
 }
 
-/// The answer to a follower that asks for chunks.
+/// The leader's answer for one partition, to a follower that asks for chunks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Offer {
     /// The follower has all records.
     Nothing,
-    /// The next records are on their way to the bucket.
+    /// The next records are not uploaded yet, so the fetch waits.
     Awaited,
     /// Chunks without a gap. The first one contains the fetch offset.
     Chunks(Vec<Chunk>),
@@ -99,13 +104,13 @@ pub(crate) struct Relay {
     /// In the order of their offsets. Only the last one can be waiting.
     spans: VecDeque<Span>,
     /// The followers whose last fetch asked for chunks.
-    pub(crate) takers: SmallVec<[BrokerId; 2]>,
+    pub(crate) chunk_followers: SmallVec<[BrokerId; 2]>,
 }
 
 #[derive(Debug, Clone, Hash)]
 struct Span {
     offsets: Range<i64>,
-    /// Before this moment, the log had none of these records.
+    /// No record of the span was appended before this time.
     since: Instant,
     stage: Stage,
 }
@@ -119,7 +124,7 @@ enum Stage {
 }
 
 impl Relay {
-    /// Returns whether no records were waiting before.
+    /// Adds records that wait for an upload. Returns whether none were waiting before.
     pub(crate) fn appended(&mut self, offsets: Range<i64>, now: Instant) -> bool {
         if let Some(waiting) = self.waiting() {
             waiting.offsets.end = offsets.end;
@@ -141,7 +146,8 @@ impl Relay {
             .drain(..committed.max(self.spans.len().saturating_sub(SPANS_MAX)));
     }
 
-    /// Assigns the waiting records from `needed` on to `object`.
+    /// Assigns the waiting records from the offset `needed` on to `object`, and returns their
+    /// offsets.
     pub(crate) fn claim(&mut self, object: Uuid, needed: i64) -> Option<Range<i64>> {
         let span = self.waiting()?;
         if span.offsets.end <= needed {
@@ -153,7 +159,7 @@ impl Relay {
         Some(span.offsets.clone())
     }
 
-    /// Lets the records of the last claim wait again from `offset` on.
+    /// Returns the records from `offset` on to the waiting stage, because `object` is full.
     pub(crate) fn put_back(&mut self, object: Uuid, offset: i64) {
         let Some(span) = self.uploading(object) else {
             return;
@@ -169,7 +175,7 @@ impl Relay {
         }
     }
 
-    pub(crate) fn settle(&mut self, object: Uuid, result: Result<Chunk, Bypass>) {
+    pub(crate) fn finish_upload(&mut self, object: Uuid, result: Result<Chunk, Bypass>) {
         if let Some(span) = self.uploading(object) {
             span.stage = result.map_or_else(Stage::Direct, Stage::Stored);
         }
@@ -212,7 +218,9 @@ impl Relay {
         }
     }
 
-    /// A moment at which a log that ends at `log_end` was complete.
+    /// A time at which a follower with this log end offset had all of the leader's records. Under
+    /// load, a relayed follower never reaches the leader's log end, so this time keeps it in the
+    /// ISR.
     pub(crate) fn complete_at(&self, log_end: i64) -> Option<Instant> {
         self.find(log_end).map(|(_, span)| span.since)
     }
@@ -266,16 +274,16 @@ mod tests {
             assert!(relay.claim(it.object, 0).is_some());
         }
         let offer = |relay: &Relay, offset| relay.offer(offset, None, DEADLINES, now);
-        relay.settle(chunks[1].object, Ok(chunks[1]));
+        relay.finish_upload(chunks[1].object, Ok(chunks[1]));
         assert_eq!(offer(&relay, 0), Offer::Awaited);
-        relay.settle(chunks[0].object, Ok(chunks[0]));
-        relay.settle(chunks[2].object, Err(Bypass::Upload));
+        relay.finish_upload(chunks[0].object, Ok(chunks[0]));
+        relay.finish_upload(chunks[2].object, Err(Bypass::Upload));
         assert_eq!(offer(&relay, 5), Offer::Chunks(chunks[..2].to_vec()));
         assert_eq!(offer(&relay, 20), Offer::Direct(Bypass::Upload));
     }
 
     #[test]
-    fn late_records_go_directly_even_if_nobody_settles_them() {
+    fn late_records_go_directly_even_if_their_upload_never_ends() {
         let mut relay = Relay::default();
         let now = Instant::now();
         let stored = chunk(1, 0);
@@ -286,7 +294,7 @@ mod tests {
         assert_eq!(after(&relay, 2), Offer::Direct(Bypass::Upload));
         relay.claim(stored.object, 0);
         assert_eq!(after(&relay, 2), Offer::Direct(Bypass::Upload));
-        relay.settle(stored.object, Ok(stored));
+        relay.finish_upload(stored.object, Ok(stored));
         assert_eq!(after(&relay, 2), Offer::Chunks(vec![stored]));
         assert_eq!(after(&relay, 3), Offer::Direct(Bypass::Download));
     }

@@ -1,5 +1,11 @@
-//! The relayed records of all partitions that this broker leads: which of them wait for an upload,
-//! and whether there will be one. Writers and fetches meet the relay's thread here.
+//! The upload queue of the *relay*, which replicates records to followers in other racks through
+//! object storage (`replication.path=bucket`). A broker has one outbox, for all partitions that it
+//! leads.
+//!
+//! Appends add their partitions and byte counts, and the relay's upload thread takes them. The
+//! records themselves stay in the logs. Fetches ask the outbox whether new records *bypass* the
+//! relay and go *directly* in the response: at low traffic, after failures, before a leader
+//! election, or at shutdown.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -10,13 +16,14 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::{Partition, worklist::Worklist};
 
-/// `replication.bucket.min.bytes` is an average over this many intervals.
+/// The traffic is averaged over this many upload intervals, and compared with
+/// `replication.bucket.min.bytes`.
 const WINDOW: u32 = 8;
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct Outbox {
-    /// The partitions with waiting records.
+    /// The partitions with records that wait for an upload.
     pub(crate) due: Worklist<Partition>,
     pub(crate) deadlines: Deadlines,
     interval: Duration,
@@ -27,10 +34,10 @@ pub(crate) struct Outbox {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The beginning and the bytes of each recent interval with an append.
+    /// The start time and the appended bytes of each recent interval that had an append.
     recent: VecDeque<(Instant, u64)>,
     waiting_bytes: u64,
-    /// The uploader wants to know when this many bytes wait.
+    /// The uploader is woken when this many bytes wait.
     wake_at: Option<u64>,
     paused: Option<(Bypass, Instant)>,
     hands_over_until: Option<Instant>,
@@ -55,24 +62,21 @@ impl Outbox {
     pub(super) fn appended(&self, bytes: u64, now: Instant) {
         let state = &mut *self.state.lock();
         match state.recent.back_mut() {
-            Some((began, sum)) if now < *began + self.interval => *sum += bytes,
+            Some((start, sum)) if now < *start + self.interval => *sum += bytes,
             _ => {
                 state.recent.retain(|it| self.is_recent(it.0, now));
                 state.recent.push_back((now, bytes));
             }
         }
         state.waiting_bytes += bytes;
-        if state
-            .wake_at
-            .take_if(|it| *it <= state.waiting_bytes)
-            .is_some()
-        {
+        let reached = state.wake_at.take_if(|it| *it <= state.waiting_bytes);
+        if reached.is_some() {
             self.filled.notify_one();
         }
     }
 
-    fn is_recent(&self, began: Instant, now: Instant) -> bool {
-        now < began + WINDOW * self.interval
+    fn is_recent(&self, start: Instant, now: Instant) -> bool {
+        now < start + WINDOW * self.interval
     }
 
     /// Why new records go directly, if they do.
@@ -92,7 +96,8 @@ impl Outbox {
         *paused = paused.filter(|it| until < it.1).or(Some((reason, until)));
     }
 
-    /// Sends all records directly until the given time, also those that are being uploaded.
+    /// Prepares a leader election: sends all records directly until the given time, including those
+    /// that are being uploaded.
     pub(crate) fn hand_over_until(&self, until: Instant) {
         self.state.lock().hands_over_until = Some(until);
     }
@@ -106,25 +111,25 @@ impl Outbox {
         self.state.lock().closed.is_some()
     }
 
-    /// Resolves when about `bytes` wait. Cancellation safe.
-    pub(crate) async fn has(&self, bytes: u64) {
-        let lacks = || {
+    /// Resolves when about `bytes` wait for an upload. Cancellation safe.
+    pub(crate) async fn wait_for_bytes(&self, bytes: u64) {
+        let is_below = || {
             let mut state = self.state.lock();
             state.wake_at = Some(bytes);
             state.waiting_bytes < bytes
         };
-        while lacks() {
+        while is_below() {
             self.filled.notified().await;
         }
     }
 
-    /// Returns about how many bytes wait, and starts again at 0.
-    pub(crate) fn take_count(&self) -> u64 {
+    /// Returns about how many bytes wait, and resets the count.
+    pub(crate) fn take_waiting_bytes(&self) -> u64 {
         std::mem::take(&mut self.state.lock().waiting_bytes)
     }
 
-    /// Adds the bytes that did not fit into an object.
-    pub(crate) fn count_again(&self, bytes: u64) {
+    /// Counts bytes again that did not fit into an object.
+    pub(crate) fn add_waiting_bytes(&self, bytes: u64) {
         self.state.lock().waiting_bytes += bytes;
     }
 }

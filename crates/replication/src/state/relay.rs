@@ -1,7 +1,12 @@
-//! The events of a leader whose records reach other racks [through the bucket](crate::relay).
+//! The methods of [`ReplicaState`] for the [relay](crate::relay), through which a leader replicates
+//! to other racks by way of object storage.
 //!
-//! **Invariant:** none of them moves the high watermark. Only the fetch offset of a follower
-//! commits a record, so a relay object never counts as a copy.
+//! The fetch path calls [`ReplicaState::offer`], which decides whether a follower gets *chunks*
+//! (references to uploaded batches) or the records themselves. The uploader *claims* the records
+//! that wait for an upload, and later reports the result.
+//!
+//! **Invariant:** none of these methods moves the high watermark. Only the fetch offset of a
+//! follower commits a record, so an uploaded object never counts as a replica.
 
 use std::ops::Range;
 
@@ -13,7 +18,7 @@ use super::{Effect, ReplicaState};
 use crate::relay::{Bypass, Chunk, Deadlines, Offer, Path};
 
 impl ReplicaState {
-    /// Applies the path from the metadata.
+    /// Applies the topic's `replication.path`.
     pub fn set_path(&mut self, path: Path) {
         if self.path != path {
             self.path = path;
@@ -35,8 +40,8 @@ impl ReplicaState {
         let Some(relay) = self.relay.as_mut().filter(|_| self.leader_epoch == epoch) else {
             return Offer::Direct(Bypass::HandOver);
         };
-        if !relay.takers.contains(&follower) {
-            relay.takers.push(follower);
+        if !relay.chunk_followers.contains(&follower) {
+            relay.chunk_followers.push(follower);
         }
         let offer = if self.log_end <= offset {
             Offer::Nothing
@@ -53,22 +58,23 @@ impl ReplicaState {
 
     /// Whether the last fetch of some follower has asked for chunks.
     pub fn has_takers(&self) -> bool {
-        self.relay.as_ref().is_some_and(|it| !it.takers.is_empty())
+        let relay = self.relay.as_ref();
+        relay.is_some_and(|it| !it.chunk_followers.is_empty())
     }
 
-    /// A follower has asked for the records themselves, so it needs no upload.
+    /// Notes that a follower gets the records in its fetch responses, so it needs no upload.
     pub fn takes_records(&mut self, follower: BrokerId) {
         if let Some(relay) = &mut self.relay {
-            relay.takers.retain(|it| *it != follower);
+            relay.chunk_followers.retain(|it| *it != follower);
         }
     }
 
-    /// Assigns the waiting records to `object`, as far as a follower would download them. Each
-    /// claim needs a [result](Self::upload_ended).
+    /// Assigns to `object` the waiting records that a follower in the ISR would download, and
+    /// returns their offsets. Each claim needs a [result](Self::upload_ended).
     pub fn claim_upload(&mut self, object: Uuid) -> Option<Range<i64>> {
         let leader = self.leading()?;
-        let takers = &self.relay.as_ref()?.takers;
-        let awaited = takers.iter().filter(|it| leader.waits_for(**it));
+        let chunk_followers = &self.relay.as_ref()?.chunk_followers;
+        let awaited = chunk_followers.iter().filter(|it| leader.waits_for(**it));
         let needed = awaited.filter_map(|it| leader.log_end_of(*it)).min();
         let relay = self.relay.as_mut()?;
         relay.forget_below(self.high_watermark);
@@ -87,7 +93,7 @@ impl ReplicaState {
     /// it has told all partitions of the object.
     pub fn upload_ended(&mut self, object: Uuid, result: Result<Chunk, Bypass>) {
         if let Some(relay) = &mut self.relay {
-            relay.settle(object, result);
+            relay.finish_upload(object, result);
         }
     }
 }

@@ -1,10 +1,13 @@
-//! A circuit breaker. Each failed transfer delays records, so a store that fails gets a pause.
+//! A circuit breaker for the uploads and downloads of the [relay](super).
+//!
+//! Each failed transfer delays replication. So repeated failures *open* the breaker for a pause, in
+//! which records go directly from leader to follower, and not through object storage.
 
 use std::{ops::Range, time::Duration};
 
 use tokio::time::Instant;
 
-/// This many failures in a row begin a pause. After it, a single failure begins the next one.
+/// This many consecutive failures open the breaker. After the pause, one more opens it again.
 const FAILURES_MAX: u32 = 3;
 
 /// See the module's documentation.
@@ -16,10 +19,10 @@ pub struct Breaker {
 }
 
 impl Breaker {
-    /// Notes the result of a transfer that took `time`. Failures that overlap count as one, so that
-    /// a single stall of the store begins no pause.
-    pub fn note(&mut self, has_worked: bool, time: Range<Instant>, pause: Duration) {
-        if has_worked {
+    /// Records the result of a transfer that ran during `time`. Failures that overlap count as one,
+    /// so that a single stall of the store does not open the breaker.
+    pub fn note(&mut self, is_success: bool, time: Range<Instant>, pause: Duration) {
+        if is_success {
             self.failures = 0;
         } else if self.failed_at <= Some(time.start) {
             self.failures = self.failures.saturating_add(1);
@@ -56,8 +59,8 @@ mod tests {
         let mut breaker = Breaker::default();
         let now = Instant::now();
         let pause = Duration::from_secs(30);
-        for has_worked in [false, false, true, false, false] {
-            breaker.note(has_worked, now..now, pause);
+        for is_success in [false, false, true, false, false] {
+            breaker.note(is_success, now..now, pause);
             assert_eq!(breaker.open_until(now), None);
         }
         for now in [now, now + pause] {

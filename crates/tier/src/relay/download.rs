@@ -1,4 +1,9 @@
-//! Turns the references of a fetch response into reads, and the bytes of those into records.
+//! Plans a follower's download for the [relay](super), and verifies the result. No I/O.
+//!
+//! The leader's fetch response refers to *chunks*: byte ranges of objects, each with the batches of
+//! one partition. [`Download::plan`] merges nearby chunks into few ranged GET requests.
+//! [`Download::records`] checks the CRC of each chunk, drops the batches that the follower already
+//! has, and joins the rest by partition.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -13,12 +18,12 @@ use crate::{formats::checksum, store::StoreError};
 /// The store charges for requests, not for bytes. So one read spans a gap of up to this size.
 const GAP_MAX: u64 = 1 << 20;
 
-/// One request to the store.
+/// One ranged GET request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Read {
-    /// The object.
+    /// The object's key.
     pub key: String,
-    /// The bytes.
+    /// The byte range in the object.
     pub range: Range<u64>,
     chunks: Vec<RelayChunk>,
 }
@@ -28,7 +33,7 @@ pub struct Read {
 pub struct Download {
     /// In the order of the objects.
     pub reads: Vec<Read>,
-    /// The most memory that the reads and the records need together.
+    /// The peak memory of the responses and the joined records together.
     pub memory_bytes: usize,
 }
 
@@ -38,7 +43,7 @@ fn range_of(chunk: &RelayChunk) -> Range<u64> {
 }
 
 impl Download {
-    /// Joins neighbours, as long as their gaps fit into `memory_max`.
+    /// Merges nearby chunks of an object into one read, as long as the gaps fit into `memory_max`.
     pub fn plan(objects: Vec<RelayObject>, memory_max: usize) -> Self {
         let ranges = objects.iter().flat_map(|it| &it.chunks).map(range_of);
         // A partition with chunks in several objects needs a copy of them.
@@ -71,7 +76,8 @@ impl Download {
         }
     }
 
-    /// Checks the answer to each read. Returns the records by their place in the response.
+    /// Verifies `answers`, one for each read. Returns each partition's records by its index
+    /// (`place`) in the fetch response.
     pub fn records(&self, answers: &[Bytes]) -> Result<BTreeMap<i32, Bytes>, StoreError> {
         let mut parts = BTreeMap::<i32, Vec<Bytes>>::new();
         for (read, answer) in self.reads.iter().zip(answers) {
@@ -82,8 +88,9 @@ impl Download {
                     return Err(StoreError::Damaged(read.key.clone()));
                 }
                 let batches = Batches::new(answer.slice(start..end)).map_while(Result::ok);
-                let known = batches.take_while(|it| it.header().next_offset() <= chunk.skip_below);
-                let start = start + known.map(|it| it.header().total_len()).sum::<usize>();
+                let skipped =
+                    batches.take_while(|it| it.header().next_offset() <= chunk.skip_below);
+                let start = start + skipped.map(|it| it.header().total_len()).sum::<usize>();
                 parts
                     .entry(chunk.place)
                     .or_default()

@@ -1,8 +1,10 @@
-//! The relay objects that a broker has to delete: its own ones, and the leftovers of crashes and
-//! of writes that landed late.
+//! Garbage collection for the temporary objects of the [relay](super): tracks which ones a broker
+//! has to delete. No I/O.
 //!
-//! A leftover is an object that two listings in a row have shown. That needs no clock of the store
-//! and no knowledge of the writer, which may be a cluster that no longer exists.
+//! A broker deletes its own objects when they expire. It also deletes *orphans*, which stay after a
+//! crash, or after an upload that completed late. An orphan is any object that appears in two
+//! consecutive listings. This rule needs neither the store's clock nor knowledge of the writer,
+//! which may be a cluster that no longer exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,24 +13,26 @@ use uuid::Uuid;
 
 use crate::store::Listing;
 
-/// With this many overdue objects of its own, a broker writes no more.
+/// A broker pauses its uploads while this many of its objects have expired and are not deleted.
 const OVERDUE_MAX: usize = 1024;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub struct Garbage {
-    /// The objects of this process, and when each is due. A later object has a higher id.
+    /// The objects of this process, and when each expires. A later object has a higher id.
     own: BTreeMap<Uuid, Instant>,
+    /// The objects in the last listing.
     listed: BTreeSet<Uuid>,
 }
 
 impl Garbage {
-    /// Call this before the write, because a write that fails may still take effect.
+    /// Tracks an object that expires at `due`. Call this before the upload, because a failed PUT
+    /// may still take effect.
     pub fn add(&mut self, id: Uuid, due: Instant) {
         self.own.insert(id, due);
     }
 
-    /// The own objects that are due at `now`.
+    /// This process's objects that have expired at `now`.
     pub fn due(&self, now: Instant) -> impl Iterator<Item = Uuid> {
         self.own
             .iter()
@@ -41,7 +45,7 @@ impl Garbage {
         self.own.remove(&id);
     }
 
-    /// The number of own objects that may exist.
+    /// The number of this process's objects that may exist.
     pub fn own_count(&self) -> usize {
         self.own.len()
     }
@@ -51,8 +55,9 @@ impl Garbage {
         self.due(now).nth(OVERDUE_MAX - 1).is_some()
     }
 
-    /// Takes the next listing of the folder, and returns the leftovers.
-    pub fn leftovers(&mut self, listing: &Listing) -> Vec<Uuid> {
+    /// Takes the next listing of the relay's prefix, and returns the objects that the last one had
+    /// too.
+    pub fn orphans(&mut self, listing: &Listing) -> Vec<Uuid> {
         let ids = listing
             .objects
             .iter()
@@ -75,7 +80,7 @@ mod tests {
     use crate::store::Listed;
 
     #[test]
-    fn only_our_names_that_two_listings_show_are_leftovers() {
+    fn only_our_names_that_two_listings_show_are_orphans() {
         let listing = |numbers: &[u128]| {
             let ours = numbers.iter().map(|it| format!("{it:032x}.relay"));
             let others = ["notes.txt".to_owned(), format!("{}.relay", Uuid::max())];
@@ -90,9 +95,9 @@ mod tests {
             }
         };
         let mut garbage = Garbage::default();
-        assert!(garbage.leftovers(&listing(&[1, 2])).is_empty());
-        assert_eq!(garbage.leftovers(&listing(&[2, 3])), [Uuid::from_u128(2)]);
-        assert!(garbage.leftovers(&listing(&[])).is_empty() && garbage.is_empty());
+        assert!(garbage.orphans(&listing(&[1, 2])).is_empty());
+        assert_eq!(garbage.orphans(&listing(&[2, 3])), [Uuid::from_u128(2)]);
+        assert!(garbage.orphans(&listing(&[])).is_empty() && garbage.is_empty());
     }
 
     #[test]

@@ -1,11 +1,14 @@
-//! The objects through which leaders pass records to followers in other racks. No I/O.
+//! The logic of the *relay* that concerns object storage. With `replication.path=bucket`, a leader
+//! uploads new records as temporary objects, and followers in other racks download them, which
+//! avoids the cost of cross-zone traffic. No I/O.
 //!
-//! An object is `relay/<32 hex digits>.relay`, and has only batches. The fetch response says where
-//! they are. No restore reads it, and it may have records that are never committed.
+//! An object is `relay/<32 hex digits>.relay`, and holds record batches of many partitions, without
+//! an index. The fetch response gives the follower their byte ranges. It is no part of tiered
+//! storage or of a backup, and may have records that are never committed.
 //!
-//! - [`breaker`]: when to stop using a store that fails
-//! - [`download`]: the ranges to read, and the records in them
-//! - [`garbage`]: the objects to delete
+//! - [`breaker`]: the circuit breaker for a store that fails
+//! - [`download`]: plans range reads, and extracts the records
+//! - [`garbage`]: tracks the objects to delete
 //!
 //! **Invariant:** a relay object is never the only copy of anything, so any broker may delete any
 //! of them at any time.
@@ -16,7 +19,7 @@ pub mod garbage;
 
 use uuid::Uuid;
 
-/// The folder of the objects.
+/// The key prefix of the objects.
 pub const FOLDER: &str = "relay";
 
 /// The key of an object.
