@@ -70,8 +70,10 @@ impl<'a> Store<'a> {
         let mut old = None;
         let mut new = None;
         let user = self.user;
-        let mut stored = Stored::default();
-        stored.name = secret::name(user);
+        let mut stored = Stored {
+            name: secret::name(user),
+            ..Stored::default()
+        };
         let earlier = self.earlier(stored.name.as_deref()).await?;
         if let Some(name) = &stored.name {
             let mut given = None;

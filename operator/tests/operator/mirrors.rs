@@ -82,7 +82,7 @@ impl Target {
     fn set_state(&self, state: MirrorState) {
         let topics = ["orders", "payments"].map(|name| {
             let mut topic = MirrorTopic::default();
-            topic.name = name.to_owned();
+            name.clone_into(&mut topic.name);
             topic.state = state;
             topic
         });
@@ -133,8 +133,8 @@ impl Target {
 
 fn problem(reason: &str, message: &str) -> MirrorProblem {
     let mut problem = MirrorProblem::default();
-    problem.reason = reason.to_owned();
-    problem.message = message.to_owned();
+    reason.clone_into(&mut problem.reason);
+    message.clone_into(&mut problem.message);
     problem
 }
 

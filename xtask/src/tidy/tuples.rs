@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     fn lines(code: &str) -> Vec<usize> {
-        bundled_lines(code.parse().unwrap())
+        bundled_lines(code.parse().expect("the text is Rust"))
     }
 
     #[test]

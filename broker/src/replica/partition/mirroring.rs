@@ -4,8 +4,6 @@
 //! **Invariant:** a response changes the log only in the leader epoch, and at the log end, from
 //! which it was fetched.
 
-use std::sync::Arc;
-
 use odradek_protocol::LeaderEpoch;
 use odradek_replication::{
     batches::aborts,
@@ -41,11 +39,11 @@ impl From<FollowError> for MirrorError {
 /// The part of a partition that serves a mirror.
 #[derive(Clone, Copy)]
 pub(crate) struct PartitionMirror<'a> {
-    partition: &'a Arc<Partition>,
+    partition: &'a Partition,
 }
 
 impl Partition {
-    pub(crate) const fn mirror(self: &Arc<Self>) -> PartitionMirror<'_> {
+    pub(crate) const fn mirror(&self) -> PartitionMirror<'_> {
         PartitionMirror { partition: self }
     }
 }
@@ -119,7 +117,9 @@ impl PartitionMirror<'_> {
             .update(|it| it.mirrored(source_start, log_end, Instant::now()));
         // This call frees the memory of ended transactions, also without a consumer.
         self.partition.last_stable();
-        self.partition.note_flush_ms(log);
+        if let Some(partition) = self.partition.this.upgrade() {
+            partition.note_flush_ms(log);
+        }
         if log
             .advance_log_start(&log_start)
             .map_err(FollowError::from)?

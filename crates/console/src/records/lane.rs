@@ -274,7 +274,7 @@ impl Lane {
                 self.frontier = Some(record.timestamp);
             }
             pass.position = record.offset + 1;
-            pass.bytes = pass.bytes + size;
+            pass.bytes += size;
             let readings = reader.decoder.read(&record, &mut reader.pace).await;
             if !reader.matches(&record, &readings) {
                 continue;

@@ -355,7 +355,7 @@ impl Merge<'_> {
                 Some(EntryChange::Stays) => {}
                 Some(EntryChange::Outlives) => self.merged.outliving += 1,
                 Some(EntryChange::Deleted(deletion)) => {
-                    self.write(key.to_owned(), None, vec![*deletion])
+                    self.write(key.to_owned(), None, vec![*deletion]);
                 }
                 None => self.write(key.to_owned(), None, Vec::new()),
             }

@@ -54,7 +54,7 @@ pub(super) fn fence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str)
         }
         records.extend(edited(&present, |it| {
             it.state = TopicState::Fenced;
-            it.fenced_by = cluster_id.to_owned();
+            cluster_id.clone_into(&mut it.fenced_by);
         }));
     }
     Ok(records)
