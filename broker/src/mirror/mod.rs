@@ -1,10 +1,12 @@
-//! Mirrors: read-only copies of another cluster's topics, with the same offsets (ADR 58).
+//! Mirrors: read-only copies of the topics of another Kafka cluster, the *source*, with the same
+//! offsets (ADR 58). They serve migrations and standby clusters. A *promotion* ends the copying of
+//! a topic, and makes it writable.
 //!
-//! - [`source`]: the client of a source cluster, and its credentials.
-//! - [`fetch`]: the leader of each partition copies its records.
-//! - [`groups`]: copies the offsets and configs of groups.
-//! - [`coordinator`]: one broker finds the topics, promotes them, and assembles the status.
-//! - [`service`]: builds and runs these parts.
+//! - [`source`]: the Kafka client for the source, and its credentials.
+//! - [`fetch`]: the leader of each partition fetches its records from the source.
+//! - [`groups`]: copies the committed offsets and the configs of groups.
+//! - [`coordinator`]: one broker creates the topics, promotes them, and computes the status.
+//! - [`service`]: builds and starts these parts.
 //!
 //! **Invariant:** the metadata and the logs are the only durable state, so any broker can continue
 //! the work of another.

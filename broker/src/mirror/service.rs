@@ -1,4 +1,6 @@
-//! Builds and runs the parts of this folder.
+//! Builds and starts this broker's mirroring of other clusters: the fetchers of records, the sync
+//! of committed offsets, and the mirror coordinators. They share one client for each source
+//! cluster.
 
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ use crate::{
     replica::Replicas,
 };
 
-/// This broker's share of all mirrors.
+/// The mirroring services of this broker, for all mirrors.
 #[derive(Debug)]
 pub(crate) struct Mirrors {
     fetchers: Arc<Fetchers>,

@@ -1,4 +1,6 @@
-//! The reach of a source's ACLs, and whether a fence stops its producers.
+//! Analyses the ACLs of a mirror's source cluster: which resources they cover, which topics they
+//! hide from the mirror's user, and whether the source would enforce a *fence*. A fence is an ACL
+//! that denies Write on a topic, to stop its producers before they switch to this cluster.
 //!
 //! With `allow.everyone.if.no.acl.found=true`, the first ACL on a resource denies everybody else.
 //! Kafka hides the value of that config, so no rule here depends on it.
@@ -13,15 +15,15 @@ use odradek_protocol::{
 
 use crate::Selection;
 
-/// The authorizers that are known to obey a DENY.
-const OBEDIENT: [&str; 4] = [
+/// Class name prefixes of the authorizers that are known to enforce a DENY.
+const KNOWN_AUTHORIZERS: [&str; 4] = [
     "io.confluent.kafka.",
     "kafka.security.auth.SimpleAclAuthorizer",
     "kafka.security.authorizer.AclAuthorizer",
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 ];
 
-/// The configs of a broker that [`Enforcement`] looks at.
+/// The broker configs that [`Enforcement`] needs.
 pub const ENFORCEMENT_KEYS: [&str; 4] = [
     "advertised.listeners",
     "authorizer.class.name",
@@ -29,11 +31,12 @@ pub const ENFORCEMENT_KEYS: [&str; 4] = [
     "sasl.enabled.mechanisms",
 ];
 
-/// No topic or group has this name, and no ACL its start.
+/// A resource name for probes. No real topic, group or prefixed ACL is expected to match it.
 pub const UNUSED_NAME: &str = "-.odradek-mirror-check";
 
-/// A name for each topic or prefix that has an ACL. A source lists no topic that its user may not
-/// describe, but refuses a question about such a name.
+/// The topic names to request in Metadata to find hidden topics: one for each selected topic or
+/// prefix that has an ACL. A source omits a topic that the user may not describe from the full
+/// list, but answers a request for its name with `TOPIC_AUTHORIZATION_FAILED`.
 pub fn probes(acls: &[AclCreation], topics: &Selection) -> BTreeSet<String> {
     let named = acls.iter().filter(|it| {
         it.resource_type == ResourceType::Topic.number() && it.resource_name != EVERY_NAME
@@ -92,12 +95,12 @@ pub const fn allows(rights: i32, operation: Operation) -> Option<bool> {
     }
 }
 
-/// The signs of whether a source enforces its ACLs.
+/// The evidence on whether a source enforces its ACLs.
 #[derive(Debug, Default)]
 pub struct Enforcement<'a> {
     /// Whether the mirror logs in with IAM.
     pub uses_iam: bool,
-    /// The name of a broker.
+    /// The host name of a source broker.
     pub host: &'a str,
     /// The configs of that broker; `None` if it does not show them.
     pub configs: Option<Vec<(&'a str, &'a str)>>,
@@ -106,7 +109,7 @@ pub struct Enforcement<'a> {
 }
 
 impl Enforcement<'_> {
-    /// Why the source's producers may pass any ACL.
+    /// Why the source's producers may bypass all ACLs; `None` if no such reason is known.
     pub fn bypass(&self) -> Option<&'static str> {
         let is_iam = |(key, value): &(&str, &str)| {
             key.ends_with("listeners") && value.contains("IAM") || value.contains("AWS_MSK_IAM")
@@ -119,14 +122,15 @@ impl Enforcement<'_> {
                 "the source may have IAM logins, which ACLs do not bind; to rule that out, the \
                  mirror's user needs DescribeConfigs on the cluster",
             ),
-            _ if self.authorizer().is_some_and(|it| !is_obedient(it)) => {
+            _ if self.authorizer().is_some_and(|it| !enforces_deny(it)) => {
                 Some("the source has a custom authorizer, which may ignore ACLs")
             }
             _ => None,
         }
     }
 
-    /// Why a DENY is not known to stop the producers. A super user passes it even if it works.
+    /// Why a DENY is not known to stop the producers; `None` if it is. Super users always bypass
+    /// it.
     pub fn doubt(&self) -> Option<&'static str> {
         let is_known = self.denies_us || self.authorizer().is_some();
         self.bypass().or_else(|| {
@@ -147,8 +151,8 @@ impl Enforcement<'_> {
     }
 }
 
-fn is_obedient(class: &str) -> bool {
-    OBEDIENT.iter().any(|it| class.starts_with(it))
+fn enforces_deny(class: &str) -> bool {
+    KNOWN_AUTHORIZERS.iter().any(|it| class.starts_with(it))
 }
 
 #[cfg(test)]
@@ -157,7 +161,7 @@ mod tests {
 
     #[test]
     fn a_fence_counts_only_with_a_sign_that_it_stops_writes() {
-        let standard = ("authorizer.class.name", OBEDIENT[3]);
+        let standard = ("authorizer.class.name", KNOWN_AUTHORIZERS[3]);
         let msk = "b-1.shop.x.c2.kafka.eu-west-1.amazonaws.com";
         let iam = (
             "advertised.listeners",

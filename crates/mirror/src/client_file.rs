@@ -1,4 +1,5 @@
-//! The login in a source's client config, and the keys that it has probably left out.
+//! Checks the client config (Java properties) with which a mirror connects to its source cluster:
+//! whether it uses AWS IAM, and whether its `security.protocol` ignores its SSL or SASL keys.
 
 /// Whether the file logs in to Amazon MSK with IAM, in either form that AWS documents for Java.
 pub fn uses_iam<'a>(value: impl Fn(&str) -> Option<&'a str>) -> bool {
@@ -7,7 +8,7 @@ pub fn uses_iam<'a>(value: impl Fn(&str) -> Option<&'a str>) -> bool {
         || value("sasl.mechanism").is_some_and(|it| it.eq_ignore_ascii_case("AWS_MSK_IAM"))
 }
 
-/// A sentence about keys that have no effect with the file's `security.protocol`.
+/// A warning about the first key that has no effect with the file's `security.protocol`.
 pub fn unused_keys<'a>(value: impl Fn(&str) -> Option<&'a str>) -> Option<String> {
     let protocol = value("security.protocol")
         .unwrap_or("PLAINTEXT")

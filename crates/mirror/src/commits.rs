@@ -1,9 +1,12 @@
-//! Tells a new commit in the source from an old one, because OffsetFetch has no timestamps.
+//! Detects new offset commits in a mirror's source cluster. OffsetFetch has no timestamps, so each
+//! sync round compares a group's committed offsets with the previous round's.
 //!
-//! After a promotion, a group without offsets here has either committed for the first time in the
-//! source, or it was deleted here. Only the first may get the source's offsets.
+//! This matters after a topic's promotion, which ends the mirroring. A group with offsets in the
+//! source and none in this cluster is either new in the source, or was deleted here. Only a new
+//! group may get the source's offsets.
 //!
-//! **Invariant:** a commit is new only if an earlier look has shown something else.
+//! **Invariant:** a commit counts as new only if an earlier round saw other offsets for the group,
+//! or saw that it had none. So nothing is new in the first round after a restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,21 +15,23 @@ use std::{
 
 use uuid::Uuid;
 
-/// An offset in the source: our topic's id, the partition and the offset.
+/// A committed offset in the source: the topic's id in this cluster, the partition and the offset.
 pub type Commit = (Uuid, i32, i64);
 
-/// The last look at the groups of one coordinator.
+/// The source's committed offsets at the last round, for the groups that this broker coordinates.
 #[derive(Debug, Default)]
 pub struct Commits {
-    /// The partitions of `__consumer_offsets` of which all groups were seen.
+    /// The partitions of `__consumer_offsets` whose groups were all read in the last complete
+    /// round.
     shards: BTreeSet<i32>,
     /// By group and topic: a digest of the offsets, or `None` once the group has committed here.
     seen: BTreeMap<String, BTreeMap<Uuid, Option<u64>>>,
 }
 
 impl Commits {
-    /// The topics in which a group of this `shard` has committed in the source since the last look.
-    pub fn news(&self, shard: i32, group: &str, now: &[Commit]) -> BTreeSet<Uuid> {
+    /// The topics in which the group has committed in the source since the last round. `shard` is
+    /// its partition of `__consumer_offsets`, and `now` has its current offsets in the source.
+    pub fn changed_topics(&self, shard: i32, group: &str, now: &[Commit]) -> BTreeSet<Uuid> {
         let is_new =
             |(topic, digest): &(Uuid, u64)| match self.seen.get(group).and_then(|it| it.get(topic))
             {
@@ -36,7 +41,8 @@ impl Commits {
         digests(now).filter(is_new).map(|it| it.0).collect()
     }
 
-    /// Notes a look at a group that has committed here in the topics `own`.
+    /// Remembers the group's current offsets in the source. `own` has the topics in which it has
+    /// committed in this cluster; these never count as changed again.
     pub fn note(&mut self, group: &str, now: &[Commit], own: &BTreeSet<Uuid>) {
         let seen = self.seen.entry(group.to_owned()).or_default();
         for (topic, digest) in digests(now) {
@@ -45,7 +51,7 @@ impl Commits {
         }
     }
 
-    /// Notes that the source has only these groups in these shards.
+    /// Ends a round that has read all groups of these `shards`, and forgets the other groups.
     pub fn complete(&mut self, shards: &BTreeSet<i32>, groups: &BTreeSet<&str>) {
         self.shards.clone_from(shards);
         self.seen.retain(|it, _| groups.contains(it.as_str()));
@@ -67,12 +73,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_commit_is_new_only_after_a_look_that_showed_something_else() {
+    fn a_commit_is_new_only_if_it_differs_from_an_earlier_round() {
         let topic = Uuid::max();
         let none = BTreeSet::new();
         let mut commits = Commits::default();
         let is_new = |commits: &Commits, group, offset| {
-            !commits.news(0, group, &[(topic, 0, offset)]).is_empty()
+            !commits
+                .changed_topics(0, group, &[(topic, 0, offset)])
+                .is_empty()
         };
         assert!(!is_new(&commits, "old", 4));
         commits.note("old", &[(topic, 0, 4)], &none);

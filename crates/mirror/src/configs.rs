@@ -1,6 +1,8 @@
-//! The topic configs that follow the source until promotion.
+//! Decides which topic configs a mirror copies from the source cluster. The mirror topic gets the
+//! configs about its data, such as retention. This cluster keeps its own configs about brokers and
+//! replicas, such as `min.insync.replicas`.
 
-/// The fate of one config of a source topic.
+/// How a mirror treats one config of a source topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigRule {
     /// The mirror topic gets the value.
@@ -8,7 +10,7 @@ pub enum ConfigRule {
     /// The value is a default of the source that decides which records are accepted or kept. The
     /// mirror topic gets it if this cluster has another default.
     CopyIfDifferent,
-    /// This cluster decides.
+    /// The value is not copied.
     Skip,
     /// The topic sets a key that Odradek lacks.
     Unsupported,

@@ -1,20 +1,22 @@
-//! The rules of mirrors, without I/O. The broker, `odradek mirror check` and the operator all use
-//! them, so they agree.
+//! The decision logic of mirrors, without I/O. A mirror copies topics, configs, ACLs and committed
+//! offsets from another Kafka cluster, the *source*, and keeps their offsets. Each *copy* is
+//! read-only until its *promotion*. The broker, `odradek mirror check` and the operator share this
+//! crate, so they agree.
 //!
-//! - [`Selection`]: the patterns for topics or groups.
-//! - [`config_rule`]: the fate of each topic config.
-//! - [`SourceError`]: why a source cannot be used; [`client_file`]: the kind of its login.
-//! - [`acls`]: what the source's ACLs cover, and whether a fence stops its producers.
-//! - [`protections`]: the broker configs by which a source is stricter.
+//! - [`Selection`]: the include and exclude patterns for topics or groups.
+//! - [`config_rule`]: whether a topic config is copied.
+//! - [`SourceError`]: why the source cannot be used; [`client_file`]: checks its client config.
+//! - [`acls`]: which resources the source's ACLs cover, and whether the source enforces a DENY.
+//! - [`protections`]: the broker configs in which the source is stricter than this cluster.
 //!
 //! With the feature `iam`, `iam` logs in to Amazon MSK. It alone reads files and sends requests.
 //!
 //! With the feature `broker`:
 //!
 //! - `coordinator`: decides about topics and promotions, and computes the status.
-//! - `commits`: tells a new commit in the source from an old one.
-//! - `fetch`: decides about the responses to a leader's fetches.
-//! - `views`: merges the metadata of two brokers of a source.
+//! - `commits`: detects new offset commits in the source.
+//! - `fetch`: decides how a partition leader handles the source's fetch responses.
+//! - `views`: merges the Metadata responses of two source brokers.
 
 pub mod acls;
 pub mod client_file;

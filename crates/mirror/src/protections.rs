@@ -1,6 +1,7 @@
-//! The broker configs that restrict clients, and that a mirror cannot copy. Pure.
+//! Finds the broker configs in which a mirror's source cluster is stricter than this cluster, such
+//! as mTLS, auditing and topic policies. A mirror cannot copy broker configs, so it warns of them.
 
-/// The keys that [`differences`] looks at.
+/// The broker configs that [`differences`] compares.
 pub const KEYS: &[&str] = &[
     "audit.failure",
     "audit.output",
@@ -18,7 +19,7 @@ pub const KEYS: &[&str] = &[
     "topic.policy.retention.ms.max",
 ];
 
-/// The values with which those keys restrict nobody.
+/// The values with which these configs restrict nobody.
 const LAX: [&str; 7] = ["", "0", "continue", "default", "none", "sub", "true"];
 
 /// A sentence that names the keys by which the source is stricter. `ours` has the values of a key
@@ -29,7 +30,7 @@ pub fn differences<'a>(
 ) -> Option<String> {
     let is_lax = |value: &str| LAX.contains(&value.trim().to_lowercase().as_str());
     let lacking = theirs.iter().filter(|(key, value)| {
-        // With other names for principals, a copied DENY binds other people.
+        // With another principal mapping, a copied DENY applies to other users.
         let names_principals = key.ends_with(".claim.name") || key.ends_with(".mapping.rules");
         let is_as_strict = |own: &&str| {
             if names_principals {

@@ -1,4 +1,5 @@
-//! Selects topics or groups by regular expressions, each of which must match the whole name.
+//! Selects the topics or groups that a mirror copies, by include and exclude patterns. Each pattern
+//! is a regular expression that must match the whole name.
 
 use regex::Regex;
 

@@ -1,4 +1,5 @@
-//! Why a source cluster cannot be used, with the remedy.
+//! The errors of connections and requests to a mirror's source cluster. Most messages name a
+//! remedy.
 //!
 //! **Invariant:** no message has a secret of the client config, because messages go into responses.
 
@@ -9,7 +10,7 @@ use odradek_protocol::ErrorCode;
 
 const UNREACHABLE: &str = "SourceUnreachable";
 
-/// See the module's documentation.
+/// Why the source cluster cannot be used.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum SourceError {
     /// The address or the client config is invalid.
@@ -47,7 +48,7 @@ pub enum SourceError {
 }
 
 impl SourceError {
-    /// The kind of error, for a status.
+    /// The machine-readable reason in the mirror's status.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Config(_) => "InvalidClientConfig",

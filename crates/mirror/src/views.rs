@@ -1,4 +1,5 @@
-//! Merges the metadata of two brokers of a source, one of which may be stale. No I/O.
+//! Merges the Metadata responses of two brokers of a mirror's source cluster. One broker alone may
+//! be stale: if it is partitioned from its cluster, it still names itself as leader. No I/O.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 

@@ -19,11 +19,11 @@ use odradek_metadata::{
     },
 };
 use odradek_mirror::coordinator::{
-    discovery::{BLANK_FENCE, TopicAction, fate, replaceable},
+    discovery::{BLANK_FENCE, TopicAction, replaceable, topic_action},
     findings::{Findings, problem},
     lag::Lags,
-    observation::{Observation, SourcePartition, SourceTopic, Stored},
-    promotion::{QUIET_TIME, Quiet, Step, finish, planned},
+    observation::{Observation, SourcePartition, SourceTopic, StoredMirror},
+    promotion::{QUIET_TIME, QuietTimer, Step, finish, planned},
     recopy, status,
 };
 use odradek_protocol::messages::{
@@ -216,7 +216,7 @@ impl World {
             ..Default::default()
         };
         Observation {
-            stored: Stored::find(Arc::new(self.image.clone()), "m").unwrap(),
+            stored: StoredMirror::find(Arc::new(self.image.clone()), "m").unwrap(),
             source: if self.is_cut {
                 Err(problem("Down", ""))
             } else {
@@ -327,7 +327,7 @@ impl World {
                 leader_epochs: vec![self.epoch()],
             })
             .unwrap();
-        } else if fate(&stored, "t", source) != TopicAction::Create {
+        } else if topic_action(&stored, "t", source) != TopicAction::Create {
             self.with_offsets = stored.copies();
             return Some(());
         }
@@ -378,7 +378,7 @@ impl World {
             .filter(|it| it.record.state == TopicState::Draining)?;
         let promotion_id = topic.record.promotion.as_ref()?.id;
         let is_forced = topic.record.is_forced();
-        let mut quiet = Quiet::default();
+        let mut quiet = QuietTimer::default();
         let now = Instant::now();
         planned(&seen, &[topic], &mut quiet, now);
         let step = if is_forced {

@@ -1,4 +1,8 @@
-//! Reads the source's ACLs and quotas. The controller merges them into ours.
+//! Copies the ACLs and client quotas of a mirror's source cluster. The mirror's coordinator reads
+//! them periodically, and the controller merges them into this cluster's.
+//!
+//! It also reports permissions that endanger a migration: topics or groups that the mirror's user
+//! cannot see, and authorizer settings with which the same ACLs allow more here than in the source.
 
 use odradek_metadata::{
     MetadataImage,
@@ -23,7 +27,7 @@ use odradek_protocol::{
 use super::{
     context::Context,
     findings::{Findings, check, condense, problem, unanswered},
-    observation::{HIDDEN, SourceTopics, Stored},
+    observation::{HIDDEN, SourceTopics, StoredMirror},
     protections,
     source_rules::{acls, any_acl, broker_configs},
 };
@@ -31,7 +35,7 @@ use crate::mirror::source::{Source, mirrors_of};
 
 const OPEN: &str = "allow.everyone.if.no.acl.found";
 
-/// A large merge takes several entries of the metadata log. The next round does the rest.
+/// The most metadata log entries for one merge. The next round does the rest.
 const ENTRIES_MAX: usize = 50;
 
 /// Copies the ACLs and quotas once, if the mirror has these options.
@@ -54,7 +58,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
                 .notes
                 .push("the source has no authorizer, so no ACLs".to_owned()),
             Ok(Some(found)) => {
-                compare_defaults(ctx, &source, &stored, &found, &mut findings).await;
+                check_default_access(ctx, &source, &stored, &found, &mut findings).await;
                 acls = Some(found);
             }
             Err(problem) => findings.problems.push(problem),
@@ -100,19 +104,21 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     report(&merged, &mut findings);
     findings
         .notes
-        .extend(frozen(&ctx.parts.metadata.image(), &stored));
+        .extend(write_denied_note(&ctx.parts.metadata.image(), &stored));
     findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
     findings
 }
 
-/// Comes before each merge, because a tombstone keeps a rule of the source out.
-async fn expire_tombstones(ctx: &Context, stored: &Stored) -> Result<(), MirrorProblem> {
+/// A tombstone marks an ACL or a quota that was deleted here, so that it is not copied back from a
+/// source that mirrors this cluster. Expiry comes before each merge, because a tombstone blocks the
+/// copying of its rule.
+async fn expire_tombstones(ctx: &Context, stored: &StoredMirror) -> Result<(), MirrorProblem> {
     if !tombstones::exist(&ctx.parts.metadata.image(), &ctx.name) {
         return Ok(());
     }
     let source = ctx.source(stored);
     let ours = &stored.mirror.settings;
-    let mut theirs = mirrors_of(&source.any().await?)
+    let mut theirs = mirrors_of(&source.any_broker().await?)
         .await?
         .unwrap_or_default()
         .mirrors;
@@ -164,8 +170,8 @@ fn report(merged: &Merged, findings: &mut Findings) {
     }
 }
 
-/// A note about the copies that nobody could write to after a promotion.
-fn frozen(image: &MetadataImage, stored: &Stored) -> Option<String> {
+/// A note about the mirror topics on which a local ACL denies Write, also after their promotion.
+fn write_denied_note(image: &MetadataImage, stored: &StoredMirror) -> Option<String> {
     let mut topics = stored.topics();
     topics.retain(|it| it.is_copy() && has_acl(image, &fence(it.name())));
     let count = topics.len();
@@ -175,14 +181,17 @@ fn frozen(image: &MetadataImage, stored: &Stored) -> Option<String> {
     ))
 }
 
-/// Reports the selected topics that the source hides, as far as its ACLs name them.
+/// Reports the selected topics that the source's ACLs name, but the mirror's user may not describe.
 pub(super) async fn find_hidden(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     found: &SourceTopics,
     findings: &mut Findings,
 ) -> Result<(), MirrorProblem> {
-    let known = acls(&source.any().await?, &any_acl()).await.ok().flatten();
+    let known = acls(&source.any_broker().await?, &any_acl())
+        .await
+        .ok()
+        .flatten();
     let mut names = probes(&known.unwrap_or_default(), &stored.selection()?);
     names.retain(|it| {
         !found.contains_key(it)
@@ -200,9 +209,9 @@ pub(super) async fn find_hidden(
 }
 
 /// The change that gives new copies their ACLs, if the mirror copies ACLs.
-pub(super) async fn with_new_topics(
+pub(super) async fn acls_for_new_topics(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
 ) -> Result<Option<Change>, MirrorProblem> {
     if !stored.mirror.settings.copies_acls {
         return Ok(None);
@@ -218,10 +227,10 @@ pub(super) async fn with_new_topics(
 }
 
 /// Finds the reasons why the same ACLs allow more here than in the source.
-async fn compare_defaults(
+async fn check_default_access(
     ctx: &Context,
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     acls: &[AclCreation],
     findings: &mut Findings,
 ) {
@@ -238,17 +247,23 @@ async fn compare_defaults(
                     ours.resource_type == it.resource_type && *ours.name == it.resource_name
                 })
             });
-            match (bare, Box::pin(is_closed(source, acls)).await) {
+            match (bare, Box::pin(denies_without_acls(source, acls)).await) {
                 (Some(acl), _) => format!(
                     "all ACLs of {:.255} belong to excluded principals, so it is open to everybody \
-                     here; add an ACL for it here, or set {OPEN}=false", acl.resource_name),
+                     here; add an ACL for it here, or set {OPEN}=false",
+                    acl.resource_name
+                ),
                 (None, Some(true)) => format!(
                     "a topic without ACLs is closed in the source, and open here; set \
                      {OPEN}=false here"
                 ),
                 (None, Some(false)) => return,
-                (None, None) => return findings.notes.push(format!(
-                    "{OPEN} is true here, and the source hides its value; make sure that it is true there too")),
+                (None, None) => {
+                    return findings.notes.push(format!(
+                        "{OPEN} is true here, and the source hides its value; make sure that it is \
+                         true there too"
+                    ));
+                }
             }
         }
     };
@@ -257,7 +272,7 @@ async fn compare_defaults(
 
 /// Whether the source denies access to a topic without ACLs. `None` if that cannot be seen: Kafka
 /// hides the value of the config, and a super user is never denied.
-async fn is_closed(source: &Source, acls: &[AclCreation]) -> Option<bool> {
+async fn denies_without_acls(source: &Source, acls: &[AclCreation]) -> Option<bool> {
     if acls
         .iter()
         .any(|it| covers(it, ResourceType::Topic, UNUSED_NAME))
@@ -297,7 +312,7 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
         ..any_acl()
     };
     match source
-        .any()
+        .any_broker()
         .await?
         .call(&request)
         .await
@@ -311,13 +326,13 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
     }
 }
 
-/// Leaves out the ACLs of topics that the mirror does not select. `stored` is from before the
-/// request, so a fence that is being removed is left out too.
+/// The source's ACLs, except for topics that the mirror does not select. `stored` is from before
+/// the request, so the DENY that a cancelled promotion is removing from the source is left out too.
 async fn all_acls(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
 ) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
-    let mut found = acls(&source.any().await?, &any_acl()).await?;
+    let mut found = acls(&source.any_broker().await?, &any_acl()).await?;
     if let Some(all) = &mut found {
         let selection = stored.selection()?;
         all.retain(|it| {
@@ -332,7 +347,7 @@ async fn all_acls(
 async fn all_quotas(source: &Source) -> Result<Option<Vec<EntryData>>, MirrorProblem> {
     let request = DescribeClientQuotasRequest::default();
     let response = source
-        .any()
+        .any_broker()
         .await?
         .call(&request)
         .await

@@ -1,8 +1,11 @@
-//! Makes room for a copy whose name belongs to a topic that has never had a record, as one that an
-//! operator or Terraform has created ahead of the mirror.
+//! Lets a mirror replace a *blank* local topic: one that has a source topic's name, but has never
+//! had a record. Terraform or an operator often creates such topics before the mirror starts.
 //!
-//! **Invariant:** a topic is deleted only if it is fenced, and each leader has shown an empty log
-//! in the epoch of that fence.
+//! The topic is first *fenced* (made read-only), so that no record can arrive between the check and
+//! the deletion.
+//!
+//! **Invariant:** a topic is deleted only if it is fenced, and each partition leader has reported
+//! an empty log in the leader epoch of that fence.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,17 +17,18 @@ use uuid::Uuid;
 use super::{
     context::Context,
     discovery::{BLANK_FENCE, replaceable},
-    observation::{SourceTopics, Stored},
+    observation::{SourceTopics, StoredMirror},
     observe,
 };
 
 /// The time for the leaders to enforce the fence, and to finish the appends before it.
 const FENCE_TIME: Duration = Duration::from_millis(300);
 
-/// The names of the topics that look blank. Lifts the fences that an earlier coordinator has left.
+/// The names of the replaceable topics whose logs are empty now. Also removes the fences that an
+/// earlier coordinator has left.
 pub(super) async fn find(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     found: &SourceTopics,
 ) -> Result<Vec<String>, MirrorProblem> {
     let candidates: Vec<_> = found
@@ -42,15 +46,16 @@ pub(super) async fn find(
     if !fenced.is_empty() {
         ctx.commit_all(fenced).await?;
     }
-    Ok(blank(ctx, &candidates)
+    Ok(filter_blank(ctx, &candidates)
         .await
         .iter()
         .map(|it| it.name.to_string())
         .collect())
 }
 
-/// Fences these topics. Returns the change that deletes each one that is still blank.
-pub(super) async fn secure(
+/// Fences these topics. Returns the deletion of each one that is still blank, and unfences the
+/// rest.
+pub(super) async fn prepare_deletion(
     ctx: &Context,
     ids: &[Uuid],
 ) -> Result<BTreeMap<Uuid, Change>, MirrorProblem> {
@@ -68,7 +73,7 @@ pub(super) async fn secure(
         .iter()
         .filter_map(|id| image.topic_by_id(*id).map(AsRef::as_ref))
         .collect();
-    let drops = blank(ctx, &topics).await.into_iter().map(|topic| {
+    let drops = filter_blank(ctx, &topics).await.into_iter().map(|topic| {
         let leader_epochs = topic
             .partitions
             .iter()
@@ -95,7 +100,8 @@ fn unfence(id: Uuid) -> Change {
     }
 }
 
-async fn blank<'a>(ctx: &Context, topics: &[&'a TopicImage]) -> Vec<&'a TopicImage> {
+/// The topics whose leaders all report an empty log in the current leader epoch.
+async fn filter_blank<'a>(ctx: &Context, topics: &[&'a TopicImage]) -> Vec<&'a TopicImage> {
     let reports = observe::reports_of(ctx, MIRROR_BLANKS, topics).await;
     let is_blank = |topic: &&TopicImage| {
         (0..).zip(&topic.partitions).all(|(index, state)| {

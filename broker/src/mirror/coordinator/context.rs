@@ -1,4 +1,6 @@
-//! The state of one coordinator, and its way to the controller, the source and other brokers.
+//! The state that the tasks of one mirror's coordinator share, and their calls to the controller,
+//! the source cluster and our other brokers. The coordinator is the broker that syncs the mirror's
+//! topics and configs, and reports its status.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -17,7 +19,7 @@ use tokio::time::Instant;
 use super::{
     findings::{Findings, Job, problem},
     lag::Lags,
-    observation::Stored,
+    observation::StoredMirror,
 };
 use crate::{
     machine::clock::Clock,
@@ -31,10 +33,11 @@ use crate::{
     replica::Replicas,
 };
 
-/// Longer than the observation of a distant source, and shorter than a client's request.
+/// The request timeout for our other brokers. It is longer than a status takes with a distant
+/// source, and shorter than a client's timeout.
 const PEER_TIME_MAX: Duration = Duration::from_secs(25);
 
-/// The result of a periodic round counts for this long after the next one is due.
+/// The result of a periodic sync stays valid for this long after the next one is due.
 const ROUND_AGE_MAX: Duration = Duration::from_mins(2);
 
 /// The parts of the broker that coordinators use.
@@ -48,7 +51,7 @@ pub(crate) struct Parts {
     pub(crate) clock: Clock,
 }
 
-/// The other brokers of this cluster. Each kind of document has its own connection.
+/// Connections to the other brokers of this cluster, one for each kind of `BrokerDocumentRequest`.
 #[derive(Debug)]
 pub(super) struct Peers {
     pub(super) me: BrokerId,
@@ -56,7 +59,7 @@ pub(super) struct Peers {
     connections: BrokerConnections<i8>,
 }
 
-/// The coordinator of one mirror. Its successor needs nothing of its memory.
+/// The coordinator of one mirror. Another broker can take over without any of this state.
 #[derive(Debug)]
 pub(super) struct Context {
     pub(super) name: String,
@@ -65,20 +68,22 @@ pub(super) struct Context {
     pub(super) memory: Mutex<Memory>,
 }
 
+/// The results of the coordinator's background jobs.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     pub(super) findings: BTreeMap<Job, Findings>,
     pub(super) lags: Lags,
-    /// The last periodic status, for the metrics. A request never gets it.
+    /// The last periodic status, for the metrics only. A status request always computes a new one.
     pub(super) sample: Option<Arc<Sample>>,
 }
 
+/// A status, with the additional values that the metrics need.
 #[derive(Debug)]
 pub(super) struct Sample {
     pub(super) status: MirrorStatus,
     pub(super) is_source_up: bool,
     pub(super) failed_partitions: usize,
-    /// For each topic of the status.
+    /// The lag in time of each topic, in the order of `status.topics`.
     pub(super) lags: Vec<Option<Duration>>,
 }
 
@@ -117,22 +122,22 @@ impl Peers {
 
 impl Context {
     /// `None` if the mirror is deleted.
-    pub(super) fn stored(&self) -> Option<Stored> {
-        Stored::find(self.parts.metadata.image(), &self.name)
+    pub(super) fn stored(&self) -> Option<StoredMirror> {
+        StoredMirror::find(self.parts.metadata.image(), &self.name)
     }
 
     /// Waits until the mirror exists. A mirror that is deleted and created again at once may keep
     /// its coordinator. `None` if the broker stops.
-    pub(super) async fn next_round(&self) -> Option<Stored> {
+    pub(super) async fn next_round(&self) -> Option<StoredMirror> {
         let mut images = self.parts.metadata.watch();
         let image = images
             .wait_for(|it| it.mirrors.get(&self.name).is_some())
             .await
             .ok()?;
-        Stored::find(Arc::clone(&image), &self.name)
+        StoredMirror::find(Arc::clone(&image), &self.name)
     }
 
-    pub(super) fn source(&self, stored: &Stored) -> Arc<Source> {
+    pub(super) fn source(&self, stored: &StoredMirror) -> Arc<Source> {
         let mirror = &stored.mirror;
         let id = Some(mirror.source_cluster_id.as_str()).filter(|it| !it.is_empty());
         self.parts
@@ -144,6 +149,7 @@ impl Context {
         self.parts.replicas.live_config().now().mirror.sync_interval
     }
 
+    /// Replaces the findings of this job for the status.
     pub(super) fn report(&self, job: Job, mut findings: Findings) {
         let is_periodic = matches!(job, Job::Topics | Job::Access | Job::Groups);
         findings.valid_until =
@@ -155,7 +161,7 @@ impl Context {
         self.commit_all(vec![change]).await?.into_iter().collect()
     }
 
-    /// Commits the changes in one entry, each with its own result.
+    /// Has the controller commit the changes in one metadata log entry, each with its own result.
     pub(super) async fn commit_all(
         &self,
         changes: Vec<Change>,
@@ -169,12 +175,12 @@ impl Context {
         Ok(results.into_iter().map(|it| it.map_err(refused)).collect())
     }
 
-    /// Notes the source's cluster id, or confirms it. The controller answers either way, so the
-    /// result is current even on a broker that was cut off.
+    /// Stores or confirms the source's cluster id, and returns the mirror. This always goes through
+    /// the controller, so the result is current even on a broker whose metadata was stale.
     pub(super) async fn identify(
         &self,
         source_cluster_id: String,
-    ) -> Result<Stored, MirrorProblem> {
+    ) -> Result<StoredMirror, MirrorProblem> {
         let mirror = self.name.clone();
         self.commit(Change::Identify {
             mirror,

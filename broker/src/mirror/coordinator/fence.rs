@@ -1,10 +1,13 @@
-//! Stops the producers of topics in the source, and lets them write again after a cancellation.
+//! *Fences* topics in a mirror's source cluster: stops their producers, so that a promotion can
+//! make our copies writable without losing a record. Removes the fence if the promotion is
+//! cancelled.
 //!
-//! Odradek makes the topics read-only. Kafka gets an ACL that denies Write to everybody.
+//! On Kafka, the fence is an ACL that denies Write to everybody. On Odradek, it is a *seal*: a
+//! request that makes the topics read-only.
 //!
 //! **Invariants:**
-//! - The source is changed only after the controller has confirmed that the user still wants it.
-//! - A fence never grants a permission, and never takes one from a reader.
+//! - The source is changed only after our controller has confirmed that the user still wants it.
+//! - A fence never grants a permission, and never takes one from a consumer.
 //! - Only an ACL that this mirror has added is removed. An ACL counts only if it is enforced.
 
 use std::collections::BTreeSet;
@@ -34,7 +37,7 @@ use odradek_protocol::{
 use super::{
     context::Context,
     findings::{check, problem, unanswered},
-    observation::{Observation, SourceTopic, Stored, Topic},
+    observation::{Observation, SourceTopic, StoredMirror, Topic},
     observe::{list_topics, names, selected},
     source_rules::{acls, any_acl, broker_configs},
 };
@@ -42,12 +45,12 @@ use crate::mirror::source::{metadata_request, mirrors_of};
 
 const SEAL_TIME_MAX_MS: i32 = 5000;
 
-/// The source's leader epochs after its last seal. The end of a seal raises them, so the seal holds
-/// as long as they do.
+/// The source's leader epochs after our last seal. Unsealing bumps them, so the seal is in place
+/// while they are unchanged.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Sealed(Vec<i32>);
+pub(super) struct SealedEpochs(Vec<i32>);
 
-impl Sealed {
+impl SealedEpochs {
     fn at<'a>(topics: impl Iterator<Item = &'a SourceTopic>) -> Self {
         Self(
             topics
@@ -58,30 +61,33 @@ impl Sealed {
     }
 }
 
-/// Sets the fence where it is missing. Succeeds if the leaders in `seen` enforce it.
+/// Sets the fence where it is missing. Succeeds if the leaders in `observation` enforce it.
 pub(super) async fn ensure(
     ctx: &Context,
-    seen: &Observation,
+    observation: &Observation,
     topics: &[Topic<'_>],
-    sealed: &mut Sealed,
+    sealed: &mut SealedEpochs,
 ) -> Result<(), MirrorProblem> {
-    let origins: Result<Vec<_>, _> = topics.iter().map(|it| seen.origin(*it)).collect();
-    let origins = origins?;
-    let stored = &seen.stored;
-    let observed = Sealed::at(origins.iter().copied());
+    let source_topics: Result<Vec<_>, _> = topics
+        .iter()
+        .map(|it| observation.source_topic(*it))
+        .collect();
+    let source_topics = source_topics?;
+    let stored = &observation.stored;
+    let observed = SealedEpochs::at(source_topics.iter().copied());
     if observed == *sealed {
         return Ok(());
     }
-    let connection = ctx.source(stored).any().await?;
+    let connection = ctx.source(stored).any_broker().await?;
     let is_enforced = if mirrors_of(&connection).await?.is_some() {
         seal(ctx, stored, &connection, topics, action::SEAL).await?;
         // A seal raises the leader epochs, and the broker that has answered knows the new ones.
         let request = metadata_request(Some(&names(topics)));
         let found = selected(stored, connection.call(&request).await.map_err(unanswered)?)?;
-        *sealed = Sealed::at(topics.iter().filter_map(|it| found.get(it.name())));
+        *sealed = SealedEpochs::at(topics.iter().filter_map(|it| found.get(it.name())));
         observed == *sealed
     } else {
-        let partitions = origins.iter().flat_map(|it| &it.partitions);
+        let partitions = source_topics.iter().flat_map(|it| &it.partitions);
         let leaders = partitions
             .map(|it| it.leader)
             .filter(|it| 0 <= *it)
@@ -98,18 +104,18 @@ pub(super) async fn ensure(
 /// Adds the ACLs that are missing. Returns whether all `leaders` enforce them.
 async fn ensure_acls(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     connection: &Connection,
     topics: &[Topic<'_>],
     leaders: &BTreeSet<i32>,
 ) -> Result<bool, MirrorProblem> {
     let source = ctx.source(stored);
     let impossible = |why| problem("FenceImpossible", format!("{why}; {WITHOUT_FENCE}"));
-    let is_missing = !unfenced(connection, topics).await?.is_empty();
+    let is_missing = !missing_fence_acls(connection, topics).await?.is_empty();
     for &id in leaders {
         let leader = source.broker(id).await?;
         let configs = broker_configs(&leader, id, Some(&ENFORCEMENT_KEYS)).await?;
-        let mut seen = Enforcement {
+        let mut enforcement = Enforcement {
             uses_iam: source.uses_iam(),
             host: &leader.address().host,
             configs: configs
@@ -117,12 +123,12 @@ async fn ensure_acls(
                 .map(|all| all.iter().map(|it| (&*it.0, &*it.1)).collect()),
             denies_us: false,
         };
-        if let Some(why) = seen.bypass() {
+        if let Some(why) = enforcement.bypass() {
             return Err(impossible(why));
         } else if is_missing {
             deny_writes(ctx, stored, connection, topics).await?;
             return Ok(false);
-        } else if !unfenced(&leader, topics).await?.is_empty() {
+        } else if !missing_fence_acls(&leader, topics).await?.is_empty() {
             return Ok(false);
         }
         let request = MetadataRequest {
@@ -135,9 +141,9 @@ async fn ensure_acls(
             .map_err(unanswered)?
             .topics
             .into_iter();
-        seen.denies_us = described
+        enforcement.denies_us = described
             .all(|it| allows(it.topic_authorized_operations, Operation::Write) == Some(false));
-        if let Some(why) = seen.doubt() {
+        if let Some(why) = enforcement.doubt() {
             return Err(impossible(why));
         }
     }
@@ -145,19 +151,19 @@ async fn ensure_acls(
 }
 
 /// The topics whose promotion was cancelled, and whose source may still be fenced.
-pub(super) fn cancelled(stored: &Stored) -> Vec<Topic<'_>> {
+pub(super) fn cancelled(stored: &StoredMirror) -> Vec<Topic<'_>> {
     let mut topics = stored.topics();
     topics.retain(|it| it.record.fences_source && it.record.state == TopicState::Copying);
     topics
 }
 
 /// Removes the fences of cancelled promotions.
-pub(super) async fn lift(ctx: &Context, stored: &Stored) -> Result<(), MirrorProblem> {
+pub(super) async fn lift(ctx: &Context, stored: &StoredMirror) -> Result<(), MirrorProblem> {
     let topics = cancelled(stored);
     if topics.is_empty() {
         return Ok(());
     }
-    let connection = ctx.source(stored).any().await?;
+    let connection = ctx.source(stored).any_broker().await?;
     if mirrors_of(&connection).await?.is_some() {
         let found = list_topics(&ctx.source(stored), stored, Some(&topics)).await?;
         let mut existing = topics.clone();
@@ -185,10 +191,11 @@ pub(super) async fn lift(ctx: &Context, stored: &Stored) -> Result<(), MirrorPro
     ctx.commit_all(removed).await.map(drop)
 }
 
-/// The source cannot check a precondition, so a broker with stale metadata must not get further.
+/// Checks with our controller that the promotion of these topics is unchanged. The source cannot
+/// check that, so a broker with stale metadata must stop here.
 async fn confirm(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     topics: &[Topic<'_>],
 ) -> Result<(), MirrorProblem> {
     let now = ctx
@@ -203,9 +210,10 @@ async fn confirm(
         .ok_or_else(|| problem("FencePending", "the promotion has just changed"))
 }
 
+/// Sends an Odradek source the `action` SEAL or UNSEAL.
 async fn seal(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     source: &Connection,
     topics: &[Topic<'_>],
     action: i8,
@@ -231,7 +239,7 @@ async fn seal(
         ..CreateTopicsRequest::default()
     };
     match source.call(&request).await.map_err(unanswered)?.mirror {
-        Some(answer) => changed(answer.error_code, answer.error_message),
+        Some(answer) => check_fence_change(answer.error_code, answer.error_message),
         None => Err(problem(
             "FenceImpossible",
             format!("the source's controller has no mirrors; upgrade it, or {WITHOUT_FENCE}"),
@@ -239,8 +247,8 @@ async fn seal(
     }
 }
 
-/// The fence ACLs that this broker lacks.
-async fn unfenced(
+/// The fence ACLs that this source broker lacks.
+async fn missing_fence_acls(
     broker: &Connection,
     topics: &[Topic<'_>],
 ) -> Result<Vec<AclCreation>, MirrorProblem> {
@@ -255,7 +263,7 @@ async fn unfenced(
 
 async fn deny_writes(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     source: &Connection,
     topics: &[Topic<'_>],
 ) -> Result<(), MirrorProblem> {
@@ -286,7 +294,7 @@ async fn deny_writes(
         .into_iter()
         .collect::<Result<(), _>>()?;
     for result in source.call(&request).await.map_err(unanswered)?.results {
-        changed(result.error_code, result.error_message)?;
+        check_fence_change(result.error_code, result.error_message)?;
     }
     tracing::info!(
         mirror = ctx.name,
@@ -318,15 +326,15 @@ async fn allow_writes(source: &Connection, topics: &[Topic<'_>]) -> Result<(), M
         .map_err(unanswered)?
         .filter_results
         .into_iter();
-    let deleted = results.try_for_each(|it| changed(it.error_code, it.error_message));
+    let deleted = results.try_for_each(|it| check_fence_change(it.error_code, it.error_message));
     // A source that refuses the deletion has usually refused the fence as well.
-    if unfenced(source, topics).await?.len() == topics.len() {
+    if missing_fence_acls(source, topics).await?.len() == topics.len() {
         return Ok(());
     }
     deleted
 }
 
-fn changed(code: ErrorCode, message: Option<String>) -> Result<(), MirrorProblem> {
+fn check_fence_change(code: ErrorCode, message: Option<String>) -> Result<(), MirrorProblem> {
     match message {
         Some(message) if code.is_error() && code != ErrorCode::ClusterAuthorizationFailed => Err(
             problem("FenceRefused", format!("the source answers: {message}")),

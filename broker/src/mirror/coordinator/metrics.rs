@@ -1,6 +1,8 @@
-//! The metrics of the mirrors that this broker coordinates, from their last periodic status.
+//! The Prometheus metrics of the mirrors that this broker coordinates, from their last periodic
+//! status.
 //!
-//! **Bound:** `metrics.topics.max` series of each lag for a mirror. The highest lags have them.
+//! **Bound:** each lag metric has at most `metrics.topics.max` series for a mirror, for the topics
+//! with the highest lag.
 
 use std::{fmt, sync::Arc};
 
@@ -25,7 +27,7 @@ const STATES: [(i8, &str); 9] = [
     (state::OUTGOING, "Outgoing"),
 ];
 
-/// Shows the series to Prometheus.
+/// Encodes the metrics at each scrape.
 #[derive(Debug)]
 pub(crate) struct MirrorMetrics {
     pub(crate) coordinators: Arc<Coordinators>,

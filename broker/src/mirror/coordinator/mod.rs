@@ -1,14 +1,19 @@
-//! The coordinator of a mirror: one broker, chosen from the metadata, does all but the fetching.
+//! The coordinator of a mirror: the one broker, chosen from the metadata, that creates the mirror's
+//! topics, syncs their configs and ACLs from the source cluster, and reports the status. It also
+//! runs *promotions*, which end the copying of topics and make them writable. It fetches no
+//! records.
 //!
 //! Its decisions are in [`odradek_mirror::coordinator`].
 //!
-//! - [`service`]: runs the coordinators of this broker, and answers requests; [`metrics`].
-//! - [`context`]: the state of one coordinator, and its way to other brokers.
-//! - [`observe`]: asks the source and our leaders.
-//! - [`sync`]: copies topics, configs and group offsets; [`access`]: ACLs and quotas.
-//! - [`protections`]: the restrictions that cannot be copied; [`source_rules`]: reads the source's.
-//! - [`blank`]: replaces a topic that has never had a record.
-//! - [`promoter`]: carries out promotions; [`fence`]: the only code that changes the source.
+//! - [`service`]: runs this broker's coordinators, and answers status requests; [`metrics`].
+//! - [`context`]: the state that one coordinator's tasks share.
+//! - [`observe`]: reads the current offsets from the source and from our leaders.
+//! - [`sync`]: copies topics, configs and committed offsets; [`access`]: ACLs and quotas.
+//! - [`protections`]: warns if the source is stricter; [`source_rules`]: reads its ACLs and
+//!   configs.
+//! - [`blank`]: replaces an existing topic that has never had a record.
+//! - [`promoter`]: runs promotions; [`fence`]: stops the source's producers, and is the only code
+//!   that changes the source.
 //!
 //! **Invariant:** two brokers may both think that they coordinate a mirror. The controller checks
 //! the precondition of each change, so the stale one does no harm.

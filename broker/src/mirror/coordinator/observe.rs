@@ -1,7 +1,8 @@
-//! Makes an [`Observation`]: asks our leaders, and then the source.
+//! Collects an [`Observation`], the input for a mirror's status and promotions: first the progress
+//! of our partition leaders, then the metadata and the offsets of the source cluster.
 //!
-//! In that order, a copy is ahead of the source only if the source has lost records. Each request
-//! ends after a short silence, and a silent broker leaves only its own partitions unknown.
+//! In that order, our copy is ahead of the source only if the source has lost records. Each request
+//! has a short timeout, and an unresponsive broker leaves only its own partitions unknown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,10 +27,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     context::Context,
-    discovery::{TopicAction, fate},
+    discovery::{TopicAction, topic_action},
     findings::problem,
     observation::{
-        Observation, Reports, SourcePartition, SourceTopic, SourceTopics, Stored, Topic,
+        Observation, Reports, SourcePartition, SourceTopic, SourceTopics, StoredMirror, Topic,
     },
 };
 use crate::mirror::source::{Source, mirrors_of};
@@ -37,64 +38,68 @@ use crate::mirror::source::{Source, mirrors_of};
 const METADATA_TIME_MAX: Duration = Duration::from_secs(3);
 const LEADER_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Under load some records are always on their way. A status waits this long for them.
+/// Under load the mirror always lags a little. A status waits this long for it to reach the
+/// source's high watermarks.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(300);
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
-/// The partitions of one source broker: by topic, each number with its leader epoch.
-type Led = BTreeMap<String, Vec<(i32, i32)>>;
+/// The partitions that one source broker leads: by topic, each index with its leader epoch.
+type LeaderPartitions = BTreeMap<String, Vec<(i32, i32)>>;
 
 /// By topic: each partition's number with an offset.
 type Offsets = Vec<(String, Vec<(i32, i64)>)>;
 
+/// The offset to read from the source: the high watermark or the log end offset.
 #[derive(Debug, Clone, Copy)]
 enum End {
     HighWatermark,
     Log,
 }
 
-/// Looks at all topics.
-pub(super) async fn for_status(ctx: &Context, stored: Stored) -> Observation {
-    let mut seen = Box::pin(observe(ctx, &stored, None)).await;
+/// Observes all topics of the mirror.
+pub(super) async fn for_status(ctx: &Context, stored: StoredMirror) -> Observation {
+    let mut observation = Box::pin(observe(ctx, &stored, None)).await;
     if !stored.mirror.is_paused {
         let _ = timeout(
-            ctx.source(&stored).patience(CATCH_UP_TIME_MAX),
-            catch_up(ctx, &mut seen),
+            ctx.source(&stored).scaled_timeout(CATCH_UP_TIME_MAX),
+            catch_up(ctx, &mut observation),
         )
         .await;
     }
-    seen
+    observation
 }
 
-/// Looks at these topics, with the source's log ends.
+/// Observes these topics. For a planned promotion, it also reads the source's log end offsets.
 pub(super) async fn for_promotion(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     topics: &[Topic<'_>],
 ) -> Observation {
-    let mut seen = Box::pin(observe(ctx, stored, Some(topics))).await;
-    if let Ok(found) = &mut seen.source
+    let mut observation = Box::pin(observe(ctx, stored, Some(topics))).await;
+    if let Ok(found) = &mut observation.source
         && !topics.iter().any(|it| it.record.is_forced())
     {
         let source = ctx.source(stored);
-        let marked = in_time(&source, stored, mark_copies(&source, stored, found)).await;
+        let marked =
+            with_metadata_timeout(&source, stored, mark_copies(&source, stored, found)).await;
         add_ends(&source, found, End::Log).await;
         if let Err(problem) = marked {
-            seen.source = Err(problem);
+            observation.source = Err(problem);
         }
     }
-    seen
+    observation
 }
 
-/// The selected topics of the source. Only those whose names are taken here have their ends.
+/// The selected topics of the source. High watermarks are read only from an Odradek source, for the
+/// topics that the mirror skips.
 pub(super) async fn for_sync(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
 ) -> Result<SourceTopics, MirrorProblem> {
     let mut topics = list_topics(source, stored, None).await?;
-    add_copies(source, stored, &mut topics).await?;
+    mark_copies_if_needed(source, stored, &mut topics).await?;
     let is_taken = |name: &String, topic: &mut SourceTopic| {
-        topic.is_odradek && matches!(fate(stored, name, topic), TopicAction::Skip(_))
+        topic.is_odradek && matches!(topic_action(stored, name, topic), TopicAction::Skip(_))
     };
     let mut taken = topics.extract_if(.., is_taken).collect();
     add_ends(source, &mut taken, End::HighWatermark).await;
@@ -105,7 +110,7 @@ pub(super) async fn for_sync(
 /// These topics, or else all that the mirror selects or already has.
 pub(super) async fn list_topics(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     only: Option<&[Topic<'_>]>,
 ) -> Result<SourceTopics, MirrorProblem> {
     selected(stored, source.metadata(only.map(names).as_deref()).await?)
@@ -115,8 +120,9 @@ pub(super) fn names(topics: &[Topic<'_>]) -> Vec<String> {
     topics.iter().map(|it| it.name().to_owned()).collect()
 }
 
+/// The topics of a Metadata response that the mirror selects or already has.
 pub(super) fn selected(
-    stored: &Stored,
+    stored: &StoredMirror,
     response: MetadataResponse,
 ) -> Result<SourceTopics, MirrorProblem> {
     // Until the controller has accepted the source, it may be this very cluster.
@@ -161,15 +167,20 @@ fn source_topic(mut topic: MetadataResponseTopic) -> Option<SourceTopic> {
     })
 }
 
-async fn observe(ctx: &Context, stored: &Stored, only: Option<&[Topic<'_>]>) -> Observation {
+async fn observe(ctx: &Context, stored: &StoredMirror, only: Option<&[Topic<'_>]>) -> Observation {
     let reports = ask_leaders(ctx, &only.map_or_else(|| stored.topics(), <[_]>::to_vec)).await;
     let source = ctx.source(stored);
     let found = async {
         let listed = list_topics(&source, stored, only);
-        let mut topics = in_time(&source, stored, listed).await?;
+        let mut topics = with_metadata_timeout(&source, stored, listed).await?;
         add_ends(&source, &mut topics, End::HighWatermark).await;
-        // This comes last, or records that the source has copied from us could look like its own.
-        in_time(&source, stored, add_copies(&source, stored, &mut topics)).await?;
+        // This comes last, or records that the source has mirrored from us could count as its own.
+        with_metadata_timeout(
+            &source,
+            stored,
+            mark_copies_if_needed(&source, stored, &mut topics),
+        )
+        .await?;
         Ok(topics)
     };
     Observation {
@@ -180,13 +191,13 @@ async fn observe(ctx: &Context, stored: &Stored, only: Option<&[Topic<'_>]>) -> 
     }
 }
 
-async fn in_time<T>(
+async fn with_metadata_timeout<T>(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     request: impl Future<Output = Result<T, MirrorProblem>>,
 ) -> Result<T, MirrorProblem> {
     source
-        .unless_silent(None, METADATA_TIME_MAX, request)
+        .with_idle_timeout(None, METADATA_TIME_MAX, request)
         .await
         .ok_or_else(|| {
             let message = format!(
@@ -203,7 +214,7 @@ async fn ask_leaders(ctx: &Context, topics: &[Topic<'_>]) -> Reports {
     reports_of(ctx, MIRROR_PROGRESS, &topics).await
 }
 
-/// Asks the leaders of these topics for a document of this `kind`.
+/// Asks our leaders of these topics for their partition reports of this `kind`.
 pub(super) async fn reports_of(ctx: &Context, kind: i8, topics: &[&TopicImage]) -> Reports {
     let partitions = topics.iter().flat_map(|it| &it.partitions);
     let leaders: BTreeSet<_> = partitions.filter_map(|it| it.leader).collect();
@@ -228,15 +239,15 @@ pub(super) async fn reports_of(ctx: &Context, kind: i8, topics: &[&TopicImage]) 
         .collect()
 }
 
-/// Asks again for the partitions that are behind, until there is none. Cancellation safe.
-async fn catch_up(ctx: &Context, seen: &mut Observation) {
-    let stored = seen.stored.clone();
+/// Polls our leaders until no healthy partition is behind the observed source. Cancellation safe.
+async fn catch_up(ctx: &Context, observation: &mut Observation) {
+    let stored = observation.stored.clone();
     let mut topics = stored.topics();
     topics.retain(|it| it.is_copy());
     loop {
         let mut behind = Vec::new();
         for topic in &topics {
-            let mut partitions = seen.partitions(*topic);
+            let mut partitions = observation.partitions(*topic);
             partitions.retain(|it| Some(0) < it.lag() && it.fault().is_none());
             behind.extend(partitions.iter().map(|it| (topic.image.id, it.index)));
         }
@@ -245,16 +256,17 @@ async fn catch_up(ctx: &Context, seen: &mut Observation) {
         }
         sleep(CATCH_UP_PAUSE).await;
         let mut reports = ask_leaders(ctx, &topics).await;
-        seen.reports
+        observation
+            .reports
             .extend(behind.iter().filter_map(|it| reports.remove_entry(it)));
-        seen.asked_again.extend(behind);
+        observation.asked_again.extend(behind);
     }
 }
 
-/// Skips the request in the usual case, in which we copy all topics.
-async fn add_copies(
+/// Like [`mark_copies`], but skips the request in the usual case, in which we copy all topics.
+async fn mark_copies_if_needed(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     topics: &mut SourceTopics,
 ) -> Result<(), MirrorProblem> {
     if topics
@@ -269,10 +281,10 @@ async fn add_copies(
 /// Marks the topics that the source has from its own mirrors.
 async fn mark_copies(
     source: &Source,
-    stored: &Stored,
+    stored: &StoredMirror,
     topics: &mut SourceTopics,
 ) -> Result<(), MirrorProblem> {
-    let answer = mirrors_of(&source.any().await?).await?;
+    let answer = mirrors_of(&source.any_broker().await?).await?;
     for topic in topics.values_mut() {
         topic.is_odradek = answer.is_some();
     }
@@ -296,8 +308,9 @@ async fn mark_copies(
     Ok(())
 }
 
+/// Reads this offset of each partition from its leader in the source.
 async fn add_ends(source: &Source, topics: &mut SourceTopics, end: End) {
-    let mut by_leader = BTreeMap::<i32, Led>::new();
+    let mut by_leader = BTreeMap::<i32, LeaderPartitions>::new();
     for (name, topic) in &*topics {
         for (index, it) in (0..)
             .zip(&topic.partitions)
@@ -310,7 +323,7 @@ async fn add_ends(source: &Source, topics: &mut SourceTopics, end: End) {
         }
     }
     let asked = by_leader.into_iter().map(|(leader, led)| {
-        source.unless_silent(Some(leader), LEADER_TIME_MAX, async move {
+        source.with_idle_timeout(Some(leader), LEADER_TIME_MAX, async move {
             let connection = source.broker(leader).await.ok()?;
             match end {
                 End::HighWatermark => high_watermarks(source, &connection, led).await,
@@ -339,7 +352,11 @@ async fn add_ends(source: &Source, topics: &mut SourceTopics, end: End) {
     }
 }
 
-async fn high_watermarks(source: &Source, leader: &Connection, led: Led) -> Option<Offsets> {
+async fn high_watermarks(
+    source: &Source,
+    leader: &Connection,
+    led: LeaderPartitions,
+) -> Option<Offsets> {
     let partition = |(partition_index, current_leader_epoch)| ListOffsetsPartition {
         partition_index,
         current_leader_epoch,
@@ -372,9 +389,9 @@ async fn high_watermarks(source: &Source, leader: &Connection, led: Led) -> Opti
     Some(topics.collect())
 }
 
-/// The current epoch ends at the log end. That is a client's only way to see records which are
-/// acknowledged with `acks=1`, but not yet committed.
-async fn log_ends(source: &Source, leader: &Connection, led: Led) -> Option<Offsets> {
+/// Uses OffsetForLeaderEpoch: the current epoch ends at the log end offset. That is a client's only
+/// way to see records that are acknowledged with `acks=1`, but are above the high watermark.
+async fn log_ends(source: &Source, leader: &Connection, led: LeaderPartitions) -> Option<Offsets> {
     let partition = |(partition, leader_epoch)| OffsetForLeaderPartition {
         partition,
         current_leader_epoch: leader_epoch,

@@ -1,6 +1,10 @@
-//! Carries out the promotions that the metadata asks for. [`promotion`] decides each step.
+//! Runs the *promotions* that users have requested in the metadata. A promotion ends the mirroring
+//! of topics, and makes them writable. The loop observes both clusters, lets [`promotion`] decide
+//! the next step, and has the controller commit it.
 //!
-//! Forced promotions have their own loop, so they never wait behind a request to a dead source.
+//! A planned promotion waits until it loses no record, and then syncs configs, ACLs and committed
+//! offsets a last time. A forced one does not need the source cluster. It has its own loop, so it
+//! never waits behind a request to a dead source.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,22 +19,22 @@ use super::{
     context::Context,
     fence,
     findings::{ByTopic, Findings, Job, problem},
-    observation::{Observation, Stored, Topic},
+    observation::{Observation, StoredMirror, Topic},
     observe,
-    promotion::{self, Quiet, Step, by_topic},
+    promotion::{self, QuietTimer, Step, by_topic},
     sync,
 };
 
-/// The pause between two looks grows from the first value to the second while a promotion waits.
+/// The poll interval grows from the first value to the second while a promotion waits.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// Runs the promotions of this kind.
+/// Runs the planned or the forced promotions, as `job` says.
 pub(super) async fn run(ctx: &Context, job: Job) {
     let is_forced = job == Job::ForcedPromotions;
     let mut images = ctx.parts.metadata.watch();
     let mut busy_since = Instant::now();
-    let mut evidence = BTreeMap::<Uuid, Evidence>::new();
+    let mut history = BTreeMap::<Uuid, PromotionHistory>::new();
     while let Some(stored) = ctx.next_round().await {
         let mut findings = Findings::default();
         if !is_forced && let Err(error) = Box::pin(fence::lift(ctx, &stored)).await {
@@ -40,14 +44,14 @@ pub(super) async fn run(ctx: &Context, job: Job) {
             }
         }
         let promotions = running(ctx, &stored, is_forced);
-        evidence = promotions
+        history = promotions
             .iter()
-            .map(|it| (it.id, evidence.remove(&it.id).unwrap_or_default()))
+            .map(|it| (it.id, history.remove(&it.id).unwrap_or_default()))
             .collect();
         let steps: Vec<_> = promotions
             .iter()
-            .zip(evidence.values_mut())
-            .map(|(it, evidence)| it.advance(evidence))
+            .zip(history.values_mut())
+            .map(|(it, history)| it.advance(history))
             .collect();
         findings.blockers = join_all(steps).await.into_iter().flatten().collect();
         let is_idle = promotions.is_empty() && findings.topic_problems.is_empty();
@@ -64,8 +68,8 @@ pub(super) async fn run(ctx: &Context, job: Job) {
     }
 }
 
-/// In the order of their ids.
-fn running<'a>(ctx: &'a Context, stored: &'a Stored, is_forced: bool) -> Vec<Running<'a>> {
+/// The planned or the forced promotions in progress, in the order of their ids.
+fn running<'a>(ctx: &'a Context, stored: &'a StoredMirror, is_forced: bool) -> Vec<Running<'a>> {
     let mut by_id = BTreeMap::new();
     for topic in stored.topics() {
         if let Some(promotion) = &topic.record.promotion
@@ -87,17 +91,17 @@ fn running<'a>(ctx: &'a Context, stored: &'a Stored, is_forced: bool) -> Vec<Run
     by_id.into_values().collect()
 }
 
-/// The results of the earlier looks of one promotion. A new coordinator collects them again.
+/// The state that a promotion keeps between polls. A new coordinator builds it again.
 #[derive(Debug, Default)]
-struct Evidence {
-    quiet: Quiet,
-    sealed: fence::Sealed,
+struct PromotionHistory {
+    quiet: QuietTimer,
+    sealed: fence::SealedEpochs,
 }
 
 /// One promotion in one image of the metadata.
 struct Running<'a> {
     ctx: &'a Context,
-    stored: &'a Stored,
+    stored: &'a StoredMirror,
     id: Uuid,
     mode: PromotionMode,
     topics: Vec<Topic<'a>>,
@@ -105,10 +109,10 @@ struct Running<'a> {
 
 impl Running<'_> {
     /// Takes one step, or returns the blockers.
-    async fn advance(&self, evidence: &mut Evidence) -> ByTopic {
+    async fn advance(&self, history: &mut PromotionHistory) -> ByTopic {
         let step = match self.mode {
             PromotionMode::Forced => Box::pin(self.forced()).await,
-            _ => Box::pin(self.planned(evidence)).await,
+            _ => Box::pin(self.planned(history)).await,
         };
         let stop = |is_stopped| {
             self.ctx.commit(Change::Stop {
@@ -126,8 +130,8 @@ impl Running<'_> {
     }
 
     async fn forced(&self) -> Step {
-        let seen = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
-        let mut step = promotion::finish(&seen, &self.topics);
+        let observation = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
+        let mut step = promotion::finish(&observation, &self.topics);
         if let Step::Promote(topics) = &mut step {
             // A leader that is new or paused has not seen the source's last records.
             let memory = self.ctx.memory.lock();
@@ -141,52 +145,63 @@ impl Running<'_> {
         step
     }
 
-    async fn planned(&self, evidence: &mut Evidence) -> Step {
+    async fn planned(&self, history: &mut PromotionHistory) -> Step {
         if self.stored.mirror.is_paused {
             return Step::Wait(self.for_all(&problem("Paused", "the mirror is paused; resume it")));
         }
-        let (step, seen) = self.look(evidence).await;
+        let (step, observation) = self.observe_step(history).await;
         if !matches!(step, Step::Promote(_)) {
             return step;
         }
-        match Box::pin(self.last_sync(&seen)).await {
+        match Box::pin(self.last_sync(&observation)).await {
             // The sync takes time, in which the source must not have changed either.
-            Ok(blockers) if blockers.is_empty() => self.look(evidence).await.0,
+            Ok(blockers) if blockers.is_empty() => self.observe_step(history).await.0,
             Ok(blockers) => Step::Wait(blockers),
             Err(problem) => Step::Wait(self.for_all(&problem)),
         }
     }
 
-    async fn look(&self, evidence: &mut Evidence) -> (Step, Observation) {
-        let seen = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
-        let step = promotion::planned(&seen, &self.topics, &mut evidence.quiet, Instant::now());
+    /// Observes both clusters, and decides the next step. Fences the source if the user asked for
+    /// it.
+    async fn observe_step(&self, history: &mut PromotionHistory) -> (Step, Observation) {
+        let observation = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
+        let step = promotion::planned(
+            &observation,
+            &self.topics,
+            &mut history.quiet,
+            Instant::now(),
+        );
         if self.mode != PromotionMode::Fenced {
-            return (step, seen);
+            return (step, observation);
         }
         // A fence would stop the producers for a promotion that cannot finish.
         if self.topics.iter().any(|it| {
-            seen.origin(*it).ok().is_none_or(|it| it.is_mirrored) || 0 < self.stored.failures(*it)
+            observation
+                .source_topic(*it)
+                .ok()
+                .is_none_or(|it| it.is_mirrored)
+                || 0 < self.stored.failures(*it)
         }) {
-            evidence.quiet = Quiet::default();
+            history.quiet = QuietTimer::default();
         } else if let Err(problem) = Box::pin(fence::ensure(
             self.ctx,
-            &seen,
+            &observation,
             &self.topics,
-            &mut evidence.sealed,
+            &mut history.sealed,
         ))
         .await
         {
-            evidence.quiet = Quiet::default();
+            history.quiet = QuietTimer::default();
             if step != Step::Resume {
-                return (Step::Wait(self.for_all(&problem)), seen);
+                return (Step::Wait(self.for_all(&problem)), observation);
             }
         }
-        (step, seen)
+        (step, observation)
     }
 
-    /// Copies all that stops following the source at the promotion.
-    async fn last_sync(&self, seen: &Observation) -> Result<ByTopic, MirrorProblem> {
-        let found = seen.source.as_ref().map_err(Clone::clone)?;
+    /// Syncs configs, ACLs, quotas and committed offsets a last time. Returns the blockers.
+    async fn last_sync(&self, observation: &Observation) -> Result<ByTopic, MirrorProblem> {
+        let found = observation.source.as_ref().map_err(Clone::clone)?;
         let mut configs = sync::topics(self.ctx, self.stored, found)
             .await?
             .topic_problems;

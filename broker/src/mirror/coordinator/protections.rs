@@ -1,4 +1,6 @@
-//! Reports the restrictions of the source that this cluster lacks, and that no mirror can copy.
+//! Warns in a mirror's status if this cluster is less strict than the source cluster in ways that
+//! the mirror does not copy: DENY ACLs that are excluded or have no effect here, a source with ACLs
+//! while their copying is off, and broker configs such as `ssl.client.auth`.
 
 use odradek_config::Config;
 use odradek_metadata::authorization::GROUP_PREFIX;
@@ -14,7 +16,7 @@ use odradek_protocol::{
 use super::{
     context::Context,
     findings::{Findings, problem},
-    observation::Stored,
+    observation::StoredMirror,
     source_rules::{acls, any_acl, broker_configs},
 };
 use crate::mirror::source::Source;
@@ -22,7 +24,7 @@ use crate::mirror::source::Source;
 /// `copied` has the ACLs of the source, if the mirror has read them to copy them.
 pub(super) async fn compare(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     copied: Option<&[AclCreation]>,
     findings: &mut Findings,
 ) {
@@ -57,13 +59,14 @@ pub(super) async fn compare(
     findings.notes.extend(notes.into_iter().flatten());
 }
 
-/// Asks only for what the mirror's user may see, so that the source logs no denial.
+/// Compares the source's ACLs and broker configs with ours. Sends only the requests that the
+/// mirror's user is authorized for, so that the source logs no denial.
 async fn of_source(source: &Source, ours: &Config, copies_acls: bool) -> Option<Vec<String>> {
     let request = DescribeClusterRequest {
         include_cluster_authorized_operations: true,
         ..Default::default()
     };
-    let connection = source.any().await.ok()?;
+    let connection = source.any_broker().await.ok()?;
     let cluster = connection.call(&request).await.ok()?;
     let may = |operation| allows(cluster.cluster_authorized_operations, operation) == Some(true);
     let mut notes = Vec::new();

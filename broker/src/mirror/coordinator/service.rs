@@ -1,7 +1,9 @@
-//! Runs the coordinators that the metadata gives to this broker, and answers requests for a status.
+//! Starts and stops the mirror coordinators on this broker, and answers requests for a mirror's
+//! status. Each mirror has one coordinator, which syncs its topics and runs its promotions. All
+//! brokers compute from the metadata which broker that is, and forward status requests to it.
 //!
-//! **Invariant:** each status comes from an observation that began after its request arrived. If
-//! the coordinator does not answer, the status has only the metadata, and says so.
+//! **Invariant:** a status is never cached: both clusters are read after its request has arrived.
+//! If the coordinator does not answer, the status has only the metadata, and says so.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -25,15 +27,15 @@ use uuid::Uuid;
 use super::{
     context::{Context, Parts, Peers, Sample},
     findings::{Job, problem},
-    observation::Stored,
+    observation::StoredMirror,
     observe, promoter, recopy, status, sync,
 };
 use crate::peer::dial::Dialler;
 
 /// An answer waits this long for the metadata that the asking broker has.
-const LEARNING_TIME_MAX: Duration = Duration::from_millis(500);
+const METADATA_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// See the module's documentation.
+/// The mirror coordinators that run on this broker.
 #[derive(Debug)]
 pub(crate) struct Coordinators {
     parts: Arc<Parts>,
@@ -69,7 +71,7 @@ impl Coordinators {
         tasks.wait().await;
     }
 
-    /// Answers a client.
+    /// Answers a client's request for the status of one mirror, or of all.
     pub(crate) async fn describe(&self, query: &MirrorQuery) -> MirrorAnswer {
         let image = self.parts.metadata.image();
         if let Some(name) = query
@@ -85,7 +87,7 @@ impl Coordinators {
             if query.name.as_ref().is_none_or(|name| *name == mirror.name) {
                 let image = Arc::clone(&image);
                 let mirror = Arc::clone(mirror);
-                asked.push(self.status(Stored { image, mirror }, query.metadata_only));
+                asked.push(self.status(StoredMirror { image, mirror }, query.metadata_only));
             }
         }
         MirrorAnswer {
@@ -94,9 +96,10 @@ impl Coordinators {
         }
     }
 
-    /// Asks both clusters why this topic must not be deleted for a new copy.
+    /// Why `odradek mirror recopy` must not delete this topic; `None` if it may. Asks both
+    /// clusters.
     pub(crate) async fn recopy_obstacle(&self, mirror: &str, topic: Uuid) -> Option<String> {
-        let Some(stored) = Stored::find(self.parts.metadata.image(), mirror) else {
+        let Some(stored) = StoredMirror::find(self.parts.metadata.image(), mirror) else {
             return Some("The mirror does not exist, so nothing is deleted.".to_owned());
         };
         let name = stored.image.topic_by_id(topic)?.name.to_string();
@@ -127,7 +130,7 @@ impl Coordinators {
     pub(crate) async fn answer(&self, request: &BrokerDocumentRequest) -> BrokerDocumentResponse {
         let index = request.metadata_index.cast_unsigned();
         let _ = timeout(
-            LEARNING_TIME_MAX,
+            METADATA_WAIT_MAX,
             self.parts.metadata.acted().reached(index),
         )
         .await;
@@ -150,6 +153,7 @@ impl Coordinators {
             .collect()
     }
 
+    /// Starts and stops coordinators to match the metadata.
     fn follow(&self, tasks: &TaskTracker) {
         let image = self.parts.metadata.image();
         let mut running = self.running.lock();
@@ -171,7 +175,7 @@ impl Coordinators {
         }
     }
 
-    async fn status(&self, stored: Stored, metadata_only: bool) -> MirrorStatus {
+    async fn status(&self, stored: StoredMirror, metadata_only: bool) -> MirrorStatus {
         let name = &stored.mirror.name;
         let coordinator = coordinator_of(&stored.image, name);
         let observed = match coordinator.filter(|_| !metadata_only) {
@@ -201,8 +205,8 @@ impl Coordinators {
     }
 }
 
-/// The first active broker from a place that the name chooses, so the failure of another broker
-/// does not move a coordinator.
+/// The first active broker on a ring, from a position that the hash of the name chooses. So the
+/// failure of another broker does not move a coordinator.
 fn coordinator_of(image: &MetadataImage, mirror: &str) -> Option<BrokerId> {
     let hash: usize = image
         .mirrors
@@ -262,25 +266,25 @@ fn log_problems(status: &MirrorStatus, ages: &BTreeMap<String, u64>) -> BTreeMap
     reasons
 }
 
-async fn sample(ctx: &Context, stored: Stored) -> Sample {
+async fn sample(ctx: &Context, stored: StoredMirror) -> Sample {
     let began = Instant::now();
-    let seen = observe::for_status(ctx, stored).await;
+    let observation = observe::for_status(ctx, stored).await;
     let mut memory = ctx.memory.lock();
-    memory.lags.note(&seen, began);
+    memory.lags.note(&observation, began);
     let findings: Vec<_> = memory.findings.values().collect();
-    let status = status::observed(&seen, &findings, &memory.lags, began);
+    let status = status::observed(&observation, &findings, &memory.lags, began);
     Sample {
         lags: status
             .topics
             .iter()
             .map(|it| memory.lags.at_least(it.topic_id, began))
             .collect(),
-        is_source_up: seen.source.is_ok(),
-        failed_partitions: seen
+        is_source_up: observation.source.is_ok(),
+        failed_partitions: observation
             .stored
             .topics()
             .into_iter()
-            .map(|it| seen.stored.failures(it))
+            .map(|it| observation.stored.failures(it))
             .sum(),
         status,
     }

@@ -1,4 +1,5 @@
-//! Asks one broker of the source for its ACLs and its configs.
+//! Reads the ACLs (DescribeAcls) and the broker configs (DescribeConfigs) of one broker in a
+//! mirror's source cluster.
 
 use odradek_connection::Connection;
 use odradek_metadata::ResourceKind;

@@ -1,7 +1,9 @@
-//! The periodic copying of topics, partition counts, configs and group offsets.
+//! The periodic sync of a mirror with its source cluster. One loop creates the mirror topics, and
+//! copies partition counts, topic configs, ACLs and quotas. Another has the group coordinators copy
+//! committed offsets. Both leave their problems as [`Findings`] for the mirror's status.
 //!
 //! **Invariant:** a topic is created only together with the source's configs and ACLs. With our
-//! defaults, retention could delete its history, and a wildcard could open it to everybody.
+//! defaults, retention could delete its old records, and a wildcard ACL could open it to everybody.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,9 +25,9 @@ use tokio::time::timeout;
 use super::{
     access, blank, configs,
     context::Context,
-    discovery::{TopicAction, fate, shared_access},
+    discovery::{TopicAction, shared_access, topic_action},
     findings::{Findings, Job, check, condense, problem, unanswered},
-    observation::{SourceTopic, SourceTopics, Stored},
+    observation::{SourceTopic, SourceTopics, StoredMirror},
     observe,
     promotion::by_topic,
 };
@@ -33,7 +35,7 @@ use super::{
 /// The topics in one request for configs, and in one entry of the metadata log.
 const TOPICS_AT_ONCE: usize = 200;
 
-/// A round is incomplete while a group coordinator loads, which is soon over.
+/// The retry interval after an incomplete sync of offsets, as while a group coordinator loads.
 const GROUPS_RETRY: Duration = Duration::from_secs(1);
 
 /// Copies topics, ACLs and quotas.
@@ -70,12 +72,12 @@ pub(super) async fn follow_groups(ctx: &Context) {
 }
 
 /// Waits for `time`, or until the mirror has other settings or other topics.
-pub(super) async fn pause(ctx: &Context, stored: &Stored, time: Duration) {
+pub(super) async fn pause(ctx: &Context, stored: &StoredMirror, time: Duration) {
     let mut images = ctx.parts.metadata.watch();
     let copies = stored.copies();
     let changed = async {
         let changed = images.wait_for(|image| {
-            let now = Stored::find(Arc::clone(image), &ctx.name);
+            let now = StoredMirror::find(Arc::clone(image), &ctx.name);
             now.is_none_or(|it| it.mirror != stored.mirror || it.copies() != copies)
         });
         if changed.await.is_err() {
@@ -86,12 +88,15 @@ pub(super) async fn pause(ctx: &Context, stored: &Stored, time: Duration) {
 }
 
 /// Copies the offsets of all groups once.
-pub(super) async fn groups(ctx: &Context, stored: &Stored) -> Result<Findings, MirrorProblem> {
+pub(super) async fn groups(
+    ctx: &Context,
+    stored: &StoredMirror,
+) -> Result<Findings, MirrorProblem> {
     if stored.mirror.is_paused {
         return Ok(Findings::default());
     }
     if !stored.has_copies() {
-        // The source is shut down at the end of every move, so its silence is no problem.
+        // The source is shut down at the end of every migration, so an error is not reported.
         let report = Box::pin(ctx.parts.groups.sync(&ctx.name)).await;
         let notes = report.map(|it| it.notes()).unwrap_or_default();
         return Ok(Findings {
@@ -125,7 +130,7 @@ pub(super) async fn groups(ctx: &Context, stored: &Stored) -> Result<Findings, M
     })
 }
 
-async fn discover(ctx: &Context, mut stored: Stored) -> Result<Findings, MirrorProblem> {
+async fn discover(ctx: &Context, mut stored: StoredMirror) -> Result<Findings, MirrorProblem> {
     if stored.mirror.is_paused {
         return Ok(Findings::default());
     }
@@ -152,7 +157,7 @@ async fn discover(ctx: &Context, mut stored: Stored) -> Result<Findings, MirrorP
 /// Creates or updates the copies of these topics.
 pub(super) async fn topics(
     ctx: &Context,
-    stored: &Stored,
+    stored: &StoredMirror,
     found: &SourceTopics,
 ) -> Result<Findings, MirrorProblem> {
     let mut round = Round::default();
@@ -161,7 +166,7 @@ pub(super) async fn topics(
         ctx.commit(change).await?;
     }
     for (name, source) in found.iter().filter(|it| !it.1.partitions.is_empty()) {
-        match fate(stored, name, source) {
+        match topic_action(stored, name, source) {
             TopicAction::Follow if stored.topic(name).is_some_and(|it| !it.is_from(source)) => {}
             TopicAction::Create | TopicAction::Follow => followed.push(name.clone()),
             TopicAction::Reverse(topic_id) => {
@@ -182,7 +187,7 @@ pub(super) async fn topics(
     round.commit(ctx, None).await?;
     followed.extend(blank::find(ctx, stored, found).await?);
     for names in followed.chunks(TOPICS_AT_ONCE) {
-        let connection = ctx.source(stored).any().await?;
+        let connection = ctx.source(stored).any_broker().await?;
         let described = connection.call(&configs_request(names)).await;
         let mut results = described.map_err(unanswered)?.results;
         results.retain(|it| round.is_described(it));
@@ -193,12 +198,12 @@ pub(super) async fn topics(
         };
         let mut acls = None;
         if new().next().is_some() {
-            acls = Box::pin(access::with_new_topics(ctx, stored)).await?;
+            acls = Box::pin(access::acls_for_new_topics(ctx, stored)).await?;
         }
         let taken: Vec<_> = new()
             .filter_map(|it| Some(stored.image.topic(&it.resource_name)?.id))
             .collect();
-        let mut drops = blank::secure(ctx, &taken).await?;
+        let mut drops = blank::prepare_deletion(ctx, &taken).await?;
         for result in &results {
             let name = &result.resource_name;
             let blank = stored.image.topic(name).filter(|it| taken.contains(&it.id));
@@ -229,6 +234,7 @@ fn configs_request(names: &[String]) -> DescribeConfigsRequest {
     }
 }
 
+/// The metadata changes and the findings of one sync of topics.
 #[derive(Debug, Default)]
 struct Round {
     /// Not yet committed, each with the name of its topic.
@@ -253,7 +259,7 @@ impl Round {
     fn plan(
         &mut self,
         ctx: &Context,
-        stored: &Stored,
+        stored: &StoredMirror,
         source: &SourceTopic,
         described: &DescribeConfigsResult,
     ) {
@@ -276,7 +282,8 @@ impl Round {
         let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
         let mut configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
-            // A blank topic passes on what this cluster decides: its replicas and their configs.
+            // The copy inherits the replication factor and the local configs of an empty topic that
+            // it replaces.
             let own = local
                 .iter()
                 .filter(|it| config_rule(it.0, true) == ConfigRule::Skip);

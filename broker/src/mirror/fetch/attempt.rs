@@ -1,4 +1,9 @@
-//! One fetch of one partition: the state of the log before the request, and the write afterwards.
+//! One partition in one fetch from a mirror's source cluster. An [`Attempt`] records the position
+//! of the local log before the request, decides the next step from the response, and appends the
+//! batches.
+//!
+//! A *gap* is a range of offsets that compaction has removed in the source. It may hide a
+//! tombstone, so it needs the checks of [`rules`].
 //!
 //! **Invariant:** a write names the position from before the request, and the log refuses it if
 //! that has changed. So two tasks that fetch the same partition do no harm.
@@ -16,8 +21,8 @@ use tokio::time::Instant;
 
 use super::{
     context::{Context, PartitionCopy, is_first_copy, is_verified},
-    problem::{Failure, Problem, Setback},
-    rules::{self, Asked, FetchAction, Gaps, Question},
+    problem::{CopyError, Failure, Problem},
+    rules::{self, FetchAction, FollowUp, GapRule, Requested},
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -27,23 +32,23 @@ use crate::{
 /// The most bytes of one partition in a response, except for a larger first batch.
 const PARTITION_BYTES_MAX: i32 = 4 << 20;
 
-/// A partition that waits for its followers, its role or an answer is looked at again after this.
+/// The retry delay while a partition waits for its followers, its leadership or a follow-up.
 const BUSY_PAUSE: Duration = Duration::from_millis(10);
 
 /// See the module's documentation.
 #[derive(Debug, Clone)]
 pub(super) struct Attempt {
     pub(super) copy: Arc<PartitionCopy>,
-    pub(super) asked: Asked,
+    pub(super) requested: Requested,
     pub(super) position: MirrorPosition,
     began: Instant,
 }
 
-/// The work that a response asks for.
+/// The next step after a response.
 #[derive(Debug)]
 pub(super) enum Step {
     Idle,
-    Ask(Question),
+    FollowUp(FollowUp),
     Write(Write),
 }
 
@@ -54,7 +59,7 @@ pub(super) enum Write {
         fetched: Mirrored,
         has_gaps: bool,
     },
-    /// An empty batch for the offsets up to `end`.
+    /// An empty batch that fills a gap at the end of the source's log, up to `end`.
     Bridge {
         end: i64,
         epoch: LeaderEpoch,
@@ -62,7 +67,8 @@ pub(super) enum Write {
 }
 
 impl Attempt {
-    /// An attempt at a leader in `source_epoch`, or the time to wait for one.
+    /// Prepares a fetch from the source's leader in `source_epoch`. The error is the time to wait
+    /// if the partition cannot be fetched now.
     pub(super) fn begin(
         context: &Context,
         copy: &Arc<PartitionCopy>,
@@ -72,7 +78,7 @@ impl Attempt {
         if let Some(pause) = copy.state.lock().pause(now) {
             return Err(pause);
         }
-        if copy.inquiry.try_lock().is_err() || copy.partition.mirror().is_congested() {
+        if copy.follow_up_lock.try_lock().is_err() || copy.partition.mirror().is_congested() {
             return Err(BUSY_PAUSE);
         }
         let position = copy
@@ -81,20 +87,24 @@ impl Attempt {
             .mirror_position()
             .ok_or(BUSY_PAUSE)?;
         if position.epoch.0 <= source_epoch {
-            context.set_back(copy, Problem::EpochTooLow);
+            context.record_error(copy, Problem::EpochTooLow);
             return Err(BUSY_PAUSE);
         }
         let state = copy.state.lock();
-        let floor = if position.is_blank { state.floor } else { 0 };
-        let asked = Asked {
-            offset: position.end.max(floor),
+        let source_start = if position.is_blank {
+            state.source_start
+        } else {
+            0
+        };
+        let requested = Requested {
+            offset: position.end.max(source_start),
             last_epoch: LeaderEpoch::to_wire(position.last_epoch),
             source_epoch,
             confirmed: state.confirmed,
         };
         Ok(Self {
             copy: Arc::clone(copy),
-            asked,
+            requested,
             position,
             began: now,
         })
@@ -103,9 +113,9 @@ impl Attempt {
     pub(super) fn request(&self) -> FetchPartition {
         FetchPartition {
             partition: self.copy.name.index,
-            current_leader_epoch: self.asked.source_epoch,
-            fetch_offset: self.asked.offset,
-            last_fetched_epoch: self.asked.last_epoch,
+            current_leader_epoch: self.requested.source_epoch,
+            fetch_offset: self.requested.offset,
+            last_fetched_epoch: self.requested.last_epoch,
             partition_max_bytes: PARTITION_BYTES_MAX,
             ..FetchPartition::default()
         }
@@ -118,16 +128,16 @@ impl Attempt {
         context: &Context,
         data: &PartitionData,
         is_full: bool,
-    ) -> Result<Step, Setback> {
-        let (records, has_gaps) = match rules::judge(&self.asked, data)? {
+    ) -> Result<Step, CopyError> {
+        let (records, has_gaps) = match rules::decide(&self.requested, data)? {
             FetchAction::Append { records, has_gaps } => (records, has_gaps),
-            FetchAction::Ask(question) => return Ok(Step::Ask(question)),
+            FetchAction::FollowUp(kind) => return Ok(Step::FollowUp(kind)),
         };
         let position = &self.position;
-        let offset = self.asked.offset;
+        let offset = self.requested.offset;
         let (start, end) = (data.log_start_offset, data.high_watermark);
         if !position.is_blank && position.end < start {
-            return Ok(Step::Ask(Question::Range));
+            return Ok(Step::FollowUp(FollowUp::OffsetOutOfRange));
         }
         let mut state = self.copy.state.lock();
         state.was_missing = false;
@@ -135,12 +145,13 @@ impl Attempt {
             && start < position.start
             && position.end <= position.start
         {
-            // No batch is left to compare, and the source has offsets again that it had deleted.
+            // The source has offsets again that it had deleted, and our log has no batch to
+            // compare.
             return Err(Failure::Recreated.into());
         }
         if position.end < offset && start < offset {
             // A new leader of the source still has older records.
-            state.floor = start;
+            state.source_start = start;
             return Ok(Step::Idle);
         }
         self.copy.partition.mirror().source_ends(end, self.began);
@@ -151,7 +162,7 @@ impl Attempt {
         }
         let is_withheld = data.records.is_empty() && offset < end && !is_full;
         if is_withheld && state.stalls(offset, self.began) {
-            return Ok(Step::Ask(Question::FinalGap(end)));
+            return Ok(Step::FollowUp(FollowUp::TrailingGap(end)));
         }
         if !records.is_empty() || position.start < start {
             let fetched = mirrored(records, data);
@@ -165,12 +176,12 @@ impl Attempt {
 
     /// Changes the log, and notes the result. Blocks.
     pub(super) fn write(&self, context: &Context, write: Write) {
-        if let Err(setback) = self.try_write(context, write) {
-            context.set_back(&self.copy, setback);
+        if let Err(error) = self.try_write(context, write) {
+            context.record_error(&self.copy, error);
         }
     }
 
-    fn try_write(&self, context: &Context, write: Write) -> Result<(), Setback> {
+    fn try_write(&self, context: &Context, write: Write) -> Result<(), CopyError> {
         let partition = &self.copy.partition;
         let at = self.position;
         let (topic_id, index) = self.copy.key;
@@ -187,13 +198,14 @@ impl Attempt {
         );
         let is_compacted = partition.config().cleanup_compact;
         if has_gaps && !at.is_blank && is_compacted {
-            self.gaps(context).check()?;
+            self.gap_rule(context).check()?;
         }
-        // The source's configs may have been other ones when it made the gap.
+        // The source topic may have been compacted in the past, even if it is not now.
         if has_gaps && (is_compacted || !is_first_copy(&image, self.copy.key)) {
-            self.copy.state.lock().meet_gap();
+            self.copy.state.lock().record_gap();
             if DURABILITY <= image.metadata_version() && is_verified(&image, partition) {
-                // The next leader must know of the gap too.
+                // The gap goes into the metadata before the append, so that the next leader knows
+                // it.
                 context.report.notify_one();
                 return Ok(());
             }
@@ -212,8 +224,8 @@ impl Attempt {
         Ok(())
     }
 
-    /// The meaning of an error of the log. An outdated attempt is simply repeated.
-    pub(super) fn refused(&self, error: MirrorError) -> Result<(), Setback> {
+    /// Maps an error of the local log to a [`CopyError`]. An outdated attempt is simply repeated.
+    pub(super) fn refused(&self, error: MirrorError) -> Result<(), CopyError> {
         Err(match error {
             MirrorError::Outdated => return Ok(()),
             MirrorError::EpochTooLow(epoch) => {
@@ -232,7 +244,7 @@ impl Attempt {
         })
     }
 
-    fn gaps(&self, context: &Context) -> Gaps {
+    fn gap_rule(&self, context: &Context) -> GapRule {
         let image = context.local.metadata.image();
         let (topic_id, index) = self.copy.key;
         let stored = || match image.mirrors.partition(topic_id, index) {
@@ -246,7 +258,7 @@ impl Attempt {
             _ => Some(Duration::ZERO),
         };
         let caught_up_at = self.copy.state.lock().caught_up_at();
-        Gaps {
+        GapRule {
             behind_for: caught_up_at.map(|at| at.elapsed()).or_else(stored),
             delete_retention: Duration::from_millis(
                 self.copy.partition.config().delete_retention_ms,

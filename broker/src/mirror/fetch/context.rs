@@ -1,4 +1,6 @@
-//! The things that the tasks of one mirror share on this broker.
+//! The state that the fetch tasks of one mirror share on this broker: the client for the source
+//! cluster, the rate limit, and a [`PartitionCopy`] for each mirror partition that this broker
+//! leads.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -14,7 +16,7 @@ use tokio::{
 use uuid::Uuid;
 
 use super::{
-    problem::{Problem, Setback},
+    problem::{CopyError, Problem},
     session::SourcePartition,
     state::CopyState,
     throttle::Throttle,
@@ -39,7 +41,8 @@ pub(super) struct Local {
     pub(super) metadata: MetadataHandle,
     pub(super) replicas: Arc<Replicas>,
     pub(super) disk: Arc<DiskPool>,
-    /// Held during a second read, which needs memory for its keys.
+    /// Lets only one partition at a time run [`super::second_read`], which keeps its keys in
+    /// memory.
     pub(super) second_read: tokio::sync::Mutex<()>,
 }
 
@@ -54,7 +57,7 @@ pub(super) struct Context {
     pub(super) throttle: Mutex<Throttle>,
     /// Notified when the source may have other leaders.
     pub(super) reroute: Notify,
-    /// Notified when a copy may have news for the controller.
+    /// Notified when a partition may have something to report to the controller.
     pub(super) report: Notify,
 }
 
@@ -67,8 +70,8 @@ pub(super) struct PartitionCopy {
     pub(super) state: Mutex<CopyState>,
     /// The source's leader, and its epoch.
     pub(super) leader: Mutex<Option<(i32, i32)>>,
-    /// Held while the source is asked a question about this copy. Fetches leave it out meanwhile.
-    pub(super) inquiry: Arc<tokio::sync::Mutex<()>>,
+    /// Held while a follow-up for this partition is queued or running. Fetches omit it meanwhile.
+    pub(super) follow_up_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl PartitionCopy {
@@ -79,12 +82,12 @@ impl PartitionCopy {
             partition,
             state: Mutex::default(),
             leader: Mutex::default(),
-            inquiry: Arc::default(),
+            follow_up_lock: Arc::default(),
         }
     }
 }
 
-/// Whether a partition needs no second read, or the metadata has its result.
+/// Whether the metadata says that the partition needs no (further) second read of the source.
 pub(super) fn is_verified(image: &MetadataImage, partition: &Partition) -> bool {
     let record = image
         .mirrors
@@ -93,13 +96,13 @@ pub(super) fn is_verified(image: &MetadataImage, partition: &Partition) -> bool 
     is_read && record.is_none_or(|it| !it.has_new_gap)
 }
 
-/// Whether the copy is known never to have had all records of the source.
+/// Whether the partition is in its initial sync: it is known never to have caught up.
 pub(super) fn is_first_copy(image: &MetadataImage, (topic_id, index): Key) -> bool {
     let record = image.mirrors.partition(topic_id, index);
     DURABILITY <= image.metadata_version() && record.is_none_or(|it| !it.is_complete)
 }
 
-/// The offset at which a copy without records was complete, if the metadata has one.
+/// The offset at which the partition had caught up without having any record, if it has.
 pub(super) fn empty_at(image: &MetadataImage, (topic_id, index): Key) -> Option<i64> {
     Some(image.mirrors.partition(topic_id, index)?.empty_at).filter(|it| 0 <= *it)
 }
@@ -150,30 +153,35 @@ impl Context {
         self.copies.read().values().cloned().collect()
     }
 
-    /// Pauses or stops a copy, and wakes the task that can help.
-    pub(super) fn set_back(&self, copy: &PartitionCopy, setback: impl Into<Setback>) {
-        let setback = setback.into();
+    /// Backs off or stops a partition, and wakes the router or the reporter if the error needs
+    /// them.
+    pub(super) fn record_error(&self, copy: &PartitionCopy, error: impl Into<CopyError>) {
+        let error = error.into();
         let partition = copy.partition.identity();
-        match &setback {
-            Setback::Fail(cause) => tracing::warn!(%partition, "the mirror stops copying: {cause}"),
-            Setback::Retry(cause) => tracing::debug!(%partition, "the mirror waits: {cause}"),
+        match &error {
+            CopyError::Fail(cause) => {
+                tracing::warn!(%partition, "the mirror stops copying: {cause}");
+            }
+            CopyError::Retry(cause) => tracing::debug!(%partition, "the mirror waits: {cause}"),
         }
-        copy.state.lock().set_back(setback.clone(), Instant::now());
+        copy.state
+            .lock()
+            .record_error(error.clone(), Instant::now());
         if matches!(
-            setback,
-            Setback::Retry(Problem::Refused(ErrorCode::NotLeaderOrFollower))
+            error,
+            CopyError::Retry(Problem::Refused(ErrorCode::NotLeaderOrFollower))
         ) {
             self.source.suspect_misrouting();
         }
-        match setback {
-            Setback::Fail(_) | Setback::Retry(Problem::EpochTooLow) => self.report.notify_one(),
-            Setback::Retry(Problem::Source(_) | Problem::Refused(_)) => self.reroute.notify_one(),
-            Setback::Retry(_) => {}
+        match error {
+            CopyError::Fail(_) | CopyError::Retry(Problem::EpochTooLow) => self.report.notify_one(),
+            CopyError::Retry(Problem::Source(_) | Problem::Refused(_)) => self.reroute.notify_one(),
+            CopyError::Retry(_) => {}
         }
     }
 
     /// Waits until the rate limit allows a fetch, and returns its `max_bytes`. Cancellation safe.
-    pub(super) async fn allowance(&self) -> i32 {
+    pub(super) async fn wait_for_throttle(&self) -> i32 {
         loop {
             let pause = self.throttle.lock().pause(Instant::now());
             if pause.is_zero() {

@@ -1,7 +1,9 @@
-//! Finds the offset from which a copy and its source differ, so that a forced promotion can name
-//! its losses.
+//! Finds the first offset at which a mirror partition differs from its source, as after an unclean
+//! leader election in the source cluster. A mirror never truncates. It stores the offset, so that a
+//! forced promotion (a failover to this cluster) can report which records differ.
 //!
-//! **Invariant:** the search errs downwards. An offset that it cannot compare counts as different.
+//! **Invariant:** the result may be too low, but not too high. An offset that cannot be compared
+//! counts as different.
 
 use odradek_protocol::{LeaderEpoch, messages::list_offsets::EARLIEST_TIMESTAMP};
 
@@ -13,7 +15,7 @@ use super::{
 };
 
 /// The offset below which both logs are equal. They are known to differ from `at_most` on.
-pub(super) async fn shared_end(
+pub(super) async fn find(
     attempt: &Attempt,
     reader: &Reader<'_>,
     at_most: i64,
@@ -23,7 +25,7 @@ pub(super) async fn shared_end(
     if end <= start || compare(attempt, reader, end - 1).await? != Comparison::Different {
         return Ok(end);
     }
-    // The source has used an epoch twice, so only the batches tell.
+    // The source has reused a leader epoch, so only a binary search of the batches finds it.
     let mut open = start.max(reader.offset(EARLIEST_TIMESTAMP).await?)..end - 1;
     while !open.is_empty() {
         let middle = open.start.midpoint(open.end - 1);
@@ -41,7 +43,7 @@ async fn end_of_shared_epochs(
     reader: &Reader<'_>,
     mut end: i64,
 ) -> Result<i64, Problem> {
-    let known = [attempt.asked.last_epoch, reader.epoch].into_iter();
+    let known = [attempt.requested.last_epoch, reader.epoch].into_iter();
     let mut next = known.filter(|it| 0 <= *it).min();
     while let Some(epoch) = next {
         let (their_epoch, their_end) = reader.end_of_epoch(epoch).await?;

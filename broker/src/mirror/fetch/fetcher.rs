@@ -1,5 +1,6 @@
-//! One task that copies partitions from one broker of the source: it fetches, writes the batches
-//! as they are, and fetches again.
+//! A mirror's fetch loop for one broker of the source cluster, like Kafka's replica fetcher thread.
+//! It fetches the partitions that this source broker leads in one fetch session, and appends their
+//! batches unchanged. An ambiguous response goes to [`follow_up`] for more requests.
 //!
 //! **Invariant:** a partition that must wait leaves the session, so it delays no other.
 
@@ -15,25 +16,25 @@ use tokio::{
 use super::{
     attempt::{Attempt, Step, Write},
     context::Context,
-    inquiry::{self, Inquiry},
+    follow_up::{self, PendingFollowUp},
     overlap::{self, Comparison},
     problem::Problem,
     reader::{BY_NAME_VERSION, Reader, version_max},
     routing::Leaders,
-    rules::Question,
+    rules::FollowUp,
     session::FetchSession,
     throttle::Window,
 };
 use crate::mirror::source::FetchLink;
 
-/// The longest wait at the source. A new partition joins the session after at most this time.
+/// The fetch's `max_wait_ms`. A new partition joins the session after at most this time.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 
-/// After a small response, the next request follows this long after the last. No producer waits for
-/// a mirror, and the cost of a fetch in both clusters hardly depends on its size.
+/// The minimum interval between fetches while responses are small. No producer waits for a mirror,
+/// and the CPU cost of a fetch in both clusters hardly depends on its size.
 const LINGER: Duration = Duration::from_millis(25);
 
-/// A response of this size is not small.
+/// After a larger response, the next fetch follows at once.
 const LINGER_BYTES: usize = 512 << 10;
 
 /// The first version of Fetch that reports a divergence.
@@ -51,27 +52,31 @@ struct Fetcher<'a> {
     link: Option<FetchLink>,
     session: FetchSession,
     window: Window,
-    inquiries: mpsc::Sender<Inquiry>,
+    follow_ups: mpsc::Sender<PendingFollowUp>,
 }
 
 /// Copies the partitions that `broker` leads at the source. Runs until it is dropped.
 pub(super) async fn run(context: Arc<Context>, broker: i32) {
-    let (inquiries, queue) = mpsc::channel(inquiry::QUEUED_MAX);
+    let (follow_ups, queue) = mpsc::channel(follow_up::QUEUED_MAX);
     let fetcher = Fetcher {
         context: &context,
         broker,
         link: None,
         session: FetchSession::default(),
         window: Window::default(),
-        inquiries,
+        follow_ups,
     };
-    tokio::join!(fetcher.run(), inquiry::run(&context, broker, queue));
+    tokio::join!(fetcher.run(), follow_up::run(&context, broker, queue));
 }
 
 impl Fetcher<'_> {
     async fn run(mut self) {
         loop {
-            let max_bytes = self.context.allowance().await.min(self.window.bytes());
+            let max_bytes = self
+                .context
+                .wait_for_throttle()
+                .await
+                .min(self.window.bytes());
             let began = Instant::now();
             let (attempts, wait) = self.attempts(began);
             if attempts.is_empty() {
@@ -86,7 +91,7 @@ impl Fetcher<'_> {
                     self.window = Window::default();
                     for attempt in &attempts {
                         attempt.copy.state.lock().is_compared = false;
-                        self.context.set_back(&attempt.copy, problem.clone());
+                        self.context.record_error(&attempt.copy, problem.clone());
                     }
                     // The partitions then try again together, with one connection.
                     sleep(LINGER).await;
@@ -112,14 +117,15 @@ impl Fetcher<'_> {
         (attempts, wait)
     }
 
-    /// After a break, asks for a comparison of the last batch first.
+    /// Whether our last batch was compared with the source's since the last interruption. If not,
+    /// this queues the comparison.
     fn may_continue(&self, attempt: &Attempt) -> bool {
         let mut state = attempt.copy.state.lock();
         state.is_compared |= attempt.position.end <= attempt.position.start;
         if !state.is_compared
-            && let Some(inquiry) = Inquiry::new(attempt, Question::Overlap)
+            && let Some(pending) = PendingFollowUp::new(attempt, FollowUp::CompareLastBatch)
         {
-            _ = self.inquiries.try_send(inquiry);
+            _ = self.follow_ups.try_send(pending);
         }
         state.is_compared
     }
@@ -161,21 +167,21 @@ impl Fetcher<'_> {
         self.window.adapt(bytes, asked_at.elapsed());
         let mut writes = Vec::new();
         let is_full = max_bytes as usize / 2 < bytes;
-        let mut doubtful = Vec::new();
-        for (place, data) in results {
-            let attempt = &attempts[place];
+        let mut to_compare = Vec::new();
+        for (index, data) in results {
+            let attempt = &attempts[index];
             let write = self.decide(attempt, &data, version, is_full);
             let mut state = attempt.copy.state.lock();
-            let is_doubtful = attempt.copy.name.topic_id.is_nil()
+            let must_compare = attempt.copy.name.topic_id.is_nil()
                 && state.needs_comparison(write.is_some(), Instant::now())
                 && attempt.position.start < attempt.position.end;
             match write {
-                Some(write) if is_doubtful => doubtful.push((attempt.clone(), write)),
+                Some(write) if must_compare => to_compare.push((attempt.clone(), write)),
                 Some(write) => writes.push((attempt.clone(), write)),
-                None => state.is_compared &= !is_doubtful,
+                None => state.is_compared &= !must_compare,
             }
         }
-        writes.extend(self.compared(doubtful).await?);
+        writes.extend(self.filter_by_last_batch(to_compare).await?);
         if version <= BY_NAME_VERSION && !writes.is_empty() {
             self.check_topic_ids(&mut writes).await?;
         }
@@ -190,28 +196,33 @@ impl Fetcher<'_> {
         version: i16,
         is_full: bool,
     ) -> Option<Write> {
-        let Attempt { copy, asked, .. } = attempt;
+        let Attempt {
+            copy, requested, ..
+        } = attempt;
         let may_have_diverged = version < DIVERGENCE_VERSION
-            && 0 <= asked.last_epoch
-            && copy.state.lock().validated_in != Some(asked.source_epoch);
+            && 0 <= requested.last_epoch
+            && copy.state.lock().validated_in != Some(requested.source_epoch);
         let step = if may_have_diverged {
-            Ok(Step::Ask(Question::Divergence))
+            Ok(Step::FollowUp(FollowUp::ValidateEpoch))
         } else {
             attempt.answered(self.context, data, is_full)
         };
         match step {
             Ok(Step::Write(write)) => return Some(write),
-            Ok(Step::Ask(question)) => {
-                _ = self.inquiries.try_send(Inquiry::new(attempt, question)?);
+            Ok(Step::FollowUp(kind)) => {
+                _ = self
+                    .follow_ups
+                    .try_send(PendingFollowUp::new(attempt, kind)?);
             }
             Ok(Step::Idle) => {}
-            Err(setback) => self.context.set_back(copy, setback),
+            Err(error) => self.context.record_error(copy, error),
         }
         None
     }
 
-    /// Without topic ids, only our last batch tells a re-created topic from its predecessor.
-    async fn compared(
+    /// Drops the writes of partitions whose last batch differs from the source's, or cannot be
+    /// fetched. Without topic ids, nothing else reveals a re-created topic.
+    async fn filter_by_last_batch(
         &self,
         writes: Vec<(Attempt, Write)>,
     ) -> Result<Vec<(Attempt, Write)>, Problem> {
@@ -227,7 +238,7 @@ impl Fetcher<'_> {
         let context = &**self.context;
         let each = writes.into_iter().map(|(attempt, write)| async move {
             let name = &attempt.copy.name;
-            let epoch = attempt.asked.source_epoch;
+            let epoch = attempt.requested.source_epoch;
             let reader = Reader {
                 context,
                 connection,
@@ -255,7 +266,7 @@ impl Fetcher<'_> {
         writes.retain(|(Attempt { copy, .. }, _)| {
             let leader = leaders.of(&copy.name);
             leader
-                .map_err(|setback| self.context.set_back(copy, setback))
+                .map_err(|error| self.context.record_error(copy, error))
                 .is_ok()
         });
         Ok(())

@@ -1,23 +1,25 @@
-//! Copies the records of the mirror partitions that this broker leads.
+//! Fetches the records of the mirror partitions that this broker leads from their source cluster,
+//! and appends the batches unchanged. Followers then replicate them as usual.
 //!
 //! [`Fetchers`] follows the metadata, and runs these tasks for each mirror, around one [`context`]:
-//! - [`router`]: follows the source's leaders, with [`routing`].
-//! - [`fetcher`]: fetches from one of them. An [`attempt`] is its work on one partition.
-//! - [`inquiry`]: settles what a response leaves open, with the single requests of [`reader`].
-//! - [`overlap`]: compares the last batch with the source's after a break.
-//! - [`divergence`]: finds the offset from which the source has other records.
-//! - [`second_read`]: verifies the first copy of a compacted partition.
-//! - [`reporter`]: sends failures, epochs and times to the controller.
+//! - [`router`]: tracks the source's partition leaders, with [`routing`].
+//! - [`fetcher`]: the fetch loop for one source broker. An [`attempt`] is one partition of a fetch.
+//! - [`follow_up`]: sends more requests, with [`reader`], if a response is ambiguous.
+//! - [`overlap`]: compares our last batch with the source's after an interruption.
+//! - [`divergence`]: finds the first offset at which the two logs differ.
+//! - [`second_read`]: reads a compacted partition again, to check that no tombstone was missed.
+//! - [`reporter`]: sends failures, leader epochs and progress to the controller.
 //!
 //! Their decisions are in [`odradek_mirror::fetch`].
 //!
-//! **Invariant:** the progress of a copy is its log end, so a new leader simply goes on.
+//! **Invariant:** the next fetch offset is the local log end offset, so a new leader needs no
+//! checkpoint.
 
 mod attempt;
 mod context;
 mod divergence;
 mod fetcher;
-mod inquiry;
+mod follow_up;
 mod overlap;
 mod reader;
 mod reporter;
@@ -47,7 +49,7 @@ use crate::{disk::DiskPool, metadata::MetadataHandle, replica::Replicas};
 use context::{Context, Key, Local, PartitionCopy, empty_at, is_first_copy, is_verified};
 use session::SourcePartition;
 
-/// See the module's documentation.
+/// The fetch tasks of all mirrors on this broker.
 #[derive(Debug)]
 pub(crate) struct Fetchers {
     local: Arc<Local>,
@@ -132,17 +134,18 @@ impl Fetchers {
                     .get(name, &settings.bootstrap_servers, Some(source_cluster_id));
             let fits =
                 |it: &Running| Arc::ptr_eq(&it.context.source, &source) && !it.task.is_finished();
-            let its = before.remove(name).filter(fits).unwrap_or_else(|| {
+            let started = before.remove(name).filter(fits).unwrap_or_else(|| {
                 let context = Context::new(&self.local, source, budget);
                 let task = tasks.spawn(copy_records(Arc::clone(&context)));
                 Running { context, task }
             });
-            its.context
+            started
+                .context
                 .throttle
                 .lock()
                 .share(settings.bytes_per_second, copies.len(), all);
-            its.context.assign(copies);
-            running.insert(name.clone(), its);
+            started.context.assign(copies);
+            running.insert(name.clone(), started);
         }
         !image.mirrors.is_empty()
     }
@@ -179,7 +182,9 @@ impl Fetchers {
         (copies, all)
     }
 
-    /// The document of this `kind`: the blank partitions that this broker leads, or its progress.
+    /// The partition reports for a mirror's coordinator. For the `kind` [`MIRROR_BLANKS`], these
+    /// are all led partitions that have never had a record. Otherwise they are the progress of
+    /// `mirror`.
     pub(crate) fn reports(&self, kind: i8, mirror: &str) -> Vec<PartitionProgress> {
         if kind != MIRROR_BLANKS {
             return self.progress(mirror);
@@ -221,7 +226,7 @@ impl Fetchers {
         key: Key,
     ) -> Option<PartitionProgress> {
         let partition = self.local.replicas.partition_by_id(key.0, key.1).ok()?;
-        // Once a stopped copy is settled, the facts below no longer change within its epoch.
+        // Once fetching has stopped and the log is committed, these values are final in the epoch.
         let epoch = partition.leads_in()?;
         let position = partition.mirror().mirror_position();
         let is_settled = position.is_some_and(|it| it.is_settled);
@@ -239,7 +244,7 @@ impl Fetchers {
         let copy = context.and_then(|it| it.copies.read().get(&key).cloned());
         let (source_end, problem, is_checked) = copy.map_or((None, None, true), |copy| {
             let state = copy.state.lock();
-            let is_checked = state.is_compared && !state.has_unread_gap();
+            let is_checked = state.is_compared && !state.has_unverified_gap();
             (
                 state.source_end(),
                 state.problem(Instant::now()),

@@ -1,8 +1,8 @@
-//! Compares a batch of a copy with the source's: the last one, before the copy continues after a
-//! break.
+//! Compares a batch of a mirror partition with the source cluster's batch at the same offset. The
+//! fetcher checks its last batch in this way before it continues after an interruption.
 //!
-//! A source that returns from a disk snapshot can use a leader epoch twice. Its log then differs
-//! from ours, although all epochs and offsets agree.
+//! Leader epochs alone miss some divergences. A source that is restored from a disk snapshot can
+//! reuse an epoch. Its log then differs from ours, although all epochs and offsets agree.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::{
     second_read::read_chunk,
 };
 
-/// The batches of both clusters at one offset.
+/// The result of comparing the batches of both clusters at one offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comparison {
     Equal,
@@ -53,7 +53,8 @@ pub(super) async fn compare(
     }
 }
 
-/// Compaction removes records, and changes the checksum even of a batch that keeps all of them.
+/// Whether two batches provably have different records. A different CRC is not enough: compaction
+/// changes it even for a batch that keeps all its records.
 fn conflict(ours: &BatchHeader, theirs: &BatchHeader) -> bool {
     let is_whole = |it: &BatchHeader| it.last_offset_delta.checked_add(1) == Some(it.record_count);
     let identity = |it: &BatchHeader| {

@@ -1,6 +1,8 @@
-//! Single requests about one partition, to its leader at the source.
+//! Sends single Fetch, ListOffsets and OffsetForLeaderEpoch requests for one partition to its
+//! leader in a mirror's source cluster. The checks outside the main fetch loop use it.
 //!
-//! **Invariant:** each request names the leader epoch, so all answers are about the same log.
+//! **Invariant:** each request has the same `current_leader_epoch`, so all responses are about the
+//! same log.
 
 use odradek_connection::Connection;
 use odradek_protocol::{
@@ -20,6 +22,7 @@ use super::{context::Context, problem::Problem, session::SourcePartition};
 /// The last version of Fetch with the names of topics.
 pub(super) const BY_NAME_VERSION: i16 = 12;
 
+/// The error for a response that lacks the partition or its offset.
 const LEFT_OUT: Problem = Problem::Refused(ErrorCode::UnknownServerError);
 
 /// The `isolation_level` of a fetch.
@@ -29,7 +32,7 @@ pub(super) enum Isolation {
     Committed = 1,
 }
 
-/// See the module's documentation.
+/// One source partition, at its leader in the leader epoch `epoch`.
 #[derive(Debug)]
 pub(super) struct Reader<'a> {
     pub(super) context: &'a Context,
@@ -89,7 +92,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The offset for one of the special timestamps.
+    /// ListOffsets for `EARLIEST_TIMESTAMP` or `LATEST_TIMESTAMP`.
     pub(super) async fn offset(&self, timestamp: i64) -> Result<i64, Problem> {
         let request = ListOffsetsRequest {
             topics: vec![ListOffsetsTopic {

@@ -1,4 +1,8 @@
-//! Tells the controller what the fetchers have found, for all partitions in one request.
+//! Sends the controller the state of a mirror's partitions that must survive a leader change, for
+//! all partitions on this broker in one request:
+//! - permanent failures, and offsets that have diverged from the source cluster or were skipped;
+//! - a source leader epoch that has reached ours, which must stay higher;
+//! - when a partition has caught up, and whether its compacted log is verified.
 
 use std::time::Duration;
 
@@ -16,13 +20,13 @@ use super::{
 };
 use crate::replica::MirrorPosition;
 
-/// News that arrive within this time share a request.
+/// Changes that arise within this time share a request.
 const LINGER: Duration = Duration::from_millis(20);
 
 /// The pause after a request without an answer.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// A compacted partition notes its time this often within `delete.retention.ms`.
+/// A compacted partition reports that it has caught up this often within `delete.retention.ms`.
 const NOTES_PER_RETENTION: u64 = 16;
 
 /// Runs until it is dropped.
@@ -38,7 +42,7 @@ pub(super) async fn run(context: &Context) {
     }
 }
 
-/// Returns whether the controller has all news.
+/// Sends the pending changes. Returns false if the request must be retried.
 async fn report(context: &Context) -> bool {
     let metadata = &context.local.metadata;
     let mut changes = Vec::new();
@@ -54,9 +58,9 @@ async fn report(context: &Context) -> bool {
             let state = copy.state.lock();
             (state.failure.clone(), state.source_epoch)
         };
-        changes.extend(emptiness(&image, &copy));
-        changes.extend(skip(&image, &copy, leader_epoch));
-        changes.extend(divergence(&copy, failure.as_ref(), position));
+        changes.extend(empty_change(&image, &copy));
+        changes.extend(skip_change(&image, &copy, leader_epoch));
+        changes.extend(divergence_change(&copy, failure.as_ref(), position));
         if let Some(failure) = failure {
             let cause = failure.to_string();
             changes.push(Change::Fail {
@@ -73,7 +77,7 @@ async fn report(context: &Context) -> bool {
                 source_epoch,
             });
         } else {
-            changes.extend(progress(context, &image, &copy, position));
+            changes.extend(progress_changes(context, &image, &copy, position));
         }
     }
     if changes.is_empty() {
@@ -84,14 +88,14 @@ async fn report(context: &Context) -> bool {
         return false;
     }
     for copy in failed {
-        // If the report was stale, or the mirror is resumed already, the fetcher looks again.
+        // The fetcher starts afresh if the report was stale, or the mirror is already resumed.
         *copy.state.lock() = CopyState::default();
     }
     true
 }
 
-/// The news about a copy that works.
-fn progress(
+/// The changes for a partition without a failure.
+fn progress_changes(
     context: &Context,
     image: &MetadataImage,
     copy: &PartitionCopy,
@@ -101,7 +105,7 @@ fn progress(
     let leader_epoch = at.epoch.0;
     let mut changes = Vec::new();
     if copy.partition.config().cleanup_compact
-        && let Some(time_ms) = time_to_note(context, image, copy)
+        && let Some(time_ms) = caught_up_time_to_report(context, image, copy)
     {
         changes.push(Change::CaughtUp {
             topic_id,
@@ -125,7 +129,7 @@ fn progress(
             leader_epoch,
         };
         changes.extend(state.is_verified(at.high_watermark).then_some(verify));
-    } else if state.has_unread_gap() && DURABILITY <= image.metadata_version() {
+    } else if state.has_unverified_gap() && DURABILITY <= image.metadata_version() {
         changes.push(Change::PassGap {
             topic_id,
             partition,
@@ -135,8 +139,9 @@ fn progress(
     changes
 }
 
-/// Notes that a copy without records is complete, so that it can fall behind like any other.
-fn emptiness(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
+/// Reports that a partition without records has caught up. Its log alone does not tell it from one
+/// that has yet to start, so records that it misses later would go unnoticed.
+fn empty_change(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
     let position = copy
         .partition
         .mirror()
@@ -151,8 +156,8 @@ fn emptiness(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
     })
 }
 
-/// Notes the offsets that the source has lost, for a forced promotion.
-fn divergence(
+/// Reports our offsets that the source has lost or replaced, for a forced promotion.
+fn divergence_change(
     copy: &PartitionCopy,
     failure: Option<&Failure>,
     at: MirrorPosition,
@@ -168,8 +173,8 @@ fn divergence(
     })
 }
 
-/// Notes the offsets that the copy has skipped, for the status.
-fn skip(image: &MetadataImage, copy: &PartitionCopy, leader_epoch: i32) -> Option<Change> {
+/// Reports the offsets that were deleted in the source before they were copied, for the status.
+fn skip_change(image: &MetadataImage, copy: &PartitionCopy, leader_epoch: i32) -> Option<Change> {
     let (topic_id, partition) = copy.key;
     let skipped = copy.state.lock().skipped.clone()?;
     let record = image.mirrors.partition(topic_id, partition);
@@ -185,8 +190,12 @@ fn skip(image: &MetadataImage, copy: &PartitionCopy, leader_epoch: i32) -> Optio
     })
 }
 
-/// When a compacted copy began or last had all records, if the metadata's time is too old.
-fn time_to_note(context: &Context, image: &MetadataImage, copy: &PartitionCopy) -> Option<i64> {
+/// When a compacted partition began or last caught up, if the time in the metadata is too old.
+fn caught_up_time_to_report(
+    context: &Context,
+    image: &MetadataImage,
+    copy: &PartitionCopy,
+) -> Option<i64> {
     let now_ms = context.local.replicas.clock().now_for_expiry()?;
     let record = image.mirrors.partition(copy.key.0, copy.key.1);
     let noted_ms = record.map_or(0, |it| it.caught_up_ms);

@@ -1,4 +1,5 @@
-//! Follows the leaders of the source, and runs one [`fetcher`] for each.
+//! Refreshes the metadata of a mirror's source cluster, periodically and after errors, and runs one
+//! [`fetcher`] for each source broker that leads a partition which this broker copies.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,13 +68,13 @@ async fn refresh(context: &Context, copies: &[Arc<PartitionCopy>]) {
                 copy.state.lock().source_epoch = Some(epoch);
                 *copy.leader.lock() = Some((broker, epoch));
             }
-            Ok(Err(setback)) => {
+            Ok(Err(error)) => {
                 *copy.leader.lock() = None;
-                context.set_back(copy, setback);
+                context.record_error(copy, error);
             }
             // The last known leader may still answer.
             Err(_) if copy.leader.lock().is_some() => {}
-            Err(problem) => context.set_back(copy, problem.clone()),
+            Err(problem) => context.record_error(copy, problem.clone()),
         }
     }
 }

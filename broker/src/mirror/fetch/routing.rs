@@ -1,4 +1,5 @@
-//! Finds the leaders of partitions in the source's metadata, and checks the ids of their topics.
+//! Looks up partition leaders in a Metadata response of a mirror's source cluster. It also compares
+//! the topic ids, to detect a topic that was deleted and re-created.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use odradek_protocol::{
 };
 
 use super::{
-    problem::{Failure, Problem, Setback},
+    problem::{CopyError, Failure, Problem},
     session::SourcePartition,
 };
 use crate::mirror::source::{Source, metadata_request};
@@ -46,7 +47,7 @@ impl Leaders {
     }
 
     /// The leader of a partition, and its epoch.
-    pub(super) fn of(&self, name: &SourcePartition) -> Result<(i32, i32), Setback> {
+    pub(super) fn of(&self, name: &SourcePartition) -> Result<(i32, i32), CopyError> {
         let topic = self.0.get(&*name.topic).ok_or(UNKNOWN)?;
         Problem::check(topic.error_code)?;
         if !name.topic_id.is_nil() && topic.topic_id != name.topic_id {
@@ -58,10 +59,10 @@ impl Leaders {
                 UNKNOWN.into()
             });
         }
-        let place = topic
+        let index = topic
             .partitions
             .binary_search_by_key(&name.index, |it| it.partition_index);
-        let partition = place
+        let partition = index
             .ok()
             .and_then(|it| topic.partitions.get(it))
             .ok_or(UNKNOWN)?;

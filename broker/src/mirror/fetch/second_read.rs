@@ -1,7 +1,9 @@
-//! Reads a compacted partition again after its first copy or a gap, and compares the two logs.
+//! Verifies a compacted mirror partition: reads its whole log from the source cluster a second
+//! time, and compares each key's last value with the local log. This is due after the initial sync,
+//! and after a *gap*, a range of offsets that compaction removed before they were fetched.
 //!
-//! Each replica of the source compacts at its own pace. So a first copy may get an old value from
-//! one leader, and miss its tombstone at the next, however little time has passed.
+//! Each replica of the source compacts at its own pace. So the mirror may fetch an old value from
+//! one leader, and miss its tombstone at the next leader, however little time has passed.
 //!
 //! **Invariant:** a difference counts only if two reads find it, because a read can miss a
 //! tombstone in the same way.
@@ -73,7 +75,7 @@ fn is_due(context: &Context, copy: &PartitionCopy) -> bool {
     let is_needed = !is_verified(&context.local.metadata.image(), &copy.partition);
     let high_watermark = copy.partition.high_watermark();
     let mut state = copy.state.lock();
-    let is_due = (is_needed || state.has_unread_gap())
+    let is_due = (is_needed || state.has_unverified_gap())
         && state.caught_up_at().is_some()
         && !state.is_verified(high_watermark);
     state.second_read_problem.take_if(|_| !is_due);
@@ -92,7 +94,7 @@ async fn verify(reader: &Reader<'_>, copy: &PartitionCopy) -> Result<(), Problem
             break;
         };
         if last.replace(offset) == Some(offset) {
-            reader.context.set_back(copy, Failure::Differs(offset));
+            reader.context.record_error(copy, Failure::Differs(offset));
             break;
         }
     }
@@ -117,8 +119,9 @@ async fn difference(
             .offset(EARLIEST_TIMESTAMP)
             .await?
             .max(partition.log_start());
-        let never_ends = Some(partition.last_stable()).filter(|it| start.max(*it) < end);
-        if let Some(offset) = never_ends.or_else(|| values.difference(start)) {
+        let unfinished_transaction =
+            Some(partition.last_stable()).filter(|it| start.max(*it) < end);
+        if let Some(offset) = unfinished_transaction.or_else(|| values.difference(start)) {
             return Ok(Some(offset));
         }
         pass = values.next_pass();
@@ -126,15 +129,15 @@ async fn difference(
     Ok(None)
 }
 
-/// Reads up to the newest last stable offset, and returns it. An older one would not do: records
-/// above it may have replaced records below it.
+/// Reads up to the newest last stable offset, and returns it. An older one would not do: compaction
+/// may have removed records below it because of records above it.
 async fn read_source(
     reader: &Reader<'_>,
     mut values: LastValues,
 ) -> Result<(LastValues, i64), Problem> {
     let mut offset = reader.offset(EARLIEST_TIMESTAMP).await?;
     loop {
-        let max_bytes = reader.context.allowance().await.min(CHUNK_BYTES);
+        let max_bytes = reader.context.wait_for_throttle().await.min(CHUNK_BYTES);
         let data = match reader.fetch(offset, max_bytes, Isolation::Committed).await {
             // Retention has overtaken the read. The comparison ignores the records below the start.
             Err(problem @ Problem::Refused(ErrorCode::OffsetOutOfRange)) => {
@@ -167,6 +170,7 @@ async fn read_source(
     }
 }
 
+/// Waits until our high watermark reaches `end`.
 async fn catch_up(partition: &Partition, end: i64) -> Result<(), Problem> {
     let mut reached = partition.high_watermark();
     let mut since = Instant::now();
@@ -206,7 +210,7 @@ async fn read_copy(
     }
 }
 
-/// Blocks.
+/// Reads batches of the local log from `offset` on, with their aborted transactions. Blocks.
 pub(super) fn read_chunk(
     partition: &Partition,
     offset: i64,

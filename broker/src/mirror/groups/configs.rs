@@ -1,4 +1,5 @@
-//! Copies the configs that groups have set in the source, while they have no members here.
+//! Copies the dynamic configs of consumer groups and share groups from a mirror's source cluster,
+//! as long as the group has no members in this cluster.
 
 use odradek_config::{
     group::dead_letters::{COPY_KEY, OWNER_KEY, TOPIC_KEY},
@@ -19,27 +20,31 @@ use odradek_protocol::{
 
 use super::{
     Groups, Mirror,
-    read::{Listed, ReadError},
+    read::{ReadError, SourceGroup},
 };
 use crate::mirror::source::mirrors_of;
 
 /// Kafka's `DYNAMIC_GROUP_CONFIG`.
 const SET_ON_GROUP: i8 = 8;
 
-/// The client with whose permissions the source writes a group's dead letters.
+/// The principal with whose permissions the source writes to a share group's dead-letter topic.
 #[derive(Debug)]
 enum SourceOwner {
     /// Kafka checks nobody's permissions, and neither does a cluster without an authorizer.
     Nobody,
     /// The value of [`OWNER_KEY`].
     Known(String),
-    /// The source may have one, and does not tell.
+    /// The source is an Odradek that does not report the owner.
     Hidden,
 }
 
 impl Groups {
-    /// Returns a sentence for each config that is not copied.
-    pub(super) async fn copy_configs(&self, mirror: &Mirror, groups: &[&Listed]) -> Vec<String> {
+    /// Returns a note for the status about each config that is not copied.
+    pub(super) async fn copy_configs(
+        &self,
+        mirror: &Mirror,
+        groups: &[&SourceGroup],
+    ) -> Vec<String> {
         let failed = |error: String| format!("the configs of groups are not copied: {error}");
         let mut notes = Vec::new();
         let mut changes = Vec::new();
@@ -79,7 +84,7 @@ impl Groups {
     async fn describe_configs(
         &self,
         mirror: &Mirror,
-        groups: &[&Listed],
+        groups: &[&SourceGroup],
     ) -> Result<Vec<DescribeConfigsResult>, ReadError> {
         let mut request = DescribeConfigsRequest::default();
         for it in groups {
@@ -99,7 +104,7 @@ impl Groups {
         }
         Ok(self
             .source(mirror)
-            .any()
+            .any_broker()
             .await?
             .call(&request)
             .await?
@@ -125,7 +130,7 @@ impl Groups {
             resources: vec![resource],
             ..Default::default()
         };
-        let connection = self.source(mirror).any().await?;
+        let connection = self.source(mirror).any_broker().await?;
         let results = connection.call(&request).await?.results.into_iter();
         let found = results
             .flat_map(|it| it.configs)
@@ -137,6 +142,7 @@ impl Groups {
         }))
     }
 
+    /// The change that gives the local group the source's configs; `None` if it has them.
     fn difference(
         &self,
         mirror: &Mirror,

@@ -1,4 +1,6 @@
-//! The high watermarks of our copies and of their originals, from their leaders.
+//! Checks whether mirror topics have caught up with the offsets that a group has committed in the
+//! source cluster. For that, it reads the high watermarks from the partition leaders of both
+//! clusters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,12 +22,12 @@ use crate::{coordinator::offsets::copied::SourceOffset, mirror::source::Source};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
-type Asked<'a> = BTreeMap<&'a str, Vec<ListOffsetsPartition>>;
+type PartitionsByTopic<'a> = BTreeMap<&'a str, Vec<ListOffsetsPartition>>;
 
 impl Groups {
-    /// The high watermark in the partition of each offset; `None` if its leader has not told it.
-    pub(super) async fn ends(&self, offsets: &[SourceOffset]) -> Vec<Option<i64>> {
-        let mut by_leader = BTreeMap::<BrokerId, Asked<'_>>::new();
+    /// Our high watermark in the partition of each offset; `None` if its leader has not answered.
+    pub(super) async fn high_watermarks(&self, offsets: &[SourceOffset]) -> Vec<Option<i64>> {
+        let mut by_leader = BTreeMap::<BrokerId, PartitionsByTopic<'_>>::new();
         for it in offsets {
             let leader = it.topic.partition(it.partition).and_then(|it| it.leader);
             if let Some(leader) = leader.filter(|it| *it != self.me) {
@@ -74,7 +76,7 @@ impl Groups {
     }
 }
 
-fn request(topics: Asked<'_>) -> ListOffsetsRequest {
+fn request(topics: PartitionsByTopic<'_>) -> ListOffsetsRequest {
     let topics = topics.into_iter();
     let topics = topics.map(|(name, partitions)| ListOffsetsTopic {
         name: name.into(),
@@ -86,8 +88,9 @@ fn request(topics: Asked<'_>) -> ListOffsetsRequest {
     }
 }
 
-/// Whether the copy has yet to reach one of these offsets, given its `ends`. It never reaches an
-/// offset beyond the source's own end, for which a client resets its position in either cluster.
+/// Whether one of these committed offsets is beyond our high watermark in `ends`. An offset beyond
+/// the source's high watermark too does not count: the mirror never reaches it, and a consumer
+/// resets its position in either cluster.
 pub(super) async fn is_any_ahead(
     source: &Source,
     offsets: &[SourceOffset],
@@ -103,7 +106,7 @@ pub(super) async fn is_any_ahead(
         return Ok(!names.is_empty());
     }
     let described = source.metadata(Some(&Vec::from_iter(names))).await?.topics;
-    let mut by_leader = BTreeMap::<i32, Asked<'_>>::new();
+    let mut by_leader = BTreeMap::<i32, PartitionsByTopic<'_>>::new();
     for (it, _) in &ahead {
         let topic = described
             .iter()

@@ -1,12 +1,15 @@
-//! Holds back a group that starts to read a mirror topic here.
+//! The *gate* delays a group that starts to consume a mirror topic in this cluster, until its
+//! committed offsets from the source cluster are current. Meanwhile its clients get the retriable
+//! error of a coordinator that is still loading.
 //!
-//! A stale offset doubles records. A missing one, or one beyond the end of the copy, makes the
-//! client reset its position. So the group waits until it has no members in the source, its offsets
-//! are read again, and our high watermarks have reached them. Its first commit in a topic ends the
-//! checks.
+//! A stale offset causes duplicates. A missing one, or one beyond our log end, makes the consumer
+//! reset its position. So the group waits until it has no members in the source, its offsets are
+//! copied again, and our high watermarks have reached them. Its first commit here ends the checks
+//! for that topic.
 //!
-//! A consumer without membership blocks no promotion, and may commit in the source afterwards. So
-//! the offsets in a promoted topic are read once more, but no failure holds the group back.
+//! A consumer with manual assignment is no member, so it may still commit in the source after the
+//! topic is promoted (made writable here). So the offsets in a promoted topic are copied once more,
+//! but a failure does not delay the group.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,29 +34,30 @@ use super::{
     store::{HAS_MEMBERS, IS_AHEAD},
 };
 
-/// The client's heartbeats wait behind its request. A slower check goes on for its next request.
+/// The longest time that a request waits for a check, because the client's heartbeats queue behind
+/// it. A slower check continues, and serves the client's next request.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The result of a slow check waits this long for the client.
 const RESULT_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// The source of a promoted topic may be gone.
+/// The idle timeout for promoted topics, whose source may be shut down.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Clients retry quickly. The source is asked about one group only this often.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A group that has not asked for this long no longer waits. A check is valid as long.
+/// A delayed group is forgotten after this time without a request. A passed check lasts as long.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
 /// Clients choose the names of groups, so their number needs a bound.
 const HELD_GROUPS_MAX: usize = 1000;
 const PASSES_MAX: usize = 10_000;
 
-/// When a check has ended, and why its group has to wait.
+/// `None` while a check runs. Then its end time, and the reason if the group has to wait.
 type Outcome = Option<(Instant, Option<String>)>;
 
-/// A look at the source for one group.
+/// A running or finished check of one group in the source.
 #[derive(Debug, Clone)]
 pub(super) struct Check {
     topics: BTreeSet<Uuid>,
@@ -62,7 +66,8 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// A quick check has answered the request that started it, and the next request needs its own.
+    /// Whether a request may use this check. A quick check has already answered the request that
+    /// started it, so the next request needs a new one.
     fn is_usable(&self) -> bool {
         match &*self.outcome.borrow() {
             Some((ended, _)) => {
@@ -197,7 +202,7 @@ impl Groups {
         };
         if !has_copies(&image) {
             self.source(mirror)
-                .unless_silent(None, SILENCE_MAX, check)
+                .with_idle_timeout(None, SILENCE_MAX, check)
                 .await;
             return None;
         }
@@ -229,9 +234,10 @@ impl Groups {
         }
         let lock = mirror.lock.lock().await;
         let offsets = group.offsets(topics, true).await;
-        let mut offsets = offsets.inspect_err(|it| it.note_at(&source))?;
+        let mut offsets = offsets.inspect_err(|it| it.check_misrouting(&source))?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
-        self.follow(mirror, &group, &mut offsets, &unchanged).await;
+        self.follow_promoted(mirror, &group, &mut offsets, &unchanged)
+            .await;
         let unsettled = self.store(mirror, &group, &offsets, &unchanged).await?;
         drop(lock);
         if topics
@@ -242,7 +248,7 @@ impl Groups {
         }
         // The next round reports the failures.
         self.copy_configs(mirror, &[&group]).await;
-        let ends = self.ends(&offsets.stable).await;
+        let ends = self.high_watermarks(&offsets.stable).await;
         let is_ahead = is_any_ahead(&source, &offsets.stable, &ends).await?;
         Ok(unsettled
             .into_values()
@@ -258,7 +264,7 @@ fn cannot_ask(cause: &dyn Display) -> String {
 }
 
 impl Mirror {
-    /// A sentence for each group that waits.
+    /// A note for the status about each delayed group.
     pub(super) fn held_groups(&self) -> BTreeSet<String> {
         let held = self.held.lock();
         let recent = held

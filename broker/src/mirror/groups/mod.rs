@@ -1,11 +1,13 @@
-//! Copies the offsets and configs of groups, and holds back a group that starts here too early.
+//! Copies the committed offsets and the configs of groups from a mirror's source cluster, so that
+//! consumers can move to this cluster and continue at the same records.
 //!
 //! Each group coordinator copies its own groups, so a group's offsets have one writer. The mirror's
-//! coordinator only asks all of them for a round, and joins their reports.
+//! coordinator only asks all of them for a sync *round*, and merges their reports.
 //!
-//! - [`round`]: copies all groups. [`gate`]: copies the one group that wants to start.
-//! - [`read`]: asks the source. [`store`]: writes the offsets here. [`configs`]: the configs.
-//! - [`ends`]: the high watermarks. [`report`]: the result of a round.
+//! - [`round`]: copies all groups; [`report`]: the result.
+//! - [`gate`]: delays a group that starts to consume here until its offsets are current.
+//! - [`read`]: reads groups from the source; [`store`]: commits their offsets here.
+//! - [`configs`]: copies group configs; [`ends`]: reads the high watermarks of both clusters.
 //!
 //! **Invariant:** a round or the gate holds the mirror's lock from its read to its write, so an
 //! older offset never replaces a newer one.
@@ -43,13 +45,14 @@ use crate::{
     peer::{brokers::BrokerConnections, dial::Dialler},
 };
 
-/// Another broker's round has its own time limits, and a watchdog notices if that broker is gone.
+/// The timeout for another broker's round. It is generous: the round has its own timeouts, and a
+/// watchdog notices if that broker is gone.
 const ROUND_TIME_MAX: Duration = Duration::from_mins(5);
 
 /// Mirror topics by name.
 type Topics = BTreeMap<Arc<str>, Arc<TopicImage>>;
 
-/// See the module's documentation.
+/// Copies the groups that this broker coordinates, for all mirrors.
 #[derive(Debug)]
 pub(crate) struct Groups {
     me: BrokerId,
@@ -63,28 +66,31 @@ pub(crate) struct Groups {
     tasks: OnceLock<(TaskTracker, CancellationToken)>,
 }
 
+/// Selects one of several connections to the same broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
     /// For the mirror at this position, so that a source that hangs delays no other mirror.
     Rounds(usize),
+    /// For ListOffsets.
     Ends,
 }
 
-/// This broker's memory of one mirror. Clones share it.
+/// This broker's in-memory state for the groups of one mirror. Clones share it.
 #[derive(Debug, Clone)]
 struct Mirror {
     record: Arc<MirrorRecord>,
     groups: Arc<Selection>,
     lock: Arc<tokio::sync::Mutex<()>>,
-    /// The groups that the gate holds back: when it last looked, and why.
+    /// The groups that the gate delays: the time of the last check, and the reason.
     held: Arc<Mutex<BTreeMap<String, (Instant, String)>>>,
     /// The running and the recent checks of the gate, by group.
     checks: Arc<Mutex<BTreeMap<String, gate::Check>>>,
     /// When a group has passed the gate for a topic.
     passed: Arc<Mutex<BTreeMap<(String, Uuid), Instant>>>,
+    /// Detects new commits in the source.
     commits: Arc<Mutex<Commits>>,
-    /// The groups that the source's own mirror copies from here, as far as a round had to know.
-    sent: Arc<Mutex<Selection>>,
+    /// The groups that the source's own mirror copies from this cluster. Read only when needed.
+    reverse_groups: Arc<Mutex<Selection>>,
 }
 
 impl Groups {
@@ -138,7 +144,7 @@ impl Groups {
             commits: known
                 .filter(|it| it.record.settings == record.settings)
                 .map_or_else(Arc::default, |it| Arc::clone(&it.commits)),
-            sent: Arc::default(),
+            reverse_groups: Arc::default(),
         };
         mirrors.insert(name.to_owned(), mirror.clone());
         Ok(mirror)
@@ -156,7 +162,8 @@ fn copies(image: &MetadataImage, mirror: &str) -> Topics {
     topics_where(image, mirror, |it| it.state.is_mirrored())
 }
 
-/// The topics whose groups may still commit in the source, and then come here.
+/// The topics whose committed offsets are synced: the copies, and the topics after a planned
+/// promotion, whose groups may still commit in the source before they move here.
 fn followed(image: &MetadataImage, mirror: &str) -> Topics {
     topics_where(image, mirror, is_followed)
 }

@@ -1,7 +1,8 @@
-//! Reads groups from the source.
+//! Reads groups from a mirror's source cluster: their states with ListGroups, and their committed
+//! offsets with OffsetFetch, or with DescribeShareGroupOffsets for a share group.
 //!
-//! **Invariant:** the order is state, offsets, topic ids. So the offsets of an empty group are its
-//! last ones, and they do not belong to a re-created topic.
+//! **Invariant:** callers read a group's state, then its offsets, then the topic ids. So the
+//! offsets of an empty group are its final ones, and they do not belong to a re-created topic.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -56,23 +57,24 @@ pub(super) enum ReadError {
     NotAuthorized,
     #[error("the source answers \"{0}\"")]
     Refused(ErrorCode),
-    /// A broker that is cut off from its cluster still serves its old groups, with old offsets.
+    /// A broker that is partitioned from its cluster still serves its old groups, with old offsets.
     #[error("the source's brokers disagree about a group's coordinator")]
     Disputed,
 }
 
 impl ReadError {
-    /// Tells the source's client of a refusal, which may come from a wrong broker.
-    pub(super) fn note_at(&self, source: &Source) {
+    /// Passes an error code to `source`, because it may mean that a connection reaches the wrong
+    /// broker.
+    pub(super) fn check_misrouting(&self, source: &Source) {
         if let Self::Refused(code) = self {
             source.accepts(*code);
         }
     }
 }
 
-/// A group, and its coordinator in the source.
+/// A group in the source, and the connection to its coordinator there.
 #[derive(Debug)]
-pub(super) struct Listed {
+pub(super) struct SourceGroup {
     pub(super) group: ListedGroup,
     coordinator: Connection,
 }
@@ -89,7 +91,7 @@ pub(super) struct Offsets {
 pub(super) async fn list(
     source: &Source,
     is_wanted: &(impl Fn(&str) -> bool + Sync),
-) -> Result<(Vec<Listed>, Vec<ReadError>), ReadError> {
+) -> Result<(Vec<SourceGroup>, Vec<ReadError>), ReadError> {
     let metadata = source.metadata(Some(&[OFFSETS_TOPIC.to_owned()])).await?;
     let mut groups = Vec::new();
     let mut errors = Vec::new();
@@ -114,8 +116,8 @@ pub(super) async fn list(
         let led = offsets_topic().find(|it| it.leader_id == id);
         async move {
             let broker = source.broker(id).await?;
-            let is_another = is_another_broker(source, &broker, led.map(|it| it.partition_index));
-            match join(list_at(&broker, is_wanted), is_another).await {
+            let misrouted = is_misrouted(source, &broker, led.map(|it| it.partition_index));
+            match join(list_at(&broker, is_wanted), misrouted).await {
                 (_, true) => Err(ReadError::Disputed),
                 (listed, false) => listed,
             }
@@ -135,9 +137,9 @@ pub(super) async fn list(
     Ok((groups, errors))
 }
 
-/// Whether a broker denies that it leads this partition of the offsets topic. Its list then lacks
-/// groups, and an empty list would show no other sign of that.
-async fn is_another_broker(source: &Source, broker: &Connection, led: Option<i32>) -> bool {
+/// Whether a broker denies that it leads this partition of `__consumer_offsets`. The connection may
+/// then reach the wrong broker, whose list lacks groups without any other sign.
+async fn is_misrouted(source: &Source, broker: &Connection, led: Option<i32>) -> bool {
     let Some(partition_index) = led else {
         return false;
     };
@@ -161,11 +163,11 @@ async fn is_another_broker(source: &Source, broker: &Connection, led: Option<i32
 }
 
 /// Drops the groups that two brokers list. Returns whether there were any.
-fn drop_disputed(groups: &mut Vec<Listed>) -> bool {
+fn drop_disputed(groups: &mut Vec<SourceGroup>) -> bool {
     let mut seen = BTreeSet::new();
     let twice = groups
         .iter()
-        .map(Listed::name)
+        .map(SourceGroup::name)
         .filter(|it| !seen.insert(*it));
     let twice: BTreeSet<_> = twice.map(str::to_owned).collect();
     groups.retain(|it| !twice.contains(it.name()));
@@ -173,10 +175,10 @@ fn drop_disputed(groups: &mut Vec<Listed>) -> bool {
 }
 
 /// One group. If it does not exist, it is dead and has no offsets.
-pub(super) async fn find(source: &Source, name: &str) -> Result<Listed, ReadError> {
+pub(super) async fn find(source: &Source, name: &str) -> Result<SourceGroup, ReadError> {
     let coordinator = source.coordinator(name).await?;
     let found = list_at(&coordinator, &|it| it == name).await?.pop();
-    Ok(found.unwrap_or_else(|| Listed {
+    Ok(found.unwrap_or_else(|| SourceGroup {
         group: ListedGroup {
             group_id: name.to_owned(),
             group_state: DEAD.to_owned(),
@@ -189,12 +191,12 @@ pub(super) async fn find(source: &Source, name: &str) -> Result<Listed, ReadErro
 async fn list_at(
     coordinator: &Connection,
     is_wanted: &(impl Fn(&str) -> bool + Sync),
-) -> Result<Vec<Listed>, ReadError> {
+) -> Result<Vec<SourceGroup>, ReadError> {
     let mut response = coordinator.call(&ListGroupsRequest::default()).await?;
     check(response.error_code)?;
     response.groups.retain(|it| is_wanted(&it.group_id));
     add_states(coordinator, &mut response.groups).await?;
-    let listed = |group| Listed {
+    let listed = |group| SourceGroup {
         group,
         coordinator: coordinator.clone(),
     };
@@ -228,10 +230,10 @@ async fn add_states(coordinator: &Connection, groups: &mut [ListedGroup]) -> Res
 
 /// The offsets of many groups, in their order. Each coordinator gets one request, if it can.
 pub(super) async fn offsets_of(
-    groups: &[Listed],
+    groups: &[SourceGroup],
     topics: &Topics,
 ) -> Vec<Result<Offsets, ReadError>> {
-    let mut batches = BTreeMap::<_, Vec<&Listed>>::new();
+    let mut batches = BTreeMap::<_, Vec<&SourceGroup>>::new();
     for group in groups.iter().filter(|it| !it.is_share_group()) {
         if group
             .coordinator
@@ -287,7 +289,7 @@ pub(super) async fn offsets_of(
     join_all(each).await
 }
 
-/// The ids of those `topics` whose originals the source still has.
+/// The ids of the `topics` whose source topics are neither deleted nor re-created.
 pub(super) async fn unchanged(
     source: &Source,
     image: &MetadataImage,
@@ -307,7 +309,7 @@ pub(super) async fn unchanged(
     Ok(same.collect())
 }
 
-impl Listed {
+impl SourceGroup {
     pub(super) fn name(&self) -> &str {
         &self.group.group_id
     }
@@ -322,8 +324,8 @@ impl Listed {
         self.group.group_type.eq_ignore_ascii_case("share")
     }
 
-    /// Only a request that names its partitions learns of a first commit that is still in its
-    /// transaction. It is too large for a round over all groups.
+    /// The group's committed offsets. With `by_name`, the request lists all partitions. Only that
+    /// reveals a first commit in an open transaction, but it is too large for a sync of all groups.
     pub(super) async fn offsets(
         &self,
         topics: &Topics,

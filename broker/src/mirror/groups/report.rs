@@ -1,10 +1,13 @@
-//! The result of copying the groups of a mirror once. Brokers send it to each other as JSON.
+//! The result of one sync of committed offsets from a mirror's source cluster. Each group
+//! coordinator sends its report as JSON to the mirror's coordinator, which merges them. The result
+//! goes into the mirror's status, and can block a *promotion*, the step that makes a mirror topic
+//! writable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// A status names at most so many groups in each list.
+/// The most entries in each list of a status.
 const SENTENCES_MAX: usize = 20;
 
 /// See the module's documentation.
@@ -13,16 +16,17 @@ const SENTENCES_MAX: usize = 20;
 pub(crate) struct GroupsReport {
     /// The partitions of `__consumer_offsets` whose groups it covers.
     pub(super) shards: BTreeSet<i32>,
-    /// Whether it lacks some of those partitions.
+    /// Whether some partitions of `__consumer_offsets` are not covered.
     #[serde(skip)]
     pub(super) is_partial: bool,
     /// The number of groups with offsets in the mirror's topics.
     pub(super) count: usize,
-    /// By topic: why its offsets here are not final.
+    /// By topic: why the copied offsets are not final yet.
     pub(super) unsettled: BTreeMap<String, BTreeSet<String>>,
-    /// Failures. Nobody knows which topics they concern.
+    /// Errors that may concern any topic, so they block all.
     pub(super) problems: BTreeSet<String>,
-    /// Groups that read in both clusters. Each blocks only its own topics.
+    /// A message for each group that has committed here, but has read further in the source. Each
+    /// blocks only its own topics.
     pub(super) overtaken: BTreeSet<String>,
     pub(super) notes: BTreeSet<String>,
     /// By topic: the groups that have read further here than in the source.

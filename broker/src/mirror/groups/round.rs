@@ -1,7 +1,9 @@
-//! Copies all groups of a mirror once.
+//! One sync *round* of the committed offsets and group configs from a mirror's source cluster. The
+//! mirror's coordinator asks each leader of `__consumer_offsets`, which copies the groups that it
+//! coordinates and returns a [`GroupsReport`].
 //!
-//! **Invariant:** a report without blockers for a topic covers every partition of
-//! `__consumer_offsets`, here and in the source, and was made with the asker's metadata or newer.
+//! **Invariant:** if the merged report has no blockers for a topic, it covers every partition of
+//! `__consumer_offsets` in both clusters, and was made with the requester's metadata or newer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +21,7 @@ use odradek_protocol::{
 
 use super::{
     Groups, Lane, Mirror, Topics, copies, followed,
-    read::{self, Listed, Offsets, ReadError},
+    read::{self, Offsets, ReadError, SourceGroup},
     report::GroupsReport,
     store::IS_OVERTAKEN,
 };
@@ -28,15 +30,16 @@ use crate::{
     mirror::source::{Source, mirrors_of},
 };
 
-/// The most groups that are read and stored together. The gate waits for at most one such step.
+/// The most groups that are copied under one hold of the mirror's lock, for which a starting group
+/// may have to wait.
 const GROUPS_AT_ONCE: usize = 256;
 
-/// How long a broker may take to get the asker's metadata.
+/// How long a broker may take to catch up with the requester's metadata.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(2);
 
-/// The offsets that groups have committed here, by group, topic id and partition, as long as the
-/// source is not known to have reached them.
-type Own = BTreeMap<(Arc<str>, Uuid, i32), i64>;
+/// The offsets that groups have committed in this cluster, by group, topic id and partition. An
+/// entry is removed when the group's offset in the source turns out to be at least as high.
+type LocalCommits = BTreeMap<(Arc<str>, Uuid, i32), i64>;
 
 impl Groups {
     /// Lets every group coordinator copy its groups. May be cancelled.
@@ -158,7 +161,7 @@ impl Groups {
         let topics = followed(&image, &request.name);
         let ids = topics.values().map(|it| it.id).collect();
         let own = self.coordinator.own_offsets(&ids).into_iter();
-        let mut own: Own = own
+        let mut own: LocalCommits = own
             .map(|(group, id, index, offset)| ((group, id, index), offset))
             .collect();
         let mut report = GroupsReport {
@@ -172,10 +175,10 @@ impl Groups {
                     .await?;
             }
             if report.problems.is_empty() {
-                mirror
-                    .commits
-                    .lock()
-                    .complete(&report.shards, &groups.iter().map(Listed::name).collect());
+                mirror.commits.lock().complete(
+                    &report.shards,
+                    &groups.iter().map(SourceGroup::name).collect(),
+                );
             }
             Ok::<_, ReadError>(())
         };
@@ -191,7 +194,7 @@ impl Groups {
         &self,
         mirror: &Mirror,
         report: &mut GroupsReport,
-    ) -> Result<Vec<Listed>, ReadError> {
+    ) -> Result<Vec<SourceGroup>, ReadError> {
         let source = self.source(mirror);
         let image = self.metadata.image();
         let ids = copies(&image, &mirror.record.name)
@@ -204,10 +207,10 @@ impl Groups {
             mut former,
         } = self.coordinator.unmoved_groups(&ids);
         if !former.is_empty() {
-            let sent = sent_groups(&source, &image).await;
-            former.retain(|it| sent.matches(it));
+            let reverse_groups = reverse_mirrored_groups(&source, &image).await;
+            former.retain(|it| reverse_groups.matches(it));
             known.append(&mut former);
-            *mirror.sent.lock() = sent;
+            *mirror.reverse_groups.lock() = reverse_groups;
         }
         let is_own = |group: &str| {
             let place = Coordinator::partition_of(&image, group);
@@ -221,7 +224,7 @@ impl Groups {
                 .insert(format!("the source lists only some groups: {error}"));
         }
         // A group is in no list if it was deleted, or has just changed its coordinator.
-        let listed: BTreeSet<_> = groups.iter().map(Listed::name).collect();
+        let listed: BTreeSet<_> = groups.iter().map(SourceGroup::name).collect();
         known
             .retain(|it| errors.is_empty() && !listed.contains(&**it) && mirror.groups.matches(it));
         for name in known {
@@ -236,16 +239,16 @@ impl Groups {
     async fn copy(
         &self,
         mirror: &Mirror,
-        groups: &[Listed],
+        groups: &[SourceGroup],
         topics: &Topics,
-        own: &mut Own,
+        own: &mut LocalCommits,
         report: &mut GroupsReport,
     ) -> Result<(), ReadError> {
         let lock = mirror.lock.lock().await;
         let source = self.source(mirror);
-        let mut found: Vec<(&Listed, Offsets)> = Vec::new();
+        let mut found: Vec<(&SourceGroup, Offsets)> = Vec::new();
         for (group, answer) in groups.iter().zip(read::offsets_of(groups, topics).await) {
-            let answer = answer.inspect_err(|it| it.note_at(&source));
+            let answer = answer.inspect_err(|it| it.check_misrouting(&source));
             match answer {
                 Ok(offsets) => found.push((group, offsets)),
                 Err(error) => drop(report.problems.insert(not_copied(group.name(), &error))),
@@ -259,9 +262,10 @@ impl Groups {
                     own.remove(&key);
                 }
             }
-            report
-                .notes
-                .extend(self.follow(mirror, group, offsets, &unchanged).await);
+            report.notes.extend(
+                self.follow_promoted(mirror, group, offsets, &unchanged)
+                    .await,
+            );
         }
         let stores: Vec<_> = found
             .iter()
@@ -296,9 +300,12 @@ impl Groups {
 }
 
 /// The groups that a mirror of the source has copied from this cluster; none if that is unknown.
-async fn sent_groups(source: &Source, image: &MetadataImage) -> Selection {
+async fn reverse_mirrored_groups(source: &Source, image: &MetadataImage) -> Selection {
     let found = async {
-        let mirrors = mirrors_of(&source.any().await.ok()?).await.ok()??.mirrors;
+        let mirrors = mirrors_of(&source.any_broker().await.ok()?)
+            .await
+            .ok()??
+            .mirrors;
         let ours = mirrors
             .iter()
             .find(|it| image.cluster_id.as_deref() == Some(&it.source_cluster_id))?;

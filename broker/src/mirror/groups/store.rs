@@ -1,7 +1,8 @@
-//! Writes the offsets of one group here, and says why they are not final.
+//! Stores in this cluster the committed offsets that one group has in a mirror's source cluster. It
+//! also reports why they are not final yet, for example because the group still has members there.
 //!
-//! A consumer group gets the source's offsets, even beyond the end of the copy. A share group's
-//! start offsets only rise, and never beyond that end.
+//! A consumer group gets the source's offsets, even beyond our high watermark. A share group's
+//! start offsets only rise, and never beyond our high watermark.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +15,7 @@ use odradek_protocol::Uuid;
 use super::{
     Groups, Mirror,
     ends::is_any_ahead,
-    read::{Listed, Offsets},
+    read::{Offsets, SourceGroup},
 };
 use crate::{
     coordinator::{
@@ -38,11 +39,12 @@ pub(super) const IS_OVERTAKEN: &str = "has committed offsets here, but has read 
 pub(super) type Unsettled = BTreeMap<Arc<str>, &'static str>;
 
 impl Groups {
-    /// `unchanged` has the topics whose originals the source still has.
+    /// Stores the offsets in the `unchanged` topics, which the source has neither deleted nor
+    /// re-created.
     pub(super) async fn store(
         &self,
         mirror: &Mirror,
-        group: &Listed,
+        group: &SourceGroup,
         offsets: &Offsets,
         unchanged: &BTreeSet<Uuid>,
     ) -> Result<Unsettled, GroupError> {
@@ -67,10 +69,10 @@ impl Groups {
             } else {
                 &none
             };
-            let is_sent = mirror.sent.lock().matches(group.name());
+            let is_reverse_mirrored = mirror.reverse_groups.lock().matches(group.name());
             let overtaken = self
                 .coordinator
-                .copy_offsets(group.name(), &usable, complete, is_sent)
+                .copy_offsets(group.name(), &usable, complete, is_reverse_mirrored)
                 .await;
             overtaken.map(|it| all(it.into_iter().map(|it| it.topic), IS_OVERTAKEN))
         };
@@ -86,12 +88,13 @@ impl Groups {
         Ok(unsettled)
     }
 
-    /// Takes a consumer group's offsets in promoted topics out of `offsets`, and follows them.
-    /// Returns what its owners should know.
-    pub(super) async fn follow(
+    /// Takes the offsets in promoted (writable) topics out of `offsets`, and applies a consumer
+    /// group's later commits in the source to them. Returns a note for the status if the group
+    /// still reads there.
+    pub(super) async fn follow_promoted(
         &self,
         mirror: &Mirror,
-        group: &Listed,
+        group: &SourceGroup,
         offsets: &mut Offsets,
         unchanged: &BTreeSet<Uuid>,
     ) -> Option<String> {
@@ -107,10 +110,10 @@ impl Groups {
         let mut late = Late::default();
         if !promoted.is_empty() {
             let shard = Coordinator::partition_of(&image, name)?.partition;
-            let news = mirror.commits.lock().news(shard, name, &now);
+            let changed_topics = mirror.commits.lock().changed_topics(shard, name, &now);
             late = self
                 .coordinator
-                .follow_promoted(name, &promoted, &news)
+                .follow_promoted(name, &promoted, &changed_topics)
                 .await
                 .ok()?;
         }
@@ -145,7 +148,7 @@ impl Groups {
             .iter()
             .map(|it| (it.topic.id, it.partition))
             .collect();
-        let ends = self.ends(source).await;
+        let ends = self.high_watermarks(source).await;
         let is_behind = is_any_ahead(cluster, source, &ends).await.unwrap_or(true);
         let present = shares.read(group, &partitions).await;
         let image = self.metadata.image();

@@ -1,9 +1,10 @@
-//! Reads the TLS and SASL settings of a mirror from its client config, `NAME.properties`.
+//! Reads the TLS and SASL settings for a mirror's source cluster from its client config,
+//! `NAME.properties` in `mirror.config.dir`.
 //!
 //! The file has the keys of Java's client. Other keys are ignored, so an application's file fits.
 //! It is read for each new connection, so new passwords and certificates need no restart.
 //!
-//! **Invariant:** credentials are used only for servers that the file itself names. Otherwise the
+//! **Invariant:** credentials are used only for the file's own `bootstrap.servers`. Otherwise the
 //! right to create a mirror would include the right to read every password in the folder.
 
 use std::{collections::BTreeMap, env, fmt, io, path::Path, sync::Arc};
@@ -24,7 +25,7 @@ use crate::diagnostics::error_chain::ErrorChain;
 
 type Values = BTreeMap<String, String>;
 
-/// The last login with IAM, and the file that it came from. It keeps its temporary keys.
+/// Caches the AWS IAM login, with its temporary keys, while the client config is unchanged.
 #[derive(Default)]
 pub(super) struct IamLogin(Mutex<Option<(Values, Arc<Login>)>>);
 

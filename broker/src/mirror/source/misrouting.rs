@@ -1,17 +1,19 @@
-//! Notices connections that lead to the wrong broker of the source.
+//! Detects connections that reach the wrong broker of a mirror's source cluster, so that the client
+//! reconnects.
 //!
-//! Brokers can swap their IP addresses, and DNS follows late. Kafka before 4.4 does not say who it
-//! is, so the only sign is a broker that goes on contradicting the metadata.
+//! Brokers can swap their IP addresses, and DNS follows late. Kafka before 4.4 does not tell a
+//! client its broker id. So the only sign is a broker that keeps contradicting the metadata, as
+//! with `NOT_LEADER_OR_FOLLOWER`.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// After a change of leaders, the metadata catches up in less time.
-const LASTING: Duration = Duration::from_secs(5);
+/// Errors must persist this long. After a leader election, the metadata catches up sooner.
+const CONFIRM_AFTER: Duration = Duration::from_secs(5);
 
-/// Answers that are further apart have different causes.
-const UNRELATED: Duration = Duration::from_mins(1);
+/// An error this long after the first one starts a new suspicion.
+const FORGET_AFTER: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Misrouting {
@@ -21,11 +23,11 @@ pub(super) struct Misrouting {
 }
 
 impl Misrouting {
-    /// Notes an answer that a wrong broker would give. Returns whether a new generation begins.
+    /// Notes a response that the wrong broker would give. Returns whether a new generation begins.
     pub(super) fn suspect(&mut self, now: Instant) -> bool {
-        let since = self.suspected_since.filter(|it| now - *it < UNRELATED);
+        let since = self.suspected_since.filter(|it| now - *it < FORGET_AFTER);
         let since = since.unwrap_or(now);
-        let lasts = LASTING <= now - since;
+        let lasts = CONFIRM_AFTER <= now - since;
         self.suspected_since = (!lasts).then_some(since);
         self.generation += u64::from(lasts);
         lasts

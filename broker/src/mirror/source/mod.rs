@@ -1,15 +1,15 @@
-//! The client of a source cluster, which all parts of a mirror share.
+//! The Kafka client for a mirror's source cluster, which all parts of the mirror share.
 //!
-//! [`Source`] finds the source's brokers, and keeps one connection to each for short requests. It
-//! repeats no request but `Metadata`. [`credentials`] reads the client config, and [`misrouting`]
-//! decides when all names are resolved again.
+//! [`Source`] discovers the source's brokers, and keeps one connection to each for short requests.
+//! It retries only `Metadata`. [`credentials`] reads the TLS and SASL settings, and [`misrouting`]
+//! decides when to reconnect and resolve all host names again.
 //!
 //! **Invariants:**
-//! - Once a mirror knows the id of its source, every new connection is checked against that id.
-//! - Leaders and coordinators come from two brokers, if two answer. A broker that is cut off from
-//!   its cluster still names itself.
-//! - A request for metadata never creates a topic.
-//! - A time limit measures silence, and grows with the distance to the source.
+//! - Once a mirror knows the source's cluster id, every new connection is checked against that id.
+//! - Leaders and group coordinators are looked up on two brokers, if two answer. A broker that is
+//!   partitioned from its cluster still names itself.
+//! - A Metadata request never auto-creates a topic.
+//! - Timeouts count the time without received bytes. Short ones grow with the round-trip time.
 
 mod credentials;
 mod misrouting;
@@ -54,7 +54,7 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The callers of a shared connection often give up before the time limit that would close it.
+/// Closes a shared connection that hangs. Its callers often cancel before the request timeout.
 const WATCHDOG: Watchdog = Watchdog {
     interval: Duration::from_secs(1),
     silence_max: REQUEST_TIME_MAX,
@@ -70,14 +70,14 @@ const SECOND_BROKER_WITHIN: Duration = Duration::from_secs(1);
 /// would wait for the same timeout, or log in with the same wrong password.
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(250);
 
-/// A wrong broker may give no sign to a user who cannot describe the offsets topic, so names are
-/// resolved again this often.
+/// Shared connections are replaced at this age, which resolves their host names again. A connection
+/// to the wrong broker may go unnoticed if the user cannot describe `__consumer_offsets`.
 const LINK_AGE_MAX: Duration = Duration::from_mins(1);
 
 /// A new connection with TLS and SCRAM needs about this many round trips for its first response.
 const ROUND_TRIPS_TO_CONNECT: u32 = 8;
 
-/// A slower response is due to load, not to distance.
+/// The cap on the estimated round-trip time. A slower response is due to load, not to distance.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// The last version of `FindCoordinator` with a single key. Kafka 2.8 has no later one.
@@ -149,6 +149,7 @@ pub(crate) struct Source {
     iam: Arc<credentials::IamLogin>,
 }
 
+/// The source's known brokers, and the shared connections to them.
 #[derive(Debug, Default)]
 struct Routes {
     brokers: BTreeMap<i32, Address>,
@@ -193,7 +194,7 @@ impl Source {
     }
 
     /// A connection to a broker that has just answered.
-    pub(crate) async fn any(&self) -> Result<Connection, SourceError> {
+    pub(crate) async fn any_broker(&self) -> Result<Connection, SourceError> {
         let servers = self.servers()?;
         let candidates = self.routes.lock().candidates(&servers);
         let (connection, response) = self.first_to_answer(candidates).await?;
@@ -227,13 +228,13 @@ impl Source {
         self.iam.is_used()
     }
 
-    /// A time limit that suits a near source, extended for this one.
-    pub(crate) fn patience(&self, near: Duration) -> Duration {
+    /// Extends the timeout `near`, which suits a nearby source, by this source's round-trip times.
+    pub(crate) fn scaled_timeout(&self, near: Duration) -> Duration {
         near + ROUND_TRIPS_TO_CONNECT * self.routes.lock().round_trip
     }
 
-    /// Gives `request` up when this broker, or else every broker, has been silent for `time`.
-    pub(crate) async fn unless_silent<T>(
+    /// Cancels `request` when this broker, or else every broker, has sent nothing for `time`.
+    pub(crate) async fn with_idle_timeout<T>(
         &self,
         broker: Option<i32>,
         time: Duration,
@@ -242,7 +243,7 @@ impl Source {
         let mut request = pin!(request);
         let mut since = Instant::now();
         loop {
-            if let Ok(answer) = timeout_at(since + self.patience(time), &mut request).await {
+            if let Ok(answer) = timeout_at(since + self.scaled_timeout(time), &mut request).await {
                 return Some(answer);
             }
             since = self
@@ -253,8 +254,8 @@ impl Source {
         }
     }
 
-    /// Notes that a broker has answered as another one would. If that lasts, all connections are
-    /// replaced. Their requests in flight still get their responses.
+    /// Notes a response that may come from the wrong broker. If such responses persist, all
+    /// connections are replaced. Their requests in flight still get their responses.
     pub(crate) fn suspect_misrouting(&self) {
         let mut routes = self.routes.lock();
         if routes.misrouting.suspect(Instant::now()) {
@@ -262,7 +263,8 @@ impl Source {
         }
     }
 
-    /// Whether an answer about a partition or a group is usable. Notes the sign of a wrong broker.
+    /// Whether `code` is no error. `NOT_LEADER_OR_FOLLOWER` and `NOT_COORDINATOR` also count as
+    /// signs of a connection to the wrong broker.
     pub(crate) fn accepts(&self, code: ErrorCode) -> bool {
         if matches!(
             code,
@@ -295,7 +297,7 @@ impl Source {
     /// Two different brokers that have just answered, or the only one. The brokers take turns.
     async fn two_brokers(&self) -> Result<(Connection, Option<Connection>), SourceError> {
         // A bootstrap server may be another name for any broker, so it does not count.
-        let any = self.any().await?;
+        let any = self.any_broker().await?;
         let mut brokers = self.routes.lock().next_turn();
         if brokers.len() < 2 {
             return Ok((any, None));
@@ -304,7 +306,7 @@ impl Source {
         brokers.retain(|it| it != first.address());
         self.routes.lock().preferred = Some(first.address().clone());
         let second = timeout(
-            self.patience(SECOND_BROKER_WITHIN),
+            self.scaled_timeout(SECOND_BROKER_WITHIN),
             self.first_to_answer(brokers),
         )
         .await;
@@ -314,7 +316,7 @@ impl Source {
     async fn address_of(&self, id: i32) -> Result<Address, SourceError> {
         let known = || self.routes.lock().brokers.get(&id).cloned();
         if known().is_none() {
-            self.any().await?;
+            self.any_broker().await?;
         }
         known().ok_or(SourceError::UnknownBroker(id))
     }
@@ -331,10 +333,11 @@ impl Source {
             if let Some(address) = candidates.next() {
                 attempts.push(self.ask_for_brokers(address));
             }
+            let delay = self.scaled_timeout(NEXT_BROKER_AFTER);
             let attempt = tokio::select! {
                 biased; // The simulation must be repeatable.
                 attempt = attempts.next() => attempt,
-                () = sleep(self.patience(NEXT_BROKER_AFTER)), if 0 < candidates.len() => continue,
+                () = sleep(delay), if 0 < candidates.len() => continue,
             };
             match attempt {
                 Some(Ok(answer)) => return Ok(answer),

@@ -46,9 +46,9 @@ pub(super) type Key = (Uuid, i32);
 pub(super) struct Followed {
     pub(super) partition: Arc<Partition>,
     pub(super) following: Following,
-    /// The log start and log end in the last request that named the partition.
+    /// The log start offset and the fetch offset in the last request that named the partition.
     pub(super) told: (i64, i64),
-    /// Whether that request named the epoch of the last record.
+    /// Whether that request had a `last_fetched_epoch`.
     pub(super) told_epoch: bool,
     /// Errors since the last success.
     failures: u32,
@@ -312,6 +312,7 @@ impl FetchSession {
         self.released.clear();
     }
 
+    /// Takes the partitions that leave the session, by topic.
     fn forget(&mut self) -> Vec<ForgottenTopic> {
         let mut topics = BTreeMap::<Uuid, Vec<i32>>::new();
         for (topic_id, index) in std::mem::take(&mut self.forgotten) {

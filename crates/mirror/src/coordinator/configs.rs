@@ -1,4 +1,5 @@
-//! Compares the configs of a copy with those of its source. The source wins until the promotion.
+//! Computes the config changes that make a mirror topic match its topic in the source cluster. The
+//! source's values overwrite local ones, except for tiered storage.
 
 use crate::{ConfigRule, config_rule, redpanda_tiering};
 use odradek_config::topic::{self, IS_TIERED, TopicDefaults};
@@ -11,13 +12,15 @@ pub const SET_ON_TOPIC: i8 = 1;
 /// These keys depend on our disks, so a value that is set here stays.
 const TIER_KEYS: [&str; 3] = [IS_TIERED, "local.retention.bytes", "local.retention.ms"];
 
+/// The result of [`compare`].
 #[derive(Debug, Default)]
 pub struct Difference {
     pub changes: Vec<ConfigValue>,
-    /// As `key=value`.
+    /// The source's configs that Odradek rejects, as `key=value`.
     pub unsupported: Vec<String>,
 }
 
+/// `source` is from DescribeConfigs, and `here` has the configs that are set on the mirror topic.
 pub fn compare(
     source: &[DescribeConfigsResourceResult],
     here: &ConfigMap,

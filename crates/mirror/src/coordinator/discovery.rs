@@ -1,8 +1,12 @@
-//! Decides the fate of each selected topic of the source.
+//! Decides what a mirror does with each selected topic of its source cluster: create a read-only
+//! copy, keep copying, reverse the direction after a failover, or skip it. No I/O.
 //!
-//! **Invariant:** an existing topic becomes a copy only if the source has fenced it and then
-//! promoted its own copy of it, which leaves equal logs. A copy replaces another topic only if
-//! that has never had a record.
+//! Two clusters can mirror each other. In a *planned switch*, the standby *fences* a topic in the
+//! active cluster (makes it read-only), copies the rest, and *promotes* its copy (makes it
+//! writable). The fenced topic then becomes the copy.
+//!
+//! **Invariant:** an existing topic becomes a copy only after such a switch, which leaves equal
+//! logs. A new copy replaces an existing topic only if that has never had a record.
 
 use std::collections::BTreeSet;
 
@@ -16,27 +20,30 @@ use uuid::Uuid;
 
 use super::{
     findings::problem,
-    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, Stored},
+    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror},
 };
 use crate::Selection;
 
+/// The mirror's action for one source topic.
 #[derive(Debug, PartialEq, Eq)]
 pub enum TopicAction {
-    /// It gets a copy here.
+    /// Create a copy in this cluster.
     Create,
-    /// It has a copy here.
+    /// Keep the existing copy up to date.
     Follow,
-    /// Its copy here is promoted, so it should get no more records.
+    /// Do nothing: our copy is promoted, so the source topic should get no more records.
     Replaced,
-    /// It is the source's copy of our topic.
+    /// Do nothing: the source topic is itself a copy of our topic.
     Outgoing,
-    /// It has taken over in a planned switch, and our topic with this id becomes its copy.
+    /// The source topic has taken over in a planned switch. Our topic with this id becomes its
+    /// copy.
     Reverse(Uuid),
-    /// Its name is taken here.
+    /// Do not copy it, and report this problem. Usually a topic here has the same name.
     Skip(MirrorProblem),
 }
 
-pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> TopicAction {
+/// Chooses the action for the source topic `name`.
+pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> TopicAction {
     let own = stored.topic(name);
     if own.is_some_and(|it| it.record.state.is_mirrored()) {
         return TopicAction::Follow;
@@ -64,7 +71,7 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> TopicAction {
         .filter(|it| it.source_topic_id == local.id);
     match promoted.map(|it| it.promotion) {
         Some(promotion::FENCED) if is_fenced => TopicAction::Reverse(local.id),
-        // After a switch back, the source shows its earlier promotion until it has turned round.
+        // After a switch back, the source shows its earlier promotion until it has reversed too.
         Some(promotion::FENCED) | None if own.is_some() => TopicAction::Replaced,
         Some(_) => TopicAction::Skip(problem(
             DIVERGED,
@@ -81,13 +88,14 @@ pub fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> TopicAction {
     }
 }
 
-/// Stands for the cluster that takes over, while a mirror makes sure that a topic has no record.
+/// The value of `fenced_by`, in place of a cluster id, while a mirror keeps a local topic read-only
+/// to check that it has never had a record.
 pub const BLANK_FENCE: &str = "(this one)";
 
 /// The topic here that the copy of `source` may replace, if its leaders show that it has no record.
 /// Of two clusters that mirror each other, the active one never gives up a topic.
 pub fn replaceable<'a>(
-    stored: &'a Stored,
+    stored: &'a StoredMirror,
     found: &SourceTopics,
     name: &str,
 ) -> Option<&'a TopicImage> {
@@ -103,7 +111,7 @@ pub fn replaceable<'a>(
             .iter()
             .any(|it| Some(0) < it.high_watermark);
     let is_in_the_way =
-        matches!(fate(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
+        matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
     (stored.has_level_31()
@@ -114,9 +122,10 @@ pub fn replaceable<'a>(
     .then_some(local)
 }
 
-/// The change after which our ACLs and quotas follow a source that mirrors them, too. It is due
-/// once for each takeover by the source, and after the first one by this cluster.
-pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
+/// With mirrors in both directions: the change that lets our own ACLs and quotas follow the
+/// source's from now on. It is due each time the source takes topics over, and after this cluster's
+/// first promotion.
+pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Change> {
     let image = &*stored.image;
     let mirror = &stored.mirror.name;
     let peer = found
@@ -130,7 +139,7 @@ pub fn shared_access(stored: &Stored, found: &SourceTopics) -> Option<Change> {
         ..Takeover::default()
     };
     for (name, source) in found {
-        match (fate(stored, name, source), image.topic(name)) {
+        match (topic_action(stored, name, source), image.topic(name)) {
             (TopicAction::Reverse(_), _) => takeover.topics.push(name.clone()),
             (TopicAction::Skip(problem), Some(topic)) if problem.reason == DIVERGED => {
                 takeover

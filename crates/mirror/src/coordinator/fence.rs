@@ -1,4 +1,6 @@
-//! Whether an ACL can fence a topic of the source.
+//! Builds the *fence* for a topic in a Kafka source cluster: an ACL that denies Write to everybody.
+//! It stops the producers, so that the mirror can copy the last records before it makes its copy
+//! writable. The fence is refused if it would have no effect, or could lock out consumers.
 
 use odradek_metadata::decide::mirror::access::fence;
 use odradek_protocol::{
@@ -9,9 +11,10 @@ use odradek_protocol::{
 use super::findings::problem;
 use crate::acls::covers;
 
+/// The remedy in messages about an impossible fence.
 pub const WITHOUT_FENCE: &str = "stop the producers and promote without a fence";
 
-/// The fence for a topic of a source that has the ACLs `present`, or no authorizer.
+/// `present` has the source's ACLs; `None` if it has no authorizer.
 pub fn acl_for(topic: &str, present: Option<&[AclCreation]>) -> Result<AclCreation, MirrorProblem> {
     let applies = |acl| covers(acl, ResourceType::Topic, topic);
     let message = match present {

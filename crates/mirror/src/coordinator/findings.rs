@@ -1,4 +1,8 @@
-//! The problems and notes that the coordinator's loops leave for the status.
+//! The results of a mirror's background jobs, such as the sync of topics, ACLs or committed
+//! offsets. Each round of a job leaves its [`Findings`], and the mirror's status shows them.
+//!
+//! A *problem* is a fault with a remedy. A *blocker* delays a promotion, the step that makes a
+//! copied topic writable. A *note* only informs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +16,11 @@ use crate::SourceError;
 /// Problems or blockers, by the name of their topic.
 pub type ByTopic = BTreeMap<String, Vec<MirrorProblem>>;
 
-/// The kinds of work. Each round replaces the findings of the round before.
+/// A background job of the mirror's coordinator. Each round replaces the job's earlier findings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Job {
     Topics,
+    /// ACLs and quotas.
     Access,
     Groups,
     PlannedPromotions,
@@ -27,7 +32,7 @@ pub enum Job {
 pub struct Findings {
     pub problems: Vec<MirrorProblem>,
     pub topic_problems: ByTopic,
-    /// They are shown only while their topic is being promoted.
+    /// The status shows them only while their topic is being promoted.
     pub blockers: ByTopic,
     pub notes: Vec<String>,
     /// The number of copied groups.
@@ -56,7 +61,7 @@ impl Findings {
     }
 }
 
-/// `reason` is a word for programs, and `message` has the cause and the remedy.
+/// `reason` is machine-readable, and `message` has the cause and the remedy.
 pub fn problem(reason: &str, message: impl Into<String>) -> MirrorProblem {
     MirrorProblem {
         reason: reason.to_owned(),
@@ -75,7 +80,7 @@ pub fn unanswered(error: CallError) -> MirrorProblem {
     SourceError::from(error).into()
 }
 
-/// Checks the source's answer to an `action` that needs `permission`.
+/// Turns the source's error code for an `action` that needs `permission` into a problem.
 pub fn check(code: ErrorCode, action: &str, permission: &str) -> Result<(), MirrorProblem> {
     match code {
         ErrorCode::None => Ok(()),

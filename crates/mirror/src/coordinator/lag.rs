@@ -1,5 +1,6 @@
-//! The lag of each copy in time: the age of the newest look at the source whose ends the copy has
-//! reached. Timestamps of records play no part, because producers choose them.
+//! Measures the lag of each mirror topic in time. The coordinator samples the high watermarks of
+//! the source cluster. The lag is the age of the newest sample that all local partitions have
+//! reached. Record timestamps are not used, because producers choose them.
 
 use std::{collections::BTreeMap, mem, time::Duration};
 
@@ -11,46 +12,54 @@ use super::observation::{Observation, Partition};
 /// With more samples of one topic, every second one is dropped. That can only overstate the lag.
 const SAMPLES_MAX: usize = 32;
 
-/// By topic id.
+/// The samples of each mirror topic, by its local topic id.
 #[derive(Debug, Default)]
 pub struct Lags(BTreeMap<Uuid, History>);
 
 #[derive(Debug)]
 struct History {
     first_seen: Instant,
+    /// The time of the newest sample that the copy has reached.
     reached: Option<Instant>,
-    /// The ends of the source that the copy has yet to reach, oldest first.
+    /// The samples that the copy has yet to reach, oldest first: a high watermark for each
+    /// partition.
     ahead: Vec<(Instant, Vec<i64>)>,
-    /// The last known end of each source partition.
+    /// The last known high watermark of each source partition.
     source_ends: BTreeMap<i32, i64>,
 }
 
 impl Lags {
-    /// `began` is a time before the source was asked.
-    pub fn note(&mut self, seen: &Observation, began: Instant) {
+    /// Adds a sample for each topic. `began` is a time before the source was asked.
+    pub fn note(&mut self, observation: &Observation, began: Instant) {
         let mut before = mem::take(&mut self.0);
-        for topic in seen.stored.topics().into_iter().filter(|it| it.is_copy()) {
+        for topic in observation
+            .stored
+            .topics()
+            .into_iter()
+            .filter(|it| it.is_copy())
+        {
             let mut history = before.remove(&topic.image.id).unwrap_or_else(|| History {
                 first_seen: began,
                 reached: None,
                 ahead: Vec::new(),
                 source_ends: BTreeMap::new(),
             });
-            let source = seen.origin(topic).ok();
+            let source = observation.source_topic(topic).ok();
             let ends =
                 source.and_then(|it| it.partitions.iter().map(|it| it.high_watermark).collect());
             history.ahead.extend(ends.map(|ends| (began, ends)));
-            history.advance(&seen.partitions(topic));
+            history.advance(&observation.partitions(topic));
             self.0.insert(topic.image.id, history);
         }
     }
 
-    /// `None` until the copy has reached any ends that this coordinator has seen.
+    /// The lag; `None` until the copy has reached one of this coordinator's samples.
     pub fn of(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
         Some(now - self.0.get(&topic_id)?.reached?)
     }
 
-    /// Like [`Self::of`], but an unknown lag counts from the first look, so that an alert fires.
+    /// Like [`Self::of`], but an unknown lag counts from the first observation, so that alerts
+    /// fire.
     pub fn at_least(&self, topic_id: Uuid, now: Instant) -> Option<Duration> {
         self.0
             .get(&topic_id)
@@ -69,7 +78,7 @@ impl History {
             .filter_map(|it| Some((it.index, it.source_end()?)));
         self.source_ends.extend(known);
         let has = |(partition, end): (&Partition<'_>, &i64)| {
-            let is_there = partition.here.is_some_and(|it| *end <= it.high_watermark);
+            let is_there = partition.local.is_some_and(|it| *end <= it.high_watermark);
             is_there && partition.fault().is_none()
         };
         let newest = self.ahead.iter().rposition(|(_, ends)| {

@@ -1,10 +1,13 @@
-//! The decisions of a mirror's coordinator.
+//! The decisions of a mirror's coordinator, without I/O. The coordinator is the one broker that
+//! creates the mirror's topics, runs its promotions and reports its status. A promotion ends the
+//! copying of a topic, and makes it writable.
 //!
-//! - [`observation`]: the source, our leaders and the metadata at one time.
-//! - [`discovery`]: the fate of each topic of the source; [`configs`]: the configs of a copy.
-//! - [`promotion`]: the next step of a promotion, or its blockers; [`fence`]: its ACL.
-//! - [`recopy`]: whether a topic may be deleted for a new copy.
-//! - [`status`], with [`findings`] and [`lag`]: the description of a mirror.
+//! - [`observation`]: the input, a snapshot of the source cluster, our leaders and our metadata.
+//! - [`discovery`]: which source topics get a copy; [`configs`]: the config changes of a copy.
+//! - [`promotion`]: the next step of a promotion, or its blockers.
+//! - [`fence`]: the ACL that stops the source's producers during a promotion.
+//! - [`recopy`]: whether a topic may be deleted and copied again.
+//! - [`status`], with [`findings`] and [`lag`]: the status that a user sees.
 
 pub mod configs;
 pub mod discovery;

@@ -1,6 +1,10 @@
-//! The source, our leaders and the metadata, as the coordinator has just seen them.
+//! An [`Observation`] is a snapshot of one mirror: its records in our metadata, the progress that
+//! our partition leaders report, and the topics and offsets of the source cluster. The mirror's
+//! coordinator computes each status and each step of a promotion from a new one.
 //!
-//! **Invariant:** nothing here is remembered from an earlier look. A missing value is unknown.
+//! A *copy* is a local, read-only topic that follows the source. Its *promotion* makes it writable.
+//!
+//! **Invariant:** nothing is cached from an earlier observation. A missing value means unknown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,32 +25,32 @@ use uuid::Uuid;
 use super::findings::problem;
 use crate::Selection;
 
-/// The reason for a topic whose name belongs to another topic in the source.
+/// Problem reason: the source topic was deleted and created again.
 pub const RECREATED: &str = "SourceTopicRecreated";
-/// The reason for a topic whose copy in the source was promoted without a planned switch.
+/// Problem reason: the source has promoted its copy of our topic without stopping our producers.
 pub const DIVERGED: &str = "Diverged";
-/// The reason for a topic whose name belongs to an ordinary topic here.
+/// Problem reason: an ordinary local topic has the source topic's name.
 pub const EXISTS: &str = "TopicExists";
-/// The reason for a topic whose copy was promoted and then deleted.
+/// Problem reason: the copy was promoted and then deleted.
 pub const RETIRED: &str = "PromotedAndDeleted";
-/// The reason for a topic that the source may have, but does not show.
+/// Problem reason: the topic may exist in the source, but the mirror's user may not describe it.
 pub const HIDDEN: &str = "TopicHidden";
-/// The reason for a promoted topic whose original has got more records.
+/// Problem reason: the source topic has got more records after the promotion.
 pub const LATE_WRITES: &str = "LateWrites";
-/// The reason for a partition that is not copied any further.
+/// Problem reason: the copying of a partition has stopped with a permanent error.
 pub const FAILED: &str = "PartitionFailed";
 
-/// The reports of our leaders, by topic id and partition.
+/// The progress that our partition leaders report, by topic id and partition.
 pub type Reports = BTreeMap<(Uuid, i32), PartitionProgress>;
 
-/// One mirror in one image of the metadata.
+/// A mirror's record, and the metadata image that it is from.
 #[derive(Debug, Clone)]
-pub struct Stored {
+pub struct StoredMirror {
     pub image: Arc<MetadataImage>,
     pub mirror: Arc<MirrorRecord>,
 }
 
-/// A topic that the mirror copies or has promoted.
+/// A local topic that the mirror copies or has promoted.
 #[derive(Debug, Clone, Copy)]
 pub struct Topic<'a> {
     pub image: &'a TopicImage,
@@ -56,6 +60,7 @@ pub struct Topic<'a> {
 /// The topics of the source that concern the mirror, by name.
 pub type SourceTopics = BTreeMap<String, SourceTopic>;
 
+/// A topic as the source cluster describes it.
 #[derive(Debug, Clone, Default)]
 pub struct SourceTopic {
     /// Nil if the source has no topic ids.
@@ -64,16 +69,17 @@ pub struct SourceTopic {
     pub partitions: Vec<SourcePartition>,
     /// Set if a mirror of the source copies this topic from our cluster, or has promoted it.
     pub as_copy: Option<MirrorTopicStatus>,
-    /// Whether the source still copies it from any cluster. Known only for a planned promotion.
+    /// Whether the source still copies it from any cluster. Reliable only for a planned promotion.
     pub is_mirrored: bool,
-    /// The settings of the source's own mirror of our cluster. Known if a topic is no copy here.
+    /// The settings of the source's own mirror of our cluster. It may be left unread if we copy all
+    /// topics.
     pub peer: Option<Arc<MirrorSpec>>,
-    /// Whether the source can have mirrors. Known if a topic is no copy here.
+    /// Whether the source is an Odradek with mirrors. It is read together with `peer`.
     pub is_odradek: bool,
 }
 
 impl SourceTopic {
-    /// Whether it follows a topic of our cluster.
+    /// Whether it is a copy of a topic of our cluster, and not promoted.
     pub fn is_outgoing(&self) -> bool {
         self.as_copy
             .as_ref()
@@ -94,10 +100,10 @@ pub struct SourcePartition {
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct Observation {
-    pub stored: Stored,
+    pub stored: StoredMirror,
     pub source: Result<SourceTopics, MirrorProblem>,
     pub reports: Reports,
-    /// The partitions that were asked again after the source, so they may rightly be ahead of it.
+    /// The partitions whose reports are newer than the source's offsets, so they may be ahead.
     pub asked_again: BTreeSet<(Uuid, i32)>,
 }
 
@@ -105,15 +111,15 @@ pub struct Observation {
 #[derive(Debug, Clone, Copy)]
 pub struct Partition<'a> {
     pub index: i32,
-    /// `None` unless it is from the leader of the current epoch.
-    pub here: Option<&'a PartitionProgress>,
-    pub there: Option<&'a SourcePartition>,
+    /// Our leader's report; `None` unless it is from the current leader epoch.
+    pub local: Option<&'a PartitionProgress>,
+    pub source: Option<&'a SourcePartition>,
     failure: Option<&'a str>,
     may_be_ahead: bool,
     is_stopped: bool,
 }
 
-impl Stored {
+impl StoredMirror {
     pub fn find(image: Arc<MetadataImage>, name: &str) -> Option<Self> {
         let mirror = Arc::clone(image.mirrors.get(name)?);
         Some(Self { image, mirror })
@@ -162,7 +168,7 @@ impl Stored {
             .collect()
     }
 
-    /// Whether the metadata can have the facts of level 31.
+    /// Whether the metadata version is at least [`DURABILITY`], which has more mirror records.
     pub fn has_level_31(&self) -> bool {
         DURABILITY <= self.image.metadata_version()
     }
@@ -183,7 +189,8 @@ impl<'a> Topic<'a> {
         self.record.state.is_mirrored()
     }
 
-    /// A source that is upgraded gives ids to the topics that had none.
+    /// Whether this topic was copied from `source`. A nil id matches any topic, because an upgrade
+    /// of the source gives ids to the topics that had none.
     pub fn is_from(self, source: &SourceTopic) -> bool {
         self.record.source_topic_id.is_nil() || self.record.source_topic_id == source.id
     }
@@ -191,7 +198,7 @@ impl<'a> Topic<'a> {
 
 impl Observation {
     /// The topic that `topic` was copied from.
-    pub fn origin(&self, topic: Topic<'_>) -> Result<&SourceTopic, MirrorProblem> {
+    pub fn source_topic(&self, topic: Topic<'_>) -> Result<&SourceTopic, MirrorProblem> {
         match self
             .source
             .as_ref()
@@ -214,13 +221,13 @@ impl Observation {
 
     pub fn partitions(&self, topic: Topic<'_>) -> Vec<Partition<'_>> {
         let id = topic.image.id;
-        let origin = self.origin(topic).ok();
+        let source_topic = self.source_topic(topic).ok();
         let partitions = (0..).zip(&topic.image.partitions).map(|(index, state)| {
             let report = self.reports.get(&(id, index));
             Partition {
                 index,
-                here: report.filter(|it| it.leader_epoch == state.leader_epoch.0),
-                there: origin.and_then(|it| it.partitions.get(index as usize)),
+                local: report.filter(|it| it.leader_epoch == state.leader_epoch.0),
+                source: source_topic.and_then(|it| it.partitions.get(index as usize)),
                 failure: self.stored.image.mirrors.failure(id, index),
                 is_stopped: topic.record.is_stopped(),
                 may_be_ahead: self.asked_again.contains(&(id, index)),
@@ -231,20 +238,22 @@ impl Observation {
 }
 
 impl Partition<'_> {
+    /// The source's high watermark.
     pub fn source_end(&self) -> Option<i64> {
-        self.there?.high_watermark
+        self.source?.high_watermark
     }
 
     /// Negative if the source has lost records that were copied.
     pub fn lag(&self) -> Option<i64> {
-        let lag = self.source_end()? - self.here?.high_watermark;
+        let lag = self.source_end()? - self.local?.high_watermark;
         Some(if self.may_be_ahead { lag.max(0) } else { lag })
     }
 
-    /// Equal ends do not make equal logs. The source compares the epochs in each fetch, and a
-    /// compacted log needs its second read.
+    /// Whether the copy is known to equal the source, which equal high watermarks do not prove. A
+    /// fetch must have passed the source's check for a diverging epoch, and a compacted log must
+    /// have been compared with a second read of the source.
     pub fn is_verified(&self) -> bool {
-        self.here
+        self.local
             .is_some_and(|it| it.is_verified && (self.is_stopped || 0 <= it.source_end))
     }
 
@@ -257,7 +266,7 @@ impl Partition<'_> {
         if let Some(failure) = self.failure {
             return Some(self.problem(FAILED, failure));
         }
-        if let Some(report) = self.here.filter(|it| !it.problem.is_empty()) {
+        if let Some(report) = self.local.filter(|it| !it.problem.is_empty()) {
             return Some(self.problem("FetchFailed", &report.problem));
         }
         let missing = -self.lag().filter(|lag| *lag < 0)?;
@@ -268,9 +277,9 @@ impl Partition<'_> {
         Some(self.problem("AheadOfSource", &message))
     }
 
-    /// Why the lag is unknown, although the source has described the topic.
-    pub fn silence(&self) -> Option<MirrorProblem> {
-        if self.here.is_none() {
+    /// The problem if our leader or the source's has not answered, so that the lag is unknown.
+    pub fn unresponsive_leader(&self) -> Option<MirrorProblem> {
+        if self.local.is_none() {
             let message = "its leader here has not reported; if this lasts, check the brokers";
             return Some(self.problem("LeaderUnavailable", message));
         }

@@ -1,10 +1,14 @@
-//! The next step of one promotion, from an observation.
+//! Decides the next step of a *promotion*, which ends the mirroring of topics and makes them
+//! writable. A planned promotion waits until it loses no record. A forced one accepts the loss of
+//! the lag. No I/O.
 //!
-//! A promotion first stops the copying, which raises the leader epochs. The ends that the leaders
-//! report in those epochs are final, and the controller refuses them if an epoch has changed again.
+//! A promotion first stops the fetching, which bumps the leader epochs. The high watermarks that
+//! our leaders report in these epochs are final, and the controller refuses them if an epoch has
+//! changed again.
 //!
 //! **Invariant:** a planned promotion finishes only if every partition of every topic has exactly
-//! the source's log, without an open transaction, and the source has stood still.
+//! the source's log, without an open transaction, and the source has not changed for
+//! [`QUIET_TIME`].
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,61 +22,69 @@ use super::{
     observation::{Observation, Partition, SourcePartition, Topic},
 };
 
-/// The source must not change for this long. It covers requests that had passed the fence.
+/// The source must not change for this long. It covers Produce requests that were already
+/// authorized when the source's topics were fenced.
 pub const QUIET_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
+    /// Wait for these blockers.
     Wait(ByTopic),
-    /// The copy is complete.
+    /// Stop fetching, because the copy is complete.
     Stop,
-    /// The source got records after the stop.
+    /// Fetch again: the source got records after the stop, or a copy is not verified.
     Resume,
+    /// Make the topics writable at these offsets.
     Promote(Vec<PromotedTopic>),
 }
 
-/// The state of each source topic, and since when it has been so.
+/// Measures how long the leaders and offsets of each source topic have been unchanged.
 #[derive(Debug, Default)]
-pub struct Quiet(BTreeMap<Uuid, (Vec<SourcePartition>, Instant)>);
+pub struct QuietTimer(BTreeMap<Uuid, (Vec<SourcePartition>, Instant)>);
 
-impl Quiet {
+impl QuietTimer {
     fn time(&mut self, id: Uuid, partitions: &[SourcePartition], now: Instant) -> Duration {
-        let seen = self.0.entry(id).or_insert_with(|| (Vec::new(), now));
-        if seen.0 != partitions {
-            *seen = (partitions.to_vec(), now);
+        let last = self.0.entry(id).or_insert_with(|| (Vec::new(), now));
+        if last.0 != partitions {
+            *last = (partitions.to_vec(), now);
         }
-        now - seen.1
+        now - last.1
     }
 }
 
-/// The step of a promotion that must lose nothing.
-pub fn planned(seen: &Observation, topics: &[Topic<'_>], quiet: &mut Quiet, now: Instant) -> Step {
-    let blocked = by_topic(topics, |topic| blockers(seen, topic, quiet, now));
+/// The next step of a planned promotion.
+pub fn planned(
+    observation: &Observation,
+    topics: &[Topic<'_>],
+    quiet: &mut QuietTimer,
+    now: Instant,
+) -> Step {
+    let blocked = by_topic(topics, |topic| blockers(observation, topic, quiet, now));
     let needs_fetch = |it: Partition<'_>| {
-        it.here
+        it.local
             .is_some_and(|here| here.is_settled && (Some(0) < it.lag() || !here.is_verified))
     };
     let is_stopped = topics.iter().all(|it| it.record.is_stopped());
     if is_stopped
         && topics
             .iter()
-            .flat_map(|it| seen.partitions(*it))
+            .flat_map(|it| observation.partitions(*it))
             .any(needs_fetch)
     {
         Step::Resume
     } else if !blocked.is_empty() {
         Step::Wait(blocked)
     } else if is_stopped {
-        finish(seen, topics)
+        finish(observation, topics)
     } else {
         Step::Stop
     }
 }
 
 /// The last step, once the copying has stopped. It is the only step of a forced promotion.
-pub fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
+pub fn finish(observation: &Observation, topics: &[Topic<'_>]) -> Step {
     let blocked = by_topic(topics, |topic| {
-        let partitions = seen.partitions(topic);
+        let partitions = observation.partitions(topic);
         let unsettled = partitions.iter().filter(|it| promoted(it).is_none());
         let message = "its leader here has not yet committed the whole copy; if this lasts, start \
                        the brokers that have its replicas";
@@ -83,7 +95,7 @@ pub fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
     }
     let topics = topics.iter().map(|topic| PromotedTopic {
         topic_id: topic.image.id,
-        partitions: seen
+        partitions: observation
             .partitions(*topic)
             .iter()
             .filter_map(promoted)
@@ -92,7 +104,7 @@ pub fn finish(seen: &Observation, topics: &[Topic<'_>]) -> Step {
     Step::Promote(topics.collect())
 }
 
-/// Leaves out the topics without blockers.
+/// Collects the `blockers` of each topic, and leaves out the topics without any.
 pub fn by_topic(
     topics: &[Topic<'_>],
     mut blockers: impl FnMut(Topic<'_>) -> Vec<MirrorProblem>,
@@ -104,12 +116,12 @@ pub fn by_topic(
 }
 
 fn blockers(
-    seen: &Observation,
+    observation: &Observation,
     topic: Topic<'_>,
-    quiet: &mut Quiet,
+    quiet: &mut QuietTimer,
     now: Instant,
 ) -> Vec<MirrorProblem> {
-    let source = match seen.origin(topic) {
+    let source = match observation.source_topic(topic) {
         Ok(source) if source.is_mirrored => {
             let message = "the source's topic is itself a copy, and may lack records of its \
                            origin; promote it there first";
@@ -118,7 +130,7 @@ fn blockers(
         Ok(source) => &source.partitions,
         Err(problem) => return vec![problem],
     };
-    let mut blockers = condense(seen.partitions(topic).iter().filter_map(blocker));
+    let mut blockers = condense(observation.partitions(topic).iter().filter_map(blocker));
     let here = topic.image.partitions.len();
     let there = source.len();
     if here != there {
@@ -137,9 +149,9 @@ fn blocker(partition: &Partition<'_>) -> Option<MirrorProblem> {
     if let Some(fault) = partition.fault() {
         return Some(fault);
     }
-    let (Some(here), Some(there), Some(lag)) = (partition.here, partition.there, partition.lag())
+    let (Some(here), Some(there), Some(lag)) = (partition.local, partition.source, partition.lag())
     else {
-        return partition.silence();
+        return partition.unresponsive_leader();
     };
     let (reason, message) = if 0 < lag {
         ("Lagging", format!("{lag} offsets are not yet copied"))
@@ -168,7 +180,7 @@ fn blocker(partition: &Partition<'_>) -> Option<MirrorProblem> {
 }
 
 fn promoted(partition: &Partition<'_>) -> Option<Promoted> {
-    let here = partition.here.filter(|it| it.is_settled)?;
+    let here = partition.local.filter(|it| it.is_settled)?;
     let aborted = here.open_transactions.iter().map(|it| AbortedTransaction {
         producer_id: it.producer_id,
         first_offset: it.first_offset,
@@ -176,7 +188,7 @@ fn promoted(partition: &Partition<'_>) -> Option<Promoted> {
     Some(Promoted {
         end: here.high_watermark,
         source_end: partition.source_end().unwrap_or(here.source_end),
-        source_epoch: partition.there.map_or(-1, |it| it.leader_epoch),
+        source_epoch: partition.source.map_or(-1, |it| it.leader_epoch),
         aborted: aborted.collect(),
         leader_epoch: here.leader_epoch,
         ..Promoted::default()

@@ -1,7 +1,9 @@
-//! Decides whether a topic may be deleted, so that its mirror copies it again.
+//! The safety checks of `odradek mirror recopy`, which deletes a local topic so that its mirror
+//! copies it again from the source cluster.
 //!
-//! **Invariant:** a topic is deleted only if it cannot continue, or if its clients have gone back
-//! to the source without a write here. The source has just shown its replacement.
+//! **Invariant:** a topic is deleted only if it has failed or diverged, or if it was promoted (made
+//! writable) but its producers have written only to the source since. A fresh status must show that
+//! the source has the topic.
 
 use crate::Selection;
 use odradek_protocol::messages::mirror::{MirrorStatus, state};
@@ -32,7 +34,7 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     }
 }
 
-/// Whether the offsets of groups in this topic mean the same records in a new copy.
+/// Whether committed offsets in this topic would point to the same records in a new copy.
 pub fn keeps_offsets(mirror: &MirrorStatus, topic_id: Uuid) -> bool {
     let topic = mirror.topics.iter().filter(|it| it.topic_id == topic_id);
     let mut reasons = topic

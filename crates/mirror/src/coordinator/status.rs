@@ -1,8 +1,10 @@
-//! The status of a mirror: first from the metadata alone, then with an observation.
+//! Computes the status of a mirror and of its topics: state, lag, problems and notes. [`stored`]
+//! uses only our metadata. [`observed`] adds the current offsets of both clusters, and the results
+//! of the background jobs.
 //!
-//! **Invariant:** a topic is in sync only if this observation shows every partition of the source
-//! completely committed here, and recent rounds have copied its configs, its group offsets and the
-//! ACLs. A mirror is in sync only if all selected topics are.
+//! **Invariant:** a topic is in sync only if the observation shows our high watermark at the
+//! source's in every partition, and recent rounds have copied its configs, its committed offsets
+//! and the ACLs. A mirror is in sync only if all selected topics are.
 
 use std::collections::BTreeMap;
 
@@ -17,16 +19,17 @@ use odradek_protocol::messages::mirror::{
 use tokio::time::Instant;
 
 use super::{
-    discovery::{TopicAction, fate},
+    discovery::{TopicAction, topic_action},
     findings::{Findings, condense, problem},
     lag::Lags,
     observation::{
-        FAILED, HIDDEN, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, Stored, Topic,
+        FAILED, HIDDEN, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, StoredMirror,
+        Topic,
     },
 };
 
-/// The status without a look at the source or the leaders.
-pub fn stored(stored: &Stored) -> MirrorStatus {
+/// The status from the metadata alone, without a request to the source or to our leaders.
+pub fn stored(stored: &StoredMirror) -> MirrorStatus {
     let topics = stored
         .topics()
         .into_iter()
@@ -38,14 +41,14 @@ pub fn stored(stored: &Stored) -> MirrorStatus {
     status
 }
 
-/// `began` is the time at which the observation began.
+/// The full status. `began` is the time at which the observation began.
 pub fn observed(
-    seen: &Observation,
+    observation: &Observation,
     findings: &[&Findings],
     lags: &Lags,
     began: Instant,
 ) -> MirrorStatus {
-    let mut topics = observed_topics(seen, lags, began);
+    let mut topics = observed_topics(observation, lags, began);
     for (name, problems) in findings.iter().flat_map(|it| &it.topic_problems) {
         if problems.iter().any(|it| it.reason == HIDDEN) {
             topics.entry(name).or_insert_with(|| MirrorTopicStatus {
@@ -59,7 +62,7 @@ pub fn observed(
         .iter()
         .filter(|it| it.valid_until.is_none_or(|it| began <= it))
         .collect();
-    let settings = &seen.stored.mirror.settings;
+    let settings = &observation.stored.mirror.settings;
     let has_access =
         !(settings.copies_acls || settings.copies_quotas) || recent.iter().any(|it| it.with_access);
     for status in topics.values_mut() {
@@ -73,20 +76,23 @@ pub fn observed(
             status.state = state::COPYING;
         }
     }
-    let mut status = summary(&seen.stored, topics.into_values().collect());
+    let mut status = summary(&observation.stored, topics.into_values().collect());
     status.groups = findings.iter().map(|it| it.groups as i32).sum();
     status.notes = findings.iter().flat_map(|it| it.notes.clone()).collect();
-    match &seen.source {
+    match &observation.source {
         Ok(_) => status.problems = findings.iter().flat_map(|it| it.problems.clone()).collect(),
         Err(error) => add_outage(&mut status, error),
     }
     status.problems.dedup();
-    if seen.source.is_ok() && seen.stored.has_copies() && recent.len() < findings.len() {
+    if observation.source.is_ok()
+        && observation.stored.has_copies()
+        && recent.len() < findings.len()
+    {
         let message = "configs, ACLs or group offsets have not been copied for minutes; check the \
                        speed and the quotas of the source";
         status.problems.push(problem("SyncIsLate", message));
     }
-    status.notes.extend(skipped_offsets(&seen.stored));
+    status.notes.extend(skipped_offsets(&observation.stored));
     if status.state == state::IDLE && status.source_cluster_id.is_empty() {
         status.state = state::UNKNOWN;
     } else if status.state == state::IDLE {
@@ -98,27 +104,31 @@ pub fn observed(
 }
 
 fn observed_topics<'a>(
-    seen: &'a Observation,
+    observation: &'a Observation,
     lags: &Lags,
     began: Instant,
 ) -> BTreeMap<&'a str, MirrorTopicStatus> {
     let mut topics = BTreeMap::new();
-    for topic in seen.stored.topics() {
-        let mut status = stored_topic(&seen.stored, topic);
-        for (shown, partition) in status.partitions.iter_mut().zip(seen.partitions(topic)) {
-            shown.end_offset = partition.here.map_or(-1, |it| it.high_watermark);
+    for topic in observation.stored.topics() {
+        let mut status = stored_topic(&observation.stored, topic);
+        for (shown, partition) in status
+            .partitions
+            .iter_mut()
+            .zip(observation.partitions(topic))
+        {
+            shown.end_offset = partition.local.map_or(-1, |it| it.high_watermark);
             shown.source_end_offset = partition.source_end().unwrap_or(-1);
         }
         if topic.is_copy() {
-            add_progress(&mut status, seen, topic);
+            add_progress(&mut status, observation, topic);
             status.lag_ms = lags
                 .of(topic.image.id, began)
                 .map_or(-1, |it| it.as_millis() as i64);
         }
         topics.insert(topic.name(), status);
     }
-    for (name, source) in seen.source.iter().flatten() {
-        let local = seen.stored.image.topic(name);
+    for (name, source) in observation.source.iter().flatten() {
+        let local = observation.stored.image.topic(name);
         let status = topics
             .entry(name.as_str())
             .or_insert_with(|| MirrorTopicStatus {
@@ -127,7 +137,7 @@ fn observed_topics<'a>(
                 source_topic_id: source.id,
                 ..MirrorTopicStatus::default()
             });
-        add_fate(status, &seen.stored, source);
+        add_topic_action(status, &observation.stored, source);
     }
     topics
 }
@@ -141,7 +151,7 @@ pub fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
 }
 
 /// A note on the records that clients have deleted in the source before they were copied.
-fn skipped_offsets(stored: &Stored) -> Option<String> {
+fn skipped_offsets(stored: &StoredMirror) -> Option<String> {
     let skipped = stored.topics().into_iter().flat_map(|topic| {
         let partitions = stored.image.mirrors.partitions(topic.image.id);
         partitions.filter_map(move |it| {
@@ -164,7 +174,7 @@ fn only_in_source(partition: &MirrorPartitionStatus) -> i64 {
     (partition.source_end_offset - partition.promoted_offset.max(0)).max(0)
 }
 
-fn stored_topic(stored: &Stored, topic: Topic<'_>) -> MirrorTopicStatus {
+fn stored_topic(stored: &StoredMirror, topic: Topic<'_>) -> MirrorTopicStatus {
     let mirrors = &stored.image.mirrors;
     let id = topic.image.id;
     let failures = mirrors.partitions(id).filter_map(|it| {
@@ -217,11 +227,11 @@ fn stored_topic(stored: &Stored, topic: Topic<'_>) -> MirrorTopicStatus {
     }
 }
 
-fn add_progress(status: &mut MirrorTopicStatus, seen: &Observation, topic: Topic<'_>) {
-    let source = match seen.origin(topic) {
+fn add_progress(status: &mut MirrorTopicStatus, observation: &Observation, topic: Topic<'_>) {
+    let source = match observation.source_topic(topic) {
         Ok(source) => source,
         // An outage is a problem of the mirror, not of each topic.
-        Err(_) if seen.source.is_err() => return,
+        Err(_) if observation.source.is_err() => return,
         Err(problem) => {
             if problem.reason == RECREATED && status.state == state::UNKNOWN {
                 status.state = state::FAILED;
@@ -230,12 +240,12 @@ fn add_progress(status: &mut MirrorTopicStatus, seen: &Observation, topic: Topic
             return;
         }
     };
-    let partitions = seen.partitions(topic);
-    // A promotion changes the leader epochs, and has its blockers for a leader that stays silent.
+    let partitions = observation.partitions(topic);
+    // A promotion changes the leader epochs, and reports an unresponsive leader as a blocker.
     let is_promoting = status.state == state::PROMOTING;
     let silent = partitions
         .iter()
-        .filter_map(Partition::silence)
+        .filter_map(Partition::unresponsive_leader)
         .filter(|_| !is_promoting);
     status.problems = condense(partitions.iter().filter_map(Partition::fault).chain(silent));
     let added = source.partitions.iter().skip(partitions.len());
@@ -260,11 +270,11 @@ fn add_progress(status: &mut MirrorTopicStatus, seen: &Observation, topic: Topic
     }
 }
 
-fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopic) {
-    match fate(stored, &status.name, source) {
+fn add_topic_action(status: &mut MirrorTopicStatus, stored: &StoredMirror, source: &SourceTopic) {
+    match topic_action(stored, &status.name, source) {
         TopicAction::Follow => {}
         TopicAction::Create | TopicAction::Reverse(_) if stored.mirror.is_paused => {
-            status.state = state::PAUSED
+            status.state = state::PAUSED;
         }
         TopicAction::Create | TopicAction::Reverse(_) => status.state = state::UNKNOWN,
         TopicAction::Replaced
@@ -298,7 +308,7 @@ fn add_fate(status: &mut MirrorTopicStatus, stored: &Stored, source: &SourceTopi
             if is_fenced || status.state != state::PROMOTED {
                 status.state = state::OUTGOING;
             }
-            // The source's new records are ours.
+            // The source's newer records are copies of ours, not late writes.
             for partition in &mut status.partitions {
                 partition.source_end_offset =
                     partition.source_end_offset.min(partition.promoted_offset);
@@ -350,7 +360,7 @@ fn add_findings(status: &mut MirrorTopicStatus, findings: &[&Findings]) {
 
 fn add_outage(status: &mut MirrorStatus, error: &MirrorProblem) {
     if status.state == state::PROMOTED {
-        // The source is shut down at the end of every move.
+        // The source is shut down at the end of every migration.
         status.notes.push(format!(
             "later writes to the source are not seen: {}",
             error.message
@@ -363,7 +373,7 @@ fn add_outage(status: &mut MirrorStatus, error: &MirrorProblem) {
     status.problems.push(error.clone());
 }
 
-fn summary(stored: &Stored, mut topics: Vec<MirrorTopicStatus>) -> MirrorStatus {
+fn summary(stored: &StoredMirror, mut topics: Vec<MirrorTopicStatus>) -> MirrorStatus {
     topics.sort_by(|a, b| a.name.cmp(&b.name));
     let mirror = &stored.mirror;
     let settings = stored.mirror.settings.clone();

@@ -24,12 +24,12 @@ use uuid::Uuid;
 
 use super::{
     configs::{SET_ON_TOPIC, compare},
-    discovery::{TopicAction, fate},
+    discovery::{TopicAction, topic_action},
     fence::acl_for,
     findings::{Findings, problem},
     lag::Lags,
-    observation::{Observation, SourcePartition, SourceTopic, Stored},
-    promotion::{QUIET_TIME, Quiet, Step, finish, planned},
+    observation::{Observation, SourcePartition, SourceTopic, StoredMirror},
+    promotion::{QUIET_TIME, QuietTimer, Step, finish, planned},
     status,
 };
 
@@ -99,7 +99,7 @@ fn in_sync() -> Observation {
         ..Default::default()
     };
     let mut seen = Observation {
-        stored: Stored {
+        stored: StoredMirror {
             image: Arc::new(MetadataImage::default()),
             mirror: Arc::new(mirror.clone()),
         },
@@ -176,9 +176,9 @@ fn here(seen: &mut Observation) -> &mut PartitionProgress {
     seen.reports.get_mut(&(OURS, 0)).unwrap()
 }
 
-/// The step at the second of two looks.
+/// The step at the second of two observations.
 fn step(first: &Observation, second: &Observation) -> Step {
-    let mut quiet = Quiet::default();
+    let mut quiet = QuietTimer::default();
     let now = Instant::now();
     planned(first, &first.stored.topics(), &mut quiet, now);
     planned(
@@ -315,7 +315,7 @@ fn only_a_planned_switch_turns_our_topic_into_a_copy() {
             promotion,
             ..Default::default()
         });
-        fate(
+        topic_action(
             &seen.stored,
             "t",
             &SourceTopic {

@@ -1,8 +1,11 @@
-//! Compares two compacted logs by the offset of each key's last committed value. No I/O.
+//! Compares a compacted partition in the source cluster with its mirrored copy, to find a tombstone
+//! or a transaction marker that the copy has missed. No I/O.
 //!
-//! The logs may be compacted to different degrees. A key with a tombstone equals a missing key.
+//! The two logs may be compacted to different degrees, so only the offset of each key's last
+//! committed value is compared. A key with a tombstone equals a missing key.
 //!
-//! **Bound:** if the keys do not fit, a pass covers only a range of their hashes.
+//! **Bound:** if the keys do not fit in memory, each pass over the logs covers only a range of
+//! their hashes.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -65,7 +68,7 @@ impl LastValues {
         })
     }
 
-    /// The source has no other committed records below `end`.
+    /// Notes that the source was read up to `end`.
     pub const fn end_source(&mut self, end: i64) {
         self.source_end = end;
     }

@@ -1,9 +1,9 @@
-//! The decisions of a leader that copies partitions.
+//! The decisions of a partition leader that copies its log from a mirror's source cluster. No I/O.
 //!
-//! - [`rules`]: the meaning of a response; [`problem`]: why a partition is not copied.
-//! - [`state`]: the memory of one copy; [`session`]: the fetch session with one broker.
-//! - [`throttle`]: the rate limit; [`last_values`]: compares two compacted logs.
-//! - [`overshoot`]: consumers that ask for offsets beyond the copy.
+//! - [`rules`]: validates a fetch response; [`problem`]: the retriable and the permanent errors.
+//! - [`state`]: the in-memory state of one partition; [`session`]: the fetch session (KIP-227).
+//! - [`throttle`]: the rate limit and the fetch size; [`last_values`]: compares two compacted logs.
+//! - [`overshoot`]: handles consumers that fetch beyond the local log end.
 
 pub mod last_values;
 pub mod overshoot;

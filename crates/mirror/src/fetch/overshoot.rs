@@ -1,44 +1,47 @@
-//! Tells a consumer that is ahead of the copy from one whose offset does not exist at all.
+//! Decides whether a consumer that fetches beyond the log end of a mirror topic gets
+//! `OFFSET_OUT_OF_RANGE`.
 //!
-//! The first has read the source, and keeps its position. The second must reset it, as it would in
-//! the source. MirrorMaker 2 and unclean elections leave such offsets behind.
+//! If the source cluster has that offset, the mirror only lags, and the consumer keeps its
+//! position. If the source lacks it too, the consumer must reset its position, as it would in the
+//! source. MirrorMaker 2 and unclean leader elections leave such committed offsets behind.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A leader that the source has deposed shows an old end, until the mirror has asked for the
-/// leaders again.
-const DOUBT_TIME: Duration = Duration::from_secs(8);
+/// A deposed leader of the source may report an old high watermark for this long, until the mirror
+/// has refreshed its metadata.
+const STALE_LEADER_TIME: Duration = Duration::from_secs(8);
 
 const OFFSETS_MAX: usize = 32;
 
-/// See the module's documentation.
+/// The out-of-range fetches of one partition.
 #[derive(Debug, Default)]
 pub struct Overshoot {
-    /// The offsets beyond the copy, and when a consumer first asked for each.
-    asked: Vec<(i64, Instant)>,
+    /// The offsets beyond our log end, and when a consumer first fetched each.
+    requested: Vec<(i64, Instant)>,
     /// The source's last high watermark, and the time of the request for it.
     source_end: Option<(i64, Instant)>,
 }
 
 impl Overshoot {
+    /// Notes the source's high watermark, from a request that was sent at `asked_at`.
     pub const fn source_ends(&mut self, end: i64, asked_at: Instant) {
         self.source_end = Some((end, asked_at));
     }
 
     /// Notes a fetch beyond `log_end`. Returns whether the source lacks its offset too.
     pub fn is_beyond_source(&mut self, offset: i64, log_end: i64, now: Instant) -> bool {
-        self.asked.retain(|it| log_end < it.0);
-        let Some(&(_, since)) = self.asked.iter().find(|it| it.0 == offset) else {
-            if self.asked.len() == OFFSETS_MAX {
-                self.asked.remove(0);
+        self.requested.retain(|it| log_end < it.0);
+        let Some(&(_, since)) = self.requested.iter().find(|it| it.0 == offset) else {
+            if self.requested.len() == OFFSETS_MAX {
+                self.requested.remove(0);
             }
-            self.asked.push((offset, now));
+            self.requested.push((offset, now));
             return false;
         };
         self.source_end.is_some_and(|(end, at)| {
-            end < offset && since + DOUBT_TIME <= at && now < at + DOUBT_TIME
+            end < offset && since + STALE_LEADER_TIME <= at && now < at + STALE_LEADER_TIME
         })
     }
 }

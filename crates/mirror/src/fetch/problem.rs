@@ -1,5 +1,6 @@
-//! Why a partition is not copied. A [`Problem`] may pass, so the leader tries again. A [`Failure`]
-//! goes into the metadata, and waits for a person. Neither deletes a record.
+//! The errors in copying one partition from a mirror's source cluster. A [`Problem`] is retriable,
+//! so the leader backs off and fetches again. A [`Failure`] is permanent: it is stored in the
+//! metadata, and stops the partition until an operator acts. Neither deletes a record.
 
 use odradek_protocol::ErrorCode;
 
@@ -8,7 +9,7 @@ use crate::SourceError;
 const RECOPY: &str = "run `odradek mirror recopy` to copy the topic again, or force a promotion to \
                       keep this copy";
 
-/// See the module's documentation.
+/// A retriable error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     /// The message of a [`SourceError`].
@@ -28,7 +29,7 @@ pub enum Problem {
     Local(String),
 }
 
-/// See the module's documentation.
+/// A permanent error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
     #[error("the topic was deleted and re-created at the source; {RECOPY}")]
@@ -66,20 +67,20 @@ pub enum Failure {
     OldFormat { offset: i64, magic: i8 },
 }
 
-/// Either kind.
+/// A retriable or a permanent error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Setback {
+pub enum CopyError {
     Retry(Problem),
     Fail(Failure),
 }
 
-impl From<Problem> for Setback {
+impl From<Problem> for CopyError {
     fn from(problem: Problem) -> Self {
         Self::Retry(problem)
     }
 }
 
-impl From<Failure> for Setback {
+impl From<Failure> for CopyError {
     fn from(failure: Failure) -> Self {
         Self::Fail(failure)
     }
@@ -90,7 +91,7 @@ impl Problem {
         Self::Source(error.into().to_string())
     }
 
-    /// Refuses an error code of the source.
+    /// Turns an error code of the source into [`Self::Refused`].
     pub fn check(code: ErrorCode) -> Result<(), Self> {
         if code.is_error() {
             return Err(Self::Refused(code));

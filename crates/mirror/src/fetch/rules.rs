@@ -1,13 +1,15 @@
-//! Decides what one partition of a fetch response means for its copy. No I/O.
+//! Validates one partition of a fetch response from a mirror's source cluster, and decides which
+//! batches to append to the local log. No I/O.
 //!
-//! No checksum covers a base offset, so a corrupt one looks like a gap from compaction. Odradek
-//! vouches for its batches. With Kafka, a batch after a gap needs another witness: the next batch,
-//! the high watermark, or the answer to a [`Question`].
+//! A *gap* is a range of offsets without records, as compaction leaves it. It has two risks:
+//! - The CRC does not cover the base offset, so a corrupt one looks like a gap. An Odradek source
+//!   verifies its batches itself. With Kafka, a batch after a gap must be confirmed by the next
+//!   batch, by the high watermark, or by a [`FollowUp`] request.
+//! - Compaction may have removed a tombstone or a transaction marker that the copy still needs.
+//!   Odradek sends its *purge point*, the offset below which that may have happened, and the log
+//!   checks it. With Kafka, [`GapRule`] compares the lag with `delete.retention.ms`.
 //!
-//! A gap may also hide a tombstone or a marker that the copy needs. Odradek sends its purge point,
-//! which the log checks. With Kafka, [`Gaps`] decides by the time.
-//!
-//! **Invariant:** no verdict truncates the copy, or skips an offset that the source still has.
+//! **Invariant:** no decision truncates the copy, or skips an offset that the source still has.
 
 use std::time::Duration;
 
@@ -19,61 +21,61 @@ use odradek_protocol::{
 };
 use odradek_replication::confirmed::confirmed_batches;
 
-use super::problem::{Failure, Problem, Setback};
+use super::problem::{CopyError, Failure, Problem};
 
-/// The facts about a copy at the time of a request.
+/// The position of a copy when its fetch request was built.
 #[derive(Debug, Clone, Copy)]
-pub struct Asked {
-    /// The end of the copy, or the source's log start for a blank log.
+pub struct Requested {
+    /// The fetch offset: our log end, or the source's log start if our log never had a record.
     pub offset: i64,
     /// The leader epoch of the batch before `offset`, or -1.
     pub last_epoch: i32,
     /// The source's current leader epoch, or -1. The source refuses a request with another one.
     pub source_epoch: i32,
-    /// The last batch that [`Question::Batch`] has confirmed.
+    /// The last batch that [`FollowUp::ConfirmBatch`] has confirmed.
     pub confirmed: Option<BatchHeader>,
 }
 
-/// The meaning of a response.
+/// The next step for one partition of a response.
 #[derive(Debug, PartialEq, Eq)]
 pub enum FetchAction {
     /// Append these whole batches; perhaps none. `has_gaps` is true if they lack offsets, and no
     /// purge point says whether that matters.
     Append { records: Bytes, has_gaps: bool },
-    /// The response alone does not decide.
-    Ask(Question),
+    /// More requests are needed to decide.
+    FollowUp(FollowUp),
 }
 
-/// A fact that takes more requests to the source.
+/// A check that needs more requests to the source. The partition is not fetched meanwhile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Question {
-    /// Why is the offset out of range?
-    Range,
-    /// Does this batch have the offsets that it claims?
-    Batch(BatchHeader),
-    /// Has compaction removed everything up to this high watermark?
-    FinalGap(i64),
-    /// Has the log diverged? Before version 12, a fetch does not tell.
-    Divergence,
-    /// Where have the logs parted? The fetch says that it was at or below this offset.
-    Fork(i64),
-    /// Whether the source still has our last batch.
-    Overlap,
+pub enum FollowUp {
+    /// Read the source's log start and high watermark, to find why our offset is out of range.
+    OffsetOutOfRange,
+    /// Check that this batch after a gap really has the offsets in its header.
+    ConfirmBatch(BatchHeader),
+    /// Check whether compaction has removed all records up to this high watermark.
+    TrailingGap(i64),
+    /// Check for divergence with OffsetForLeaderEpoch, because Fetch before version 12 does not.
+    ValidateEpoch,
+    /// Find the first diverging offset. The response says that it is at or below this one.
+    FindDivergence(i64),
+    /// Check that the source still has our last batch.
+    CompareLastBatch,
 }
 
-/// The time rule for gaps in a compacted topic.
+/// Decides whether a gap in a compacted topic is safe to copy, if the source sends no purge point.
 #[derive(Debug, Clone, Copy)]
-pub struct Gaps {
-    /// The time since the copy began or last had all records; `None` if the clock is in doubt.
+pub struct GapRule {
+    /// The time since the copy began or last caught up; `None` if the brokers' clocks disagree.
     pub behind_for: Option<Duration>,
     /// `delete.retention.ms`.
     pub delete_retention: Duration,
 }
 
-impl Gaps {
-    /// A tombstone that the copy lacks is younger than `behind_for`, so the source still has it.
-    /// The other half of the retention is a margin for clocks.
-    pub fn check(self) -> Result<(), Setback> {
+impl GapRule {
+    /// A tombstone that the copy lacks is younger than `behind_for`. So the source still has it if
+    /// that is below `delete.retention.ms`. Half of the retention is a margin for clock skew.
+    pub fn check(self) -> Result<(), CopyError> {
         if self.delete_retention / 2 <= self.behind_for.ok_or(Problem::Clock)? {
             return Err(Failure::MissedPurge.into());
         }
@@ -81,34 +83,38 @@ impl Gaps {
     }
 }
 
-/// See the module's documentation.
-pub fn judge(asked: &Asked, data: &PartitionData) -> Result<FetchAction, Setback> {
+/// Decides the next step for one partition of a response.
+pub fn decide(requested: &Requested, data: &PartitionData) -> Result<FetchAction, CopyError> {
     if data.error_code == ErrorCode::OffsetOutOfRange {
-        return Ok(FetchAction::Ask(Question::Range));
+        return Ok(FetchAction::FollowUp(FollowUp::OffsetOutOfRange));
     }
     Problem::check(data.error_code)?;
     if let end @ 0.. = data.diverging_epoch.end_offset {
-        return Ok(FetchAction::Ask(Question::Fork(end.min(asked.offset))));
+        return Ok(FetchAction::FollowUp(FollowUp::FindDivergence(
+            end.min(requested.offset),
+        )));
     }
-    let records = confirmed_batches(data, asked.offset).ok_or(Problem::Corrupt(asked.offset))?;
+    let records =
+        confirmed_batches(data, requested.offset).ok_or(Problem::Corrupt(requested.offset))?;
     if records.is_empty() || 0 <= data.first_batch_epoch {
         let has_gaps = false;
         return Ok(FetchAction::Append { records, has_gaps });
     }
-    witnessed_batches(asked, &records, data.high_watermark)
+    validated_batches(requested, &records, data.high_watermark)
 }
 
-/// Takes batches up to the first doubtful one, which then begins the next response.
-fn witnessed_batches(
-    asked: &Asked,
+/// Takes the batches before the first invalid or unconfirmed one. That batch then begins the next
+/// response, and only there causes an error or a follow-up.
+fn validated_batches(
+    requested: &Requested,
     records: &Bytes,
     source_end: i64,
-) -> Result<FetchAction, Setback> {
-    let mut offset = asked.offset;
-    let mut epoch = asked.last_epoch;
+) -> Result<FetchAction, CopyError> {
+    let mut offset = requested.offset;
+    let mut epoch = requested.last_epoch;
     let mut rest = &records[..];
     let mut has_gaps = false;
-    let doubt = loop {
+    let stop = loop {
         let header = match BatchHeader::parse(rest) {
             Ok(header) => header,
             Err(BatchError::Incomplete { .. }) => break None,
@@ -130,7 +136,7 @@ fn witnessed_batches(
             header.base_offset
         };
         let its_epoch = header.partition_leader_epoch;
-        if first < offset || its_epoch < epoch || (0..its_epoch).contains(&asked.source_epoch) {
+        if first < offset || its_epoch < epoch || (0..its_epoch).contains(&requested.source_epoch) {
             break Some(Err(Failure::Misplaced(offset).into()));
         }
         if offset < header.base_offset {
@@ -138,8 +144,11 @@ fn witnessed_batches(
                 Ok(next) if next.base_offset < header.next_offset() => {
                     break Some(Err(Failure::Misplaced(offset).into()));
                 }
-                Err(_) if header.next_offset() != source_end && asked.confirmed != Some(header) => {
-                    break Some(Ok(FetchAction::Ask(Question::Batch(header))));
+                Err(_)
+                    if header.next_offset() != source_end
+                        && requested.confirmed != Some(header) =>
+                {
+                    break Some(Ok(FetchAction::FollowUp(FollowUp::ConfirmBatch(header))));
                 }
                 _ => {}
             }
@@ -154,17 +163,17 @@ fn witnessed_batches(
         rest = after;
     };
     let records = records.slice(..records.len() - rest.len());
-    match doubt {
-        Some(doubt) if records.is_empty() => doubt,
+    match stop {
+        Some(stop) if records.is_empty() => stop,
         _ => Ok(FetchAction::Append { records, has_gaps }),
     }
 }
 
 /// The offset at which to continue after `OFFSET_OUT_OF_RANGE`, given the source's start and end.
-pub fn judge_range(asked: &Asked, start: i64, end: i64) -> Result<i64, Setback> {
-    if end < asked.offset || (0..asked.last_epoch).contains(&asked.source_epoch) {
-        Err(Failure::Diverged(end.min(asked.offset)).into())
-    } else if asked.offset < start {
+pub fn decide_out_of_range(requested: &Requested, start: i64, end: i64) -> Result<i64, CopyError> {
+    if end < requested.offset || (0..requested.last_epoch).contains(&requested.source_epoch) {
+        Err(Failure::Diverged(end.min(requested.offset)).into())
+    } else if requested.offset < start {
         Ok(start)
     } else {
         Err(Problem::Refused(ErrorCode::OffsetOutOfRange).into())
@@ -186,7 +195,7 @@ mod tests {
 
     use super::*;
 
-    const ASKED: Asked = Asked {
+    const REQUESTED: Requested = Requested {
         offset: 10,
         last_epoch: 3,
         source_epoch: 5,
@@ -214,9 +223,9 @@ mod tests {
     }
 
     /// The base offsets of the batches that are taken, and whether they have gaps.
-    fn taken(asked: &Asked, data: &PartitionData) -> (Vec<i64>, bool) {
-        let Ok(FetchAction::Append { records, has_gaps }) = judge(asked, data) else {
-            panic!("{:?}", judge(asked, data));
+    fn taken(requested: &Requested, data: &PartitionData) -> (Vec<i64>, bool) {
+        let Ok(FetchAction::Append { records, has_gaps }) = decide(requested, data) else {
+            panic!("{:?}", decide(requested, data));
         };
         let offsets = Batches::new(records).map(|it| it.unwrap().header().base_offset);
         (offsets.collect(), has_gaps)
@@ -226,26 +235,38 @@ mod tests {
     fn whole_batches_are_taken_across_epochs_and_up_to_the_high_watermark() {
         let batches = [batch(10, 3), batch(12, 5), batch(14, 5).slice(..65)];
         assert_eq!(
-            taken(&ASKED, &response(&batches, 99)),
+            taken(&REQUESTED, &response(&batches, 99)),
             (vec![10, 12], false)
         );
-        assert_eq!(taken(&ASKED, &response(&batches, 12)), (vec![10], false));
+        assert_eq!(
+            taken(&REQUESTED, &response(&batches, 12)),
+            (vec![10], false)
+        );
     }
 
     #[test]
     fn a_batch_after_a_gap_needs_the_next_batch_the_end_or_an_answer() {
         let batches = [batch(20, 3), batch(30, 3)];
-        assert_eq!(taken(&ASKED, &response(&batches, 99)), (vec![20], true));
-        assert_eq!(taken(&ASKED, &response(&batches, 32)), (vec![20, 30], true));
+        assert_eq!(taken(&REQUESTED, &response(&batches, 99)), (vec![20], true));
+        assert_eq!(
+            taken(&REQUESTED, &response(&batches, 32)),
+            (vec![20, 30], true)
+        );
         let alone = response(&batches[..1], 99);
         let header = BatchHeader::parse(&batches[0]).unwrap();
         assert_eq!(
-            judge(&ASKED, &alone),
-            Ok(FetchAction::Ask(Question::Batch(header)))
+            decide(&REQUESTED, &alone),
+            Ok(FetchAction::FollowUp(FollowUp::ConfirmBatch(header)))
         );
         let confirmed = Some(header);
         assert_eq!(
-            taken(&Asked { confirmed, ..ASKED }, &alone),
+            taken(
+                &Requested {
+                    confirmed,
+                    ..REQUESTED
+                },
+                &alone
+            ),
             (vec![20], true)
         );
     }
@@ -254,35 +275,38 @@ mod tests {
     fn a_corrupt_offset_or_epoch_fails_the_partition_after_the_sound_batches() {
         for corrupt in [batch(76, 3), batch(11, 3), batch(12, 2), batch(12, 6)] {
             let batches = [batch(10, 3), corrupt, batch(14, 3)];
-            assert_eq!(taken(&ASKED, &response(&batches, 99)), (vec![10], false));
-            let verdict = judge(
-                &Asked {
+            assert_eq!(
+                taken(&REQUESTED, &response(&batches, 99)),
+                (vec![10], false)
+            );
+            let action = decide(
+                &Requested {
                     offset: 12,
-                    ..ASKED
+                    ..REQUESTED
                 },
                 &response(&batches[1..], 99),
             );
-            assert_eq!(verdict, Err(Failure::Misplaced(12).into()));
+            assert_eq!(action, Err(Failure::Misplaced(12).into()));
         }
     }
 
     #[test]
     fn a_log_may_start_inside_a_batch_beyond_31_bits() {
         let base = 1 << 40;
-        let asked = Asked {
+        let requested = Requested {
             offset: base + 1,
             last_epoch: -1,
-            ..ASKED
+            ..REQUESTED
         };
         let data = response(&[batch(base, 3)], base + 9);
-        assert_eq!(taken(&asked, &data), (vec![base], false));
+        assert_eq!(taken(&requested, &data), (vec![base], false));
     }
 
     #[test]
     fn records_that_are_missing_inside_a_batch_are_a_gap() {
         let emptied = without_records(&BatchHeader::parse(&batch(10, 3)).unwrap());
         assert_eq!(
-            taken(&ASKED, &response(&[emptied.to_bytes()], 99)),
+            taken(&REQUESTED, &response(&[emptied.to_bytes()], 99)),
             (vec![10], true)
         );
     }
@@ -291,9 +315,9 @@ mod tests {
     fn odradek_must_vouch_for_a_gap() {
         let mut data = response(&[batch(20, 3)], 22);
         data.first_batch_epoch = 3;
-        assert_eq!(judge(&ASKED, &data), Err(Problem::Corrupt(10).into()));
+        assert_eq!(decide(&REQUESTED, &data), Err(Problem::Corrupt(10).into()));
         data.is_verified = true;
-        assert_eq!(taken(&ASKED, &data), (vec![20], false));
+        assert_eq!(taken(&REQUESTED, &data), (vec![20], false));
     }
 
     #[test]
@@ -305,35 +329,41 @@ mod tests {
             magic: 1,
         };
         assert_eq!(
-            judge(&ASKED, &response(&[old.into()], 99)),
+            decide(&REQUESTED, &response(&[old.into()], 99)),
             Err(failure.into())
         );
         let mut data = response(&[], 99);
         data.diverging_epoch.end_offset = 7;
         assert_eq!(
-            judge(&ASKED, &data),
-            Ok(FetchAction::Ask(Question::Fork(7)))
+            decide(&REQUESTED, &data),
+            Ok(FetchAction::FollowUp(FollowUp::FindDivergence(7)))
         );
     }
 
     #[test]
     fn an_offset_out_of_range_never_moves_back() {
-        assert_eq!(judge_range(&ASKED, 15, 99), Ok(15));
-        assert_eq!(judge_range(&ASKED, 0, 9), Err(Failure::Diverged(9).into()));
-        assert!(matches!(judge_range(&ASKED, 0, 99), Err(Setback::Retry(_))));
-        let restored = Asked {
+        assert_eq!(decide_out_of_range(&REQUESTED, 15, 99), Ok(15));
+        assert_eq!(
+            decide_out_of_range(&REQUESTED, 0, 9),
+            Err(Failure::Diverged(9).into())
+        );
+        assert!(matches!(
+            decide_out_of_range(&REQUESTED, 0, 99),
+            Err(CopyError::Retry(_))
+        ));
+        let restored = Requested {
             source_epoch: 2,
-            ..ASKED
+            ..REQUESTED
         };
         assert_eq!(
-            judge_range(&restored, 15, 99),
+            decide_out_of_range(&restored, 15, 99),
             Err(Failure::Diverged(10).into())
         );
     }
 
     #[test]
     fn gaps_are_safe_for_half_of_the_delete_retention() {
-        let after = |seconds: Option<u64>| Gaps {
+        let after = |seconds: Option<u64>| GapRule {
             behind_for: seconds.map(Duration::from_secs),
             delete_retention: Duration::from_secs(100),
         };

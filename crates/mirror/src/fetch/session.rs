@@ -1,7 +1,8 @@
-//! The fetch session with one broker of the source (KIP-227). No I/O.
+//! A mirror's incremental fetch session (KIP-227) with one broker of its source cluster. No I/O.
 //!
-//! The caller names all partitions each time, and gets a result for each. Only the differences
-//! travel.
+//! The caller passes all partitions for each fetch, and gets a result for each. The request names
+//! only the changed partitions. For a partition that the response omits, the result has its last
+//! known offsets.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,10 +33,12 @@ pub struct FetchSession {
     members: BTreeMap<SourcePartition, Member>,
 }
 
+/// A partition in the session.
 #[derive(Debug, Default)]
 struct Member {
+    /// The fetch parameters that the source has for it.
     request: Option<FetchPartition>,
-    /// The last round that wanted the partition, and its place in that round's list.
+    /// The last round that wanted the partition, and its index in that round's list.
     wanted: (usize, usize),
     /// The log start and the high watermark in the last response that had the partition.
     offsets: Option<(i64, i64)>,
@@ -55,9 +58,9 @@ impl FetchSession {
     ) -> FetchRequest {
         self.round += 1;
         let mut changed = Vec::new();
-        for (place, (name, request)) in wanted.enumerate() {
+        for (list_index, (name, request)) in wanted.enumerate() {
             let member = self.members.entry(name.clone()).or_default();
-            member.wanted = (self.round, place);
+            member.wanted = (self.round, list_index);
             if member.request.as_ref() != Some(&request) {
                 member.request = Some(request.clone());
                 changed.push((name, request));
@@ -101,8 +104,8 @@ impl FetchSession {
         forgotten
     }
 
-    /// The results, each with its partition's place in the last request. A partition without news
-    /// gets its last offsets, unless a quota has emptied the response.
+    /// The results, each with its partition's index in the list of the last request. A partition
+    /// that the response omits gets its last offsets, unless a quota has emptied the response.
     pub fn answered(
         &mut self,
         response: FetchResponse,
@@ -112,10 +115,10 @@ impl FetchSession {
             return Err(response.error_code);
         }
         let mut topics = response.responses;
-        let mut news = BTreeMap::new();
+        let mut returned = BTreeMap::new();
         for topic in &mut topics {
             for data in topic.partitions.drain(..) {
-                news.insert(
+                returned.insert(
                     (topic.topic_id, data.partition_index, topic.topic.as_str()),
                     data,
                 );
@@ -123,12 +126,12 @@ impl FetchSession {
         }
         let mut results = Vec::with_capacity(self.members.len());
         for (name, member) in &mut self.members {
-            let by_id = news.remove(&(name.topic_id, name.index, ""));
+            let by_id = returned.remove(&(name.topic_id, name.index, ""));
             if let Some(data) =
-                by_id.or_else(|| news.remove(&(Uuid::nil(), name.index, &*name.topic)))
+                by_id.or_else(|| returned.remove(&(Uuid::nil(), name.index, &*name.topic)))
             {
-                let is_sound = !data.error_code.is_error() && data.diverging_epoch.end_offset < 0;
-                member.offsets = is_sound.then_some((data.log_start_offset, data.high_watermark));
+                let is_valid = !data.error_code.is_error() && data.diverging_epoch.end_offset < 0;
+                member.offsets = is_valid.then_some((data.log_start_offset, data.high_watermark));
                 results.push((member.wanted.1, data));
             } else if let Some((log_start_offset, high_watermark)) = member.offsets
                 && response.throttle_time_ms == 0
@@ -142,7 +145,7 @@ impl FetchSession {
                 results.push((member.wanted.1, data));
             }
         }
-        drop(news);
+        drop(returned);
         self.position.advance(response.session_id);
         if response.session_id == 0 {
             self.restart();

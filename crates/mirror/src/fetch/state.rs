@@ -1,33 +1,37 @@
-//! The facts that a leader keeps in memory about one copy. No I/O.
+//! The in-memory state of one mirrored partition on its leader: the backoff after errors, when it
+//! last caught up with the source cluster, and whether its log is verified. No I/O.
 //!
-//! Losing them is safe: a new leader asks the source again, and is stricter about gaps.
+//! A *gap* is a range of offsets that compaction has removed in the source, and may hide a
+//! tombstone. After a gap, a *second read* of the source's log must confirm the copy.
+//!
+//! Losing this state is safe: a new leader asks the source again, and is stricter about gaps.
 
 use std::{ops::Range, time::Duration};
 
 use odradek_protocol::{ErrorCode, records::BatchHeader};
 use tokio::time::Instant;
 
-use super::problem::{Failure, Problem, Setback};
+use super::problem::{CopyError, Failure, Problem};
 
-/// The pause after a problem is as long as the problem is old, within these limits.
+/// The backoff is as long as the errors have lasted, within these limits.
 const BACKOFF: Range<Duration> = Duration::from_millis(20)..Duration::from_secs(1);
 
-/// A younger problem is not reported, because every election at the source causes some.
+/// A shorter error is not reported, because every leader election at the source causes some.
 const PROBLEM_AGE_MIN: Duration = Duration::from_secs(2);
 
-/// After this long without the records that the source claims to have, the leader asks why.
+/// If the source sends no records below its high watermark for this long, the leader checks why.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
-/// After so long without a response, a topic without an id may be another one.
+/// After this time without a response, a topic without an id may have been re-created.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct CopyState {
-    /// The source's log start, at which a blank log begins.
-    pub floor: i64,
-    /// The last batch that the source has confirmed.
+    /// The source's log start offset, at which a log without any record begins.
+    pub source_start: i64,
+    /// The last batch after a gap whose offsets the source has confirmed.
     pub confirmed: Option<BatchHeader>,
     /// The source's epoch in which `OffsetForLeaderEpoch` found no divergence.
     pub validated_in: Option<i32>,
@@ -50,36 +54,38 @@ pub struct CopyState {
     /// The time of the last response, and whether it had records.
     answered: Option<(Instant, bool)>,
     source_end: Option<i64>,
-    trouble: Option<Trouble>,
+    backoff: Option<Backoff>,
     /// A high watermark of the source that the copy has yet to commit, and its time.
     target: Option<(i64, Instant)>,
     caught_up_at: Option<Instant>,
     /// This leader has copied the log from its start to this offset, and has seen no gap.
     gapless_end: Option<i64>,
-    /// An offset from which the source sends nothing, and since when.
+    /// An offset from which the source sends no records, and since when.
     stall: Option<(i64, Instant)>,
 }
 
+/// The last retriable error, when the errors began, and the time of the next fetch.
 #[derive(Debug)]
-struct Trouble {
+struct Backoff {
     problem: Problem,
     since: Instant,
     retry_at: Instant,
 }
 
 impl CopyState {
-    pub fn set_back(&mut self, setback: Setback, now: Instant) {
-        match setback {
-            Setback::Fail(failure) => _ = self.failure.get_or_insert(failure),
-            Setback::Retry(problem) => {
+    /// Stops the partition after a permanent error, or backs off after a retriable one.
+    pub fn record_error(&mut self, error: CopyError, now: Instant) {
+        match error {
+            CopyError::Fail(failure) => _ = self.failure.get_or_insert(failure),
+            CopyError::Retry(problem) => {
                 if problem == Problem::Refused(ErrorCode::UnknownTopicOrPartition) {
                     self.was_missing = true;
                     self.is_compared = false;
                     self.validated_in = None;
                 }
-                let since = self.trouble.as_ref().map_or(now, |it| it.since);
+                let since = self.backoff.as_ref().map_or(now, |it| it.since);
                 let retry_at = now + (now - since).clamp(BACKOFF.start, BACKOFF.end);
-                self.trouble = Some(Trouble {
+                self.backoff = Some(Backoff {
                     problem,
                     since,
                     retry_at,
@@ -89,7 +95,7 @@ impl CopyState {
     }
 
     pub fn succeeded(&mut self) {
-        self.trouble = None;
+        self.backoff = None;
     }
 
     /// The time until the next fetch may name the partition; `None` if it may now.
@@ -97,13 +103,13 @@ impl CopyState {
         if self.failure.is_some() {
             return Some(BACKOFF.end);
         }
-        Some(self.trouble.as_ref()?.retry_at - now).filter(|it| !it.is_zero())
+        Some(self.backoff.as_ref()?.retry_at - now).filter(|it| !it.is_zero())
     }
 
     /// The text for the status.
     pub fn problem(&self, now: Instant) -> Option<String> {
         let lasting = self
-            .trouble
+            .backoff
             .as_ref()
             .filter(|it| PROBLEM_AGE_MIN <= now - it.since);
         let problem = lasting
@@ -113,7 +119,8 @@ impl CopyState {
         failure.or_else(|| problem.map(ToString::to_string))
     }
 
-    /// The source has answered a request of `asked_at` with the high watermark `source_end`.
+    /// Notes the source's high watermark `source_end`, from a request sent at `asked_at`.
+    /// `high_watermark` is ours.
     pub fn observe(&mut self, source_end: i64, asked_at: Instant, high_watermark: i64) {
         self.source_end = Some(source_end);
         if source_end <= high_watermark {
@@ -143,8 +150,8 @@ impl CopyState {
         self.gapless_end = (continues && !has_gaps).then_some(offsets.end);
     }
 
-    /// The copy passes a gap, so only another second read can verify it.
-    pub const fn meet_gap(&mut self) {
+    /// Notes a gap, after which only a new second read can verify the copy.
+    pub const fn record_gap(&mut self) {
         self.gaps = self.gaps + 1;
         self.has_second_read = false;
         self.gapless_end = None;
@@ -155,12 +162,13 @@ impl CopyState {
         self.gaps
     }
 
-    pub const fn has_unread_gap(&self) -> bool {
+    pub const fn has_unverified_gap(&self) -> bool {
         0 < self.gaps && !self.has_second_read
     }
 
-    /// Notes a response for a topic without an id. Returns whether the source must show our last
-    /// batch first: the topic may have been created again while it was idle or out of sight.
+    /// Notes a response for a topic without an id. Returns whether our last batch must be compared
+    /// with the source's, because the topic may have been re-created while it was idle or
+    /// unreachable.
     pub fn needs_comparison(&mut self, has_records: bool, now: Instant) -> bool {
         let (before, had_records) = self
             .answered
@@ -169,13 +177,14 @@ impl CopyState {
         SILENCE_MAX < now - before || has_records && !had_records
     }
 
-    /// Whether the first copy is over, and lacks no tombstone or marker below `high_watermark`.
+    /// Whether the copy has caught up once, and lacks no tombstone or marker below
+    /// `high_watermark`.
     pub fn is_verified(&self, high_watermark: i64) -> bool {
         let is_gapless = high_watermark <= self.gapless_end.unwrap_or(0);
         self.caught_up_at.is_some() && (self.has_second_read || is_gapless)
     }
 
-    /// Notes a response without the records from `offset` on. Returns whether to ask why.
+    /// Notes a response without the records from `offset` on. Returns whether a follow-up is due.
     pub fn stalls(&mut self, offset: i64, now: Instant) -> bool {
         self.stall.take_if(|(at, _)| *at != offset);
         self.stall.get_or_insert((offset, now));
@@ -225,14 +234,14 @@ mod tests {
     fn a_problem_is_reported_if_it_lasts_and_its_pauses_grow() {
         let mut state = CopyState::default();
         let start = Instant::now();
-        state.set_back(Problem::Clock.into(), start);
+        state.record_error(Problem::Clock.into(), start);
         assert_eq!(
             (state.pause(start), state.problem(start)),
             (Some(BACKOFF.start), None)
         );
         let later = start + 5 * SECOND;
         assert_eq!(state.pause(later), None);
-        state.set_back(Problem::Clock.into(), later);
+        state.record_error(Problem::Clock.into(), later);
         assert_eq!(state.pause(later), Some(BACKOFF.end));
         assert!(state.problem(later).is_some());
         state.succeeded();

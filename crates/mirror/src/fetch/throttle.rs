@@ -1,4 +1,5 @@
-//! Limits fetches to a mirror's rate, and to the speed of the network. No I/O.
+//! Limits a mirror's fetches from its source cluster. [`Throttle`] enforces the configured bytes
+//! per second, and [`Window`] adapts the fetch size to the speed of the network. No I/O.
 
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ const WINDOW_BYTES_MAX: usize = 16 << 20;
 /// Well below the time limit of a request.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The size of the one response that is in flight from a broker. A distant region needs a large
-/// one, which would time out on a slow link.
+/// The `max_bytes` of the fetches from one source broker. Only one fetch is in flight, so a high
+/// latency needs a large size, which would time out on a slow link.
 #[derive(Debug, Default)]
 pub struct Window(usize);
 
@@ -20,7 +21,7 @@ impl Window {
         self.0.clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX) as i32
     }
 
-    /// Notes a response of that size.
+    /// Grows the size after a fast response of `bytes`, and shrinks it after a slow one.
     pub fn adapt(&mut self, bytes: usize, took: Duration) {
         self.0 = if took < RESPONSE_TIME_MAX {
             self.0.max(bytes * 3)
@@ -41,7 +42,7 @@ pub struct Throttle {
 }
 
 impl Throttle {
-    /// Takes the share of `led` out of `all` partitions. A rate of 0 is no limit.
+    /// Sets the rate for a broker that leads `led` of `all` partitions. A rate of 0 is no limit.
     pub fn share(&mut self, bytes_per_second: i64, led: usize, all: usize) {
         let share = bytes_per_second as f64 * led as f64 / all.max(1) as f64;
         self.rate = (0.0 < share).then_some(share);

@@ -1,6 +1,8 @@
-//! Asks a broker of the source the [`Question`]s that its fetch responses leave open.
+//! Sends more requests to a mirror's source cluster when a fetch response alone does not say how a
+//! partition continues: after `OFFSET_OUT_OF_RANGE`, at offsets that compaction has removed, or if
+//! the logs may have diverged. [`FollowUp`] lists the cases.
 //!
-//! The requests have their own connection, so the other partitions are copied meanwhile.
+//! The requests have their own connection, so the other partitions are fetched meanwhile.
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
@@ -21,80 +23,92 @@ use super::{
     context::{Context, empty_at, is_first_copy},
     divergence,
     overlap::{self, Comparison},
-    problem::{Failure, Problem, Setback},
+    problem::{CopyError, Failure, Problem},
     reader::{Isolation, Reader},
     routing::Leaders,
-    rules::{self, Question, records_of},
+    rules::{self, FollowUp, records_of},
 };
 use crate::replica::cuts::empty_mirror;
 
-/// The most questions that wait. One that finds no room comes up again with the next response.
+/// The capacity of the queue. A follow-up that does not fit is raised again by a later fetch.
 pub(super) const QUEUED_MAX: usize = 1024;
 
-/// The most questions in flight. Their requests share one time limit.
+/// The most follow-ups in flight. Their requests share one time limit.
 const IN_FLIGHT_MAX: usize = 32;
 
-/// An idle connection is closed after this time, because it has a share of the memory.
+/// An idle connection is closed after this time, because it takes a share of the fetch memory.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A question. Its partition is not fetched until it is dropped.
+/// A queued or running follow-up. Its partition is not fetched until this is dropped.
 #[derive(Debug)]
-pub(super) struct Inquiry {
+pub(super) struct PendingFollowUp {
     attempt: Attempt,
-    question: Question,
+    kind: FollowUp,
     _pause: OwnedMutexGuard<()>,
 }
 
-impl Inquiry {
-    /// `None` if the partition has an open question.
-    pub(super) fn new(attempt: &Attempt, question: Question) -> Option<Self> {
+impl PendingFollowUp {
+    /// `None` if the partition already has a follow-up.
+    pub(super) fn new(attempt: &Attempt, kind: FollowUp) -> Option<Self> {
         Some(Self {
-            _pause: Arc::clone(&attempt.copy.inquiry).try_lock_owned().ok()?,
+            _pause: Arc::clone(&attempt.copy.follow_up_lock)
+                .try_lock_owned()
+                .ok()?,
             attempt: attempt.clone(),
-            question,
+            kind,
         })
     }
 
-    async fn settle(self, context: &Arc<Context>, connection: &Result<Connection, Problem>) {
+    async fn run(self, context: &Arc<Context>, connection: &Result<Connection, Problem>) {
         let answered = match connection {
-            Ok(connection) => self.answer(context, connection).await,
+            Ok(connection) => self.resolve(context, connection).await,
             Err(problem) => Err(problem.clone().into()),
         };
-        if let Err(setback) = answered {
-            context.set_back(&self.attempt.copy, setback);
+        if let Err(error) = answered {
+            context.record_error(&self.attempt.copy, error);
         }
     }
 
-    async fn answer(&self, context: &Arc<Context>, connection: &Connection) -> Result<(), Setback> {
+    async fn resolve(
+        &self,
+        context: &Arc<Context>,
+        connection: &Connection,
+    ) -> Result<(), CopyError> {
         let reader = Reader {
             context,
             connection,
             name: &self.attempt.copy.name,
-            epoch: self.attempt.asked.source_epoch,
+            epoch: self.attempt.requested.source_epoch,
         };
-        match self.ask(context, &reader).await {
-            Err(Setback::Fail(Failure::Diverged(at_most))) => {
+        match self.send_requests(context, &reader).await {
+            Err(CopyError::Fail(Failure::Diverged(at_most))) => {
                 // The divergence stands even if the source stops answering.
-                let found = Box::pin(divergence::shared_end(&self.attempt, &reader, at_most)).await;
+                let found = Box::pin(divergence::find(&self.attempt, &reader, at_most)).await;
                 Err(Failure::Diverged(found.unwrap_or(at_most)).into())
             }
             answered => answered,
         }
     }
 
-    async fn ask(&self, context: &Arc<Context>, reader: &Reader<'_>) -> Result<(), Setback> {
-        let Attempt { copy, asked, .. } = &self.attempt;
+    async fn send_requests(
+        &self,
+        context: &Arc<Context>,
+        reader: &Reader<'_>,
+    ) -> Result<(), CopyError> {
+        let Attempt {
+            copy, requested, ..
+        } = &self.attempt;
         let connection = reader.connection;
         let name = reader.name;
         let epoch = reader.epoch;
-        match self.question {
-            Question::Range => {
+        match self.kind {
+            FollowUp::OffsetOutOfRange => {
                 let start = reader.offset(EARLIEST_TIMESTAMP).await?;
                 let end = reader.offset(LATEST_TIMESTAMP).await?;
                 Leaders::ask(connection, &[name]).await?.of(name)?;
-                let floor = rules::judge_range(asked, start, end)?;
+                let source_start = rules::decide_out_of_range(requested, start, end)?;
                 let skipped = self.check_skip(context, start)?;
-                copy.state.lock().floor = floor;
+                copy.state.lock().source_start = source_start;
                 if !self.attempt.position.is_blank {
                     self.follow_deletion(context, start).await?;
                 }
@@ -103,22 +117,22 @@ impl Inquiry {
                     context.report.notify_one();
                 }
             }
-            Question::Batch(header) => {
-                if !has_its_offsets(reader, &header).await? {
+            FollowUp::ConfirmBatch(header) => {
+                if !confirms_offsets(reader, &header).await? {
                     // Compaction may just have changed the batch.
-                    return Err(Problem::Corrupt(asked.offset).into());
+                    return Err(Problem::Corrupt(requested.offset).into());
                 }
                 copy.state.lock().confirmed = Some(header);
             }
-            Question::Divergence => {
-                let (found, end) = reader.end_of_epoch(asked.last_epoch).await?;
-                if found < asked.last_epoch || end < asked.offset {
-                    return Err(Failure::Diverged(asked.offset).into());
+            FollowUp::ValidateEpoch => {
+                let (found, end) = reader.end_of_epoch(requested.last_epoch).await?;
+                if found < requested.last_epoch || end < requested.offset {
+                    return Err(Failure::Diverged(requested.offset).into());
                 }
                 copy.state.lock().validated_in = Some(epoch);
             }
-            Question::Fork(at_most) => return Err(Failure::Diverged(at_most).into()),
-            Question::Overlap => {
+            FollowUp::FindDivergence(at_most) => return Err(Failure::Diverged(at_most).into()),
+            FollowUp::CompareLastBatch => {
                 let last = self.attempt.position.end - 1;
                 let found = overlap::compare(&self.attempt, reader, last).await?;
                 if found != Comparison::Equal
@@ -128,18 +142,18 @@ impl Inquiry {
                     return Err(Failure::Recreated.into());
                 } else if found == Comparison::Different {
                     Leaders::ask(connection, &[name]).await?.of(name)?;
-                    return Err(Failure::Diverged(asked.offset - 1).into());
+                    return Err(Failure::Diverged(requested.offset - 1).into());
                 }
                 copy.state.lock().is_compared = true;
             }
-            Question::FinalGap(end) => self.bridge(context, reader, end).await?,
+            FollowUp::TrailingGap(end) => self.bridge(context, reader, end).await?,
         }
         Ok(())
     }
 
-    /// The source starts beyond the end of the copy. Without retention, a client has deleted the
-    /// records between, as Kafka Streams does in repartition topics as soon as it has read them.
-    /// Returns their offsets.
+    /// Returns the offsets to skip because the source's log start is beyond our log end. Fails if
+    /// retention may have deleted them. Without retention, a client has used DeleteRecords, as
+    /// Kafka Streams does in repartition topics as soon as it has read them.
     fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, Failure> {
         let copy = &self.attempt.copy;
         let at = self.attempt.position;
@@ -147,7 +161,7 @@ impl Inquiry {
         let config = copy.partition.config();
         let has_retention = config.retention_ms.is_some() || config.retention_bytes.is_some();
         let end = match empty_at(&image, copy.key) {
-            // It begins in the very segments that retention deletes next.
+            // An initial sync begins in the very segments that retention deletes next.
             _ if has_retention && is_first_copy(&image, copy.key) => log_start,
             // A first copy begins wherever the source does. A log whose records have all expired
             // can be blank too, but ends above 0.
@@ -160,10 +174,11 @@ impl Inquiry {
         Ok(end..log_start)
     }
 
-    async fn follow_deletion(&self, context: &Context, log_start: i64) -> Result<(), Setback> {
+    /// Empties the local log, so that it continues at the source's `log_start`.
+    async fn follow_deletion(&self, context: &Context, log_start: i64) -> Result<(), CopyError> {
         let partition = Arc::clone(&self.attempt.copy.partition);
         let at = self.attempt.position;
-        // A cut must not be cancelled.
+        // The deletion must not be cancelled halfway.
         let replicas = Arc::clone(&context.local.replicas);
         let cut =
             tokio::spawn(async move { empty_mirror(&replicas, &partition, at, log_start).await });
@@ -171,16 +186,18 @@ impl Inquiry {
         cut.or_else(|error| self.attempt.refused(error))
     }
 
-    /// Fills the offsets up to `end`, if the source has no batch for them.
+    /// Appends an empty batch up to `end`, if compaction has left the source no batch before it.
     async fn bridge(
         &self,
         context: &Arc<Context>,
         reader: &Reader<'_>,
         end: i64,
-    ) -> Result<(), Setback> {
-        let Attempt { copy, asked, .. } = &self.attempt;
+    ) -> Result<(), CopyError> {
+        let Attempt {
+            copy, requested, ..
+        } = &self.attempt;
         let data = reader
-            .fetch(asked.offset, 1, Isolation::Uncommitted)
+            .fetch(requested.offset, 1, Isolation::Uncommitted)
             .await?;
         if !data.records.is_empty() || data.high_watermark != end {
             return Ok(());
@@ -189,10 +206,10 @@ impl Inquiry {
         // Tiered records that arrive too late also give an empty response.
         let config = copy.partition.config();
         if !config.cleanup_compact || config.tiering.is_enabled {
-            return Err(Problem::Withheld(asked.offset).into());
+            return Err(Problem::Withheld(requested.offset).into());
         }
         let mut epoch = reader.epoch;
-        while asked.last_epoch.max(0) < epoch {
+        while requested.last_epoch.max(0) < epoch {
             match reader.end_of_epoch(epoch - 1).await? {
                 (earlier, its_end) if end <= its_end && earlier < epoch => epoch = earlier,
                 _ => break,
@@ -211,7 +228,7 @@ impl Inquiry {
 }
 
 /// Whether the source's index finds this batch at its last offset, and no other batch overlaps it.
-async fn has_its_offsets(reader: &Reader<'_>, header: &BatchHeader) -> Result<bool, Problem> {
+async fn confirms_offsets(reader: &Reader<'_>, header: &BatchHeader) -> Result<bool, Problem> {
     let found = batch_at(reader, header.last_offset()).await?;
     let next = batch_at(reader, header.next_offset()).await?;
     Ok(found == Some(*header) && next.is_none_or(|it| header.next_offset() <= it.base_offset))
@@ -222,14 +239,18 @@ async fn batch_at(reader: &Reader<'_>, offset: i64) -> Result<Option<BatchHeader
     Ok(BatchHeader::parse(&records_of(&data)).ok())
 }
 
-/// Settles the inquiries for `broker`, until the queue is closed.
-pub(super) async fn run(context: &Arc<Context>, broker: i32, mut queue: mpsc::Receiver<Inquiry>) {
-    let mut inquiries = Vec::new();
+/// Runs the follow-ups for the source's `broker`, until the queue is closed.
+pub(super) async fn run(
+    context: &Arc<Context>,
+    broker: i32,
+    mut queue: mpsc::Receiver<PendingFollowUp>,
+) {
+    let mut follow_ups = Vec::new();
     let mut open = None;
     loop {
         match timeout(
             IDLE_TIME_MAX,
-            queue.recv_many(&mut inquiries, IN_FLIGHT_MAX),
+            queue.recv_many(&mut follow_ups, IN_FLIGHT_MAX),
         )
         .await
         {
@@ -237,12 +258,7 @@ pub(super) async fn run(context: &Arc<Context>, broker: i32, mut queue: mpsc::Re
             Ok(_) => {
                 let link = context.reconnect(broker, open).await;
                 let connection = link.clone().map(|it| it.connection);
-                join_all(
-                    inquiries
-                        .drain(..)
-                        .map(|it| it.settle(context, &connection)),
-                )
-                .await;
+                join_all(follow_ups.drain(..).map(|it| it.run(context, &connection))).await;
                 open = link.ok();
             }
             Err(_) => open = None,
