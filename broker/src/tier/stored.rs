@@ -127,6 +127,23 @@ impl<'a> Blocks<'a> {
     }
 }
 
+/// Takes `block` out of `span`, the bytes of the object `key` from `span_start` on. If it is cut
+/// off or corrupt there, it is read again on its own. `None` if it is lost.
+pub(super) async fn block_in_span(
+    tier: &Tier,
+    key: &str,
+    span_start: u64,
+    span: &Bytes,
+    block: &Block,
+) -> Result<Option<Bytes>, TierError> {
+    let bucket = tier.bucket()?;
+    let from = (block.range().start - span_start) as usize;
+    match span.get(from..from + block.len as usize) {
+        Some(part) if block.matches(part) => Ok(Some(span.slice_ref(part))),
+        _ => tier.unless_lost(|| bucket.block(key, block)).await,
+    }
+}
+
 /// The chunks of a pointer of `image`, oldest first, each with the key of its tail. They may
 /// overlap, and a lost tail leaves a gap.
 pub(super) async fn chunks(

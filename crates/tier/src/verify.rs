@@ -182,12 +182,7 @@ async fn check_tail(
     let index = bucket.tail_index(tail).await?;
     let key = names::tail(&tail.id);
     let needed = index.chunks.iter().filter_map(|chunk| {
-        let topic_id = chunk.topic_id;
-        let partition = chunk.partition;
-        let folder = Folder {
-            topic_id,
-            partition,
-        };
+        let folder = chunk.folder();
         let (first, offset) = reached.get(&folder)?;
         let continues = *first <= number && (chunk.start..chunk.block.end).contains(offset);
         continues.then_some((folder, &chunk.block))

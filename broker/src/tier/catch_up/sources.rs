@@ -5,7 +5,7 @@
 //!
 //! A missing or corrupt object is skipped. The log then gets an offset gap, which is reported.
 
-use std::{collections::BTreeMap, ops::Range, pin::pin};
+use std::{collections::BTreeMap, pin::pin};
 
 use futures_util::{StreamExt, stream};
 use odradek_protocol::messages::alter_tier::TailObject;
@@ -15,7 +15,7 @@ use odradek_tier::{
 };
 
 use super::refill::Refill;
-use crate::tier::{Tier, led::Led, problems::TierError};
+use crate::tier::{Tier, led::Led, problems::TierError, stored};
 
 /// The blocks of one partition, or the indexes of tails, that are read at the same time.
 const BLOCKS_AHEAD: usize = 3;
@@ -124,7 +124,7 @@ impl TailPass {
                 continue;
             };
             let is_wanted = |chunk: &&Chunk| {
-                let refill = self.refills.get(&folder_of(chunk));
+                let refill = self.refills.get(&chunk.folder());
                 // An earlier tail may have records that the partition's backup has dropped.
                 refill.is_some_and(|it| {
                     it.first_tail().is_some_and(|it| it <= number)
@@ -158,13 +158,8 @@ impl TailPass {
             return Ok(());
         };
         for chunk in run {
-            let folder = folder_of(chunk);
-            let block = &chunk.block;
-            let Range { start: from, end } = block.range();
-            let part = match bytes.get((from - start) as usize..(end - start) as usize) {
-                Some(part) if block.matches(part) => Some(bytes.slice_ref(part)),
-                _ => tier.unless_lost(|| bucket.block(&key, block)).await?,
-            };
+            let folder = chunk.folder();
+            let part = stored::block_in_span(tier, &key, start, &bytes, &chunk.block).await?;
             if let Some((refill, part)) = self.refills.get_mut(&folder).zip(part)
                 && let Err(error) = refill.append_block(tier, chunk.start, part).await
             {
@@ -173,12 +168,5 @@ impl TailPass {
             }
         }
         Ok(())
-    }
-}
-
-const fn folder_of(chunk: &Chunk) -> Folder {
-    Folder {
-        topic_id: chunk.topic_id,
-        partition: chunk.partition,
     }
 }

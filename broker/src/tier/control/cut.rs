@@ -27,7 +27,7 @@ use odradek_tier::{
     names::{self, Folder, Kind},
 };
 
-use crate::tier::{Tier, problems::TierError};
+use crate::tier::{Tier, problems::TierError, stored};
 
 /// The memory for one tail, a backup object with the newest records of many partitions.
 const TAIL_BYTES: usize = 20 << 20;
@@ -77,7 +77,7 @@ async fn scan(tier: &Tier, window: &Window<'_>, image: &MetadataImage) -> Result
     let mut reads = pin!(stream::iter(reads).buffered(tier.transfers_max(TAIL_BYTES)));
     while let Some((upload_ms, chunks)) = reads.try_next().await? {
         for (chunk, block) in chunks {
-            match (scans.get_mut(&folder_of(&chunk)), block) {
+            match (scans.get_mut(&chunk.folder()), block) {
                 (Some(scan), Some(block)) => scan.read(window, chunk.start, block, upload_ms),
                 (Some(scan), None) => scan.skip(chunk.start..chunk.block.end),
                 (None, _) => {}
@@ -182,7 +182,7 @@ async fn read_tail(
         .chunks
         .iter()
         .filter(counts)
-        .partition(|it| needed.contains(&folder_of(it)));
+        .partition(|it| needed.contains(&it.folder()));
     let mut chunks: Vec<_> = others.into_iter().map(|it| (it.clone(), None)).collect();
     if let Some((first, last)) = wanted.first().zip(wanted.last()) {
         let span = first.block.range().start..last.block.range().end;
@@ -190,23 +190,9 @@ async fn read_tail(
         let bytes = read.await?.unwrap_or_default();
         tier.counters.downloaded_bytes.inc_by(bytes.len() as u64);
         for &chunk in &wanted {
-            let from = (chunk.block.range().start - span.start) as usize;
-            let block = match bytes.get(from..from + chunk.block.len as usize) {
-                Some(part) if chunk.block.matches(part) => Some(bytes.slice_ref(part)),
-                _ => {
-                    tier.unless_lost(|| bucket.block(&key, &chunk.block))
-                        .await?
-                }
-            };
+            let block = stored::block_in_span(tier, &key, span.start, &bytes, &chunk.block).await?;
             chunks.extend(block.map(|it| (chunk.clone(), Some(it))));
         }
     }
     Ok((tail.created_ms, chunks))
-}
-
-const fn folder_of(chunk: &Chunk) -> Folder {
-    Folder {
-        topic_id: chunk.topic_id,
-        partition: chunk.partition,
-    }
 }

@@ -11,6 +11,7 @@ use odradek_protocol::{message, records::RecordBatch};
 use uuid::Uuid;
 
 use super::segment::Block;
+use crate::names::Folder;
 
 message! {
     /// The index of a tail object.
@@ -31,6 +32,16 @@ message! {
         pub start: i64;
         /// The batches.
         pub block: Block;
+    }
+}
+
+impl Chunk {
+    /// The partition that it belongs to.
+    pub const fn folder(&self) -> Folder {
+        Folder {
+            topic_id: self.topic_id,
+            partition: self.partition,
+        }
     }
 }
 
