@@ -111,7 +111,7 @@ pub(super) async fn append(
             break;
         };
         next = entry.end;
-        bytes = bytes + entry.bytes as u64;
+        bytes += entry.bytes as u64;
         last = Some(entry.last_epoch);
         draft.add([entry]);
     }

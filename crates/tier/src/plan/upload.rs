@@ -1,7 +1,7 @@
 //! Decides for a partition's leader whether segment objects must be uploaded ([`due`]), and whether
 //! its *pointer*, the metadata record that names its objects, needs another change ([`change`]).
 //!
-//! The objects of a tiered topic are its remote segments. Those of any other topic are only a
+//! The objects of a tiered topic are its remote segments. For any other topic they are only a
 //! *backup copy*, which may be dropped or rewritten. The newest records are backed up in *tails*,
 //! objects that many partitions share, until they are *folded*: uploaded again as a segment object.
 
