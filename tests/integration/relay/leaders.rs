@@ -151,10 +151,14 @@ fn the_end_of_a_reassignment_loses_no_record() {
             ..Default::default()
         };
         eventually("a controller accepts the move", || {
-            let response: AlterPartitionReassignmentsResponse =
-                Wire::connect(zones.broker(1)).call(0, &request);
-            let mut results = response.responses.iter().flat_map(|it| &it.partitions);
-            results.any(|it| !it.error_code.is_error())
+            // The connection is closed if the broker that hangs was the controller.
+            let mut wire = Wire::connect(zones.broker(1));
+            wire.send(0, &request);
+            let response = wire.try_receive::<AlterPartitionReassignmentsResponse>(0);
+            let topics = response.iter().flat_map(|it| &it.responses);
+            topics
+                .flat_map(|it| &it.partitions)
+                .any(|it| !it.error_code.is_error())
         });
     };
     reassign(&zones, [1, 2]);
