@@ -204,7 +204,7 @@ impl ColdCache {
             && let Some((end, _)) = state.slot_with(place)
         {
             place.1 = end;
-            ahead = ahead - 1;
+            ahead -= 1;
         }
         if 0 < ahead {
             self.add_wish(

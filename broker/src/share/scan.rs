@@ -307,8 +307,8 @@ fn headers(slice: &LogSlice) -> io::Result<Vec<(u64, BatchHeader)>> {
         };
         headers.push((position, header));
         let len = header.total_len();
-        position = position + len as u64;
-        used = used + len;
+        position += len as u64;
+        used += len;
         wanted = if len < SMALL_BATCH_BYTES {
             WINDOW_BYTES
         } else {
