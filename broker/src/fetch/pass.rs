@@ -13,7 +13,7 @@ use super::{
     lookup::{self, Read},
     nearest::Nearest,
     reading::{Reader, Reading, Room},
-    scratch::{Looked, Scratch},
+    scratch::{PartitionRead, Scratch},
     session::Session,
     subscription::{Resolve, TopicKey},
 };
@@ -92,7 +92,7 @@ impl<'a> Pass<'a> {
                         Read::Done(reading) => reading,
                         Read::Waits(rest) => rest.await,
                     };
-                self.note(Looked { candidate, reading });
+                self.note(PartitionRead { candidate, reading });
             }
             self.scratch.unread.pop_front();
             // A fetch of thousands of partitions must not starve other tasks.
@@ -103,9 +103,9 @@ impl<'a> Pass<'a> {
     /// Marks the partitions that awaited an upload, if another one has its chunk. Returns whether
     /// to look again. They are probably in the same object, which one download should fetch.
     pub(crate) fn mark_rest_of_object(&self) -> bool {
-        let looked = &self.scratch.looked;
+        let results = &self.scratch.results;
         let has_chunks =
-            self.limits.takes_chunks && looked.iter().any(|it| !it.reading.chunks().is_empty());
+            self.limits.takes_chunks && results.iter().any(|it| !it.reading.chunks().is_empty());
         if has_chunks {
             self.put_back(Reading::awaits_upload);
         }
@@ -126,12 +126,12 @@ impl<'a> Pass<'a> {
     }
 
     /// A full fetch has a new session, so each of its results is news.
-    fn note(&mut self, looked: Looked) {
-        self.bytes += looked.reading.len();
-        if let Some(earlier) = self.scratch.result_of(looked.candidate.token) {
-            *earlier = looked;
-        } else if looked.is_news() || looked.reading.awaits_upload() {
-            self.scratch.push(looked);
+    fn note(&mut self, results: PartitionRead) {
+        self.bytes += results.reading.len();
+        if let Some(earlier) = self.scratch.result_of(results.candidate.token) {
+            *earlier = results;
+        } else if results.is_news() || results.reading.awaits_upload() {
+            self.scratch.push(results);
         }
     }
 
@@ -139,16 +139,16 @@ impl<'a> Pass<'a> {
     ///
     /// A follower gets every change at once, except for a high watermark that may linger.
     pub(crate) fn is_enough(&self) -> bool {
-        let may_linger = |looked: &Looked| {
-            self.limits.high_watermark_lingers && looked.has_only_high_watermark()
+        let may_linger = |results: &PartitionRead| {
+            self.limits.high_watermark_lingers && results.has_only_high_watermark()
         };
-        let is_urgent = |looked: &Looked| {
-            looked.reading.is_urgent()
-                || self.is_follower() && looked.is_news() && !may_linger(looked)
+        let is_urgent = |results: &PartitionRead| {
+            results.reading.is_urgent()
+                || self.is_follower() && results.is_news() && !may_linger(results)
         };
         self.limits.bytes_min <= self.bytes
             || self.limits.bytes_max <= self.bytes
-            || self.scratch.looked.iter().any(is_urgent)
+            || self.scratch.results.iter().any(is_urgent)
     }
 
     /// Waits until a partition may have changed. Returns `false` if it is time to respond instead.
@@ -158,7 +158,7 @@ impl<'a> Pass<'a> {
     pub(crate) async fn wait(&mut self, deadline: Instant) -> bool {
         if self.lingers_until.is_none()
             && self.is_follower()
-            && self.scratch.looked.iter().any(Looked::is_news)
+            && self.scratch.results.iter().any(PartitionRead::is_news)
         {
             self.lingers_until = Some(Instant::now() + HIGH_WATERMARK_LINGER);
         }
@@ -182,27 +182,29 @@ impl<'a> Pass<'a> {
 
     /// Ends the collection, and stores the response's offsets in the session. Unchanged partitions
     /// are left out.
-    pub(crate) fn answer(&mut self) -> Drain<'_, Looked> {
+    pub(crate) fn answer(&mut self) -> Drain<'_, PartitionRead> {
         self.put_back(|it| it.is_unfinished() || it.awaits_upload());
         let mut subscription = self.session.subscription.lock();
-        self.scratch.looked.retain(|looked| {
-            subscription.note_told(looked.candidate.token, looked.reading.told());
-            looked.is_news()
+        self.scratch.results.retain(|results| {
+            subscription.note_told(results.candidate.token, results.reading.told());
+            results.is_news()
         });
-        self.scratch.looked.drain(..)
+        self.scratch.results.drain(..)
     }
 
     fn put_back(&self, is_due: impl Fn(&Reading) -> bool) {
-        let Scratch { looked, unread, .. } = &self.scratch;
-        if looked.is_empty() && unread.is_empty() {
+        let Scratch {
+            results, unread, ..
+        } = &self.scratch;
+        if results.is_empty() && unread.is_empty() {
             return;
         }
         // Only the first partition with records may exceed the limits, so starved ones go first.
-        let starved = looked.iter().filter(|it| it.reading.starved);
+        let starved = results.iter().filter(|it| it.reading.starved);
         self.session
             .interest
             .put_first(starved.map(|it| it.candidate.token));
-        let due = looked.iter().filter(|it| is_due(&it.reading));
+        let due = results.iter().filter(|it| is_due(&it.reading));
         let due = due.map(|it| it.candidate.token);
         self.session
             .interest

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::{
     reading::{Reading, Room},
-    scratch::Looked,
+    scratch::PartitionRead,
     subscription::Wanted,
 };
 use crate::replica::Partition;
@@ -37,7 +37,7 @@ pub(super) fn offer(
     }
     let epoch = wanted.current_leader_epoch;
     let Some(epoch) = epoch.filter(|_| room.takes_chunks && !is_direct) else {
-        partition.update(|it| it.takes_records(follower));
+        partition.update(|it| it.follower_fetches_directly(follower));
         return false;
     };
     reading.offer = relay.offer(follower, epoch, wanted.fetch_offset);
@@ -58,10 +58,10 @@ pub(super) fn offer(
 
 /// The extra fields of a response with these partitions: the chunks by object, and the partitions
 /// that leave the relay because a producer is saturated. `None` if there are neither.
-pub(crate) fn fields(looked: &[Looked]) -> Option<RelayFetchResponse> {
+pub(crate) fn fields(results: &[PartitionRead]) -> Option<RelayFetchResponse> {
     let mut objects = BTreeMap::<Uuid, Vec<RelayChunk>>::new();
     let mut direct = Vec::new();
-    for (place, Looked { candidate, reading }) in (0..).zip(looked) {
+    for (place, PartitionRead { candidate, reading }) in (0..).zip(results) {
         if reading.offer == Offer::Direct(Bypass::Saturation)
             && let Ok(partition) = &candidate.partition
             && let Some(left) = partition.relay().direct_for()

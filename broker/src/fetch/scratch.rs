@@ -9,12 +9,12 @@ const RESULTS_KEPT: usize = 8;
 
 /// A partition and the result of reading it.
 #[derive(Debug)]
-pub(crate) struct Looked {
+pub(crate) struct PartitionRead {
     pub(crate) candidate: Candidate,
     pub(crate) reading: Reading,
 }
 
-impl Looked {
+impl PartitionRead {
     /// Whether the result has anything that the session's earlier responses did not have.
     pub(super) fn is_news(&self) -> bool {
         self.reading.is_unfinished() || self.reading.told() != self.candidate.told
@@ -34,8 +34,8 @@ pub(super) struct Scratch {
     /// The tokens that were taken from the session, and are not read yet.
     pub(super) unread: VecDeque<usize>,
     /// In the order in which the partitions first had something to report.
-    pub(super) looked: Vec<Looked>,
-    /// By token: its index in `looked`, if the result there has that token. It is never cleared.
+    pub(super) results: Vec<PartitionRead>,
+    /// By token: its index in `results`, if the result there has that token. It is never cleared.
     places: Vec<usize>,
     pub(super) timer: Timer,
 }
@@ -43,24 +43,24 @@ pub(super) struct Scratch {
 impl Scratch {
     pub(super) fn clear(&mut self) {
         self.unread.clear();
-        self.looked.clear();
-        if RESULTS_KEPT < self.looked.capacity() {
-            self.looked = Vec::new();
+        self.results.clear();
+        if RESULTS_KEPT < self.results.capacity() {
+            self.results = Vec::new();
         }
     }
 
-    pub(super) fn result_of(&mut self, token: usize) -> Option<&mut Looked> {
-        let looked = self.looked.get_mut(*self.places.get(token)?)?;
-        (looked.candidate.token == token).then_some(looked)
+    pub(super) fn result_of(&mut self, token: usize) -> Option<&mut PartitionRead> {
+        let results = self.results.get_mut(*self.places.get(token)?)?;
+        (results.candidate.token == token).then_some(results)
     }
 
-    pub(super) fn push(&mut self, looked: Looked) {
-        let token = looked.candidate.token;
+    pub(super) fn push(&mut self, results: PartitionRead) {
+        let token = results.candidate.token;
         if self.places.len() <= token {
             self.places.resize(token + self.unread.len(), 0);
         }
-        self.places[token] = self.looked.len();
-        self.looked.reserve(self.unread.len());
-        self.looked.push(looked);
+        self.places[token] = self.results.len();
+        self.results.reserve(self.unread.len());
+        self.results.push(results);
     }
 }

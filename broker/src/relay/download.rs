@@ -113,7 +113,7 @@ impl Downloader {
 }
 
 impl RelayEndpoint for Downloader {
-    fn rack_to_name(&self, leader: BrokerId) -> Result<String, Bypass> {
+    fn rack_for_fetch(&self, leader: BrokerId) -> Result<String, Bypass> {
         let image = self.relay.metadata.image();
         if image.metadata_version() < ZONES {
             return Err(Bypass::MetadataVersion);
@@ -160,7 +160,7 @@ impl RelayEndpoint for Downloader {
         })
     }
 
-    fn came_directly(&self, reason: Bypass, response: &FetchResponse) {
+    fn count_direct_response(&self, reason: Bypass, response: &FetchResponse) {
         let partitions = response.responses.iter().flat_map(|it| &it.partitions);
         let bytes = partitions.map(|it| it.records.len() as u64).sum();
         self.relay.report.count_direct(reason, bytes);

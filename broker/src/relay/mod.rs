@@ -175,7 +175,7 @@ impl Relay {
         while !lagging.is_empty() && Instant::now() < until {
             sleep(DRAIN_INTERVAL).await;
             lagging.retain(|(end, partition)| {
-                partition.state(|it| it.leading().is_some_and(|it| !it.in_sync_have(*end)))
+                partition.state(|it| it.leading().is_some_and(|it| !it.isr_has_reached(*end)))
             });
         }
     }

@@ -1,6 +1,6 @@
 //! Blocks of tiered records in memory, and the list of those that readers wait for.
 //!
-//! A read never waits here. It gets the batches or leaves a wish, and `tier/reads.rs` downloads the
+//! A read never waits here. It gets the batches or leaves a request, and `tier/reads.rs` downloads the
 //! block. So a cold partition never holds back the other partitions of a fetch.
 //!
 //! A replay of more partitions than the cache has blocks finishes some blocks before it gets the
@@ -36,8 +36,8 @@ use tokio::{sync::Notify, time::Instant};
 /// A reader that has passed one block gets this many blocks ahead.
 const BLOCKS_AHEAD: usize = 4;
 
-/// The most wishes. A reader without a wish asks again with its next fetch.
-const WISHES_MAX: usize = 4096;
+/// The most requests. A reader without a request asks again with its next fetch.
+const REQUESTS_MAX: usize = 4096;
 
 /// A block stays this long after it was read to its end, for other readers. A reader may be gone
 /// after this time, and a failed download is not repeated earlier.
@@ -79,7 +79,7 @@ pub(crate) enum Cold {
 
 /// A block that should be downloaded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wish {
+pub(crate) struct BlockRequest {
     pub(crate) place: ReadPosition,
     /// 0 if a reader waits. Otherwise the number of blocks to read ahead, this one included.
     pub(crate) ahead: usize,
@@ -93,14 +93,14 @@ pub(crate) struct ColdCache {
     bytes_max: u64,
     used_bytes: Arc<AtomicU64>,
     state: Mutex<State>,
-    has_wishes: Notify,
+    has_requests: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
     /// By the offset after the block.
     slots: BTreeMap<ReadPosition, Slot>,
-    wishes: BTreeMap<ReadPosition, Asked>,
+    requests: BTreeMap<ReadPosition, Asked>,
     /// The blocks that have made room before they were read to their end, and when.
     displaced: VecDeque<(ReadPosition, Instant)>,
     /// The downloads until the next guess.
@@ -111,7 +111,7 @@ struct State {
 
 #[derive(Debug)]
 struct Asked {
-    wish: Wish,
+    wanted: BlockRequest,
     first_at: Instant,
     last_at: Instant,
     has_begun: bool,
@@ -161,7 +161,7 @@ impl ColdCache {
             bytes_max,
             used_bytes: Arc::default(),
             state: Mutex::default(),
-            has_wishes: Notify::new(),
+            has_requests: Notify::new(),
         }
     }
 
@@ -179,9 +179,9 @@ impl ColdCache {
                 Some((_, true)) => Cold::Lost,
                 Some((_, false)) => Cold::Pending,
                 None => {
-                    self.add_wish(
+                    self.add_request(
                         state,
-                        Wish {
+                        BlockRequest {
                             place,
                             ahead: 0,
                             cold_end,
@@ -207,9 +207,9 @@ impl ColdCache {
             ahead -= 1;
         }
         if 0 < ahead {
-            self.add_wish(
+            self.add_request(
                 state,
-                Wish {
+                BlockRequest {
                     place,
                     ahead,
                     cold_end,
@@ -220,52 +220,57 @@ impl ColdCache {
     }
 
     /// Asks for a download.
-    pub(crate) fn wish(&self, wish: Wish) {
-        self.add_wish(&mut self.state.lock(), wish);
+    pub(crate) fn request(&self, wanted: BlockRequest) {
+        self.add_request(&mut self.state.lock(), wanted);
     }
 
-    fn add_wish(&self, state: &mut State, wish: Wish) {
+    fn add_request(&self, state: &mut State, wanted: BlockRequest) {
         let now = Instant::now();
-        if let Some(asked) = state.wishes.get_mut(&wish.place) {
+        if let Some(asked) = state.requests.get_mut(&wanted.place) {
             asked.last_at = now;
-        } else if wish.place.1 < wish.cold_end
-            && state.wishes.len() < WISHES_MAX
-            && !state.failures.contains_key(&wish.place)
+        } else if wanted.place.1 < wanted.cold_end
+            && state.requests.len() < REQUESTS_MAX
+            && !state.failures.contains_key(&wanted.place)
         {
-            state.wishes.insert(
-                wish.place,
+            state.requests.insert(
+                wanted.place,
                 Asked {
-                    wish,
+                    wanted,
                     first_at: now,
                     last_at: now,
                     has_begun: false,
                 },
             );
-            self.has_wishes.notify_one();
+            self.has_requests.notify_one();
         }
     }
 
-    /// Resolves after a wish was added. Cancellation safe.
-    pub(crate) async fn has_wishes(&self) {
-        self.has_wishes.notified().await;
+    /// Resolves after a request was added. Cancellation safe.
+    pub(crate) async fn has_requests(&self) {
+        self.has_requests.notified().await;
     }
 
-    /// The next wish, first those for which a reader waits. The caller must [`end`](Self::end) it.
-    pub(crate) fn begin_next(&self) -> Option<Wish> {
+    /// The next request, first those for which a reader waits. The caller must [`end`](Self::end) it.
+    pub(crate) fn begin_next(&self) -> Option<BlockRequest> {
         let mut state = self.state.lock();
-        let waiting = state.wishes.values_mut().filter(|it| !it.has_begun);
-        let next = waiting.min_by_key(|it| (it.wish.ahead, it.first_at))?;
+        let waiting = state.requests.values_mut().filter(|it| !it.has_begun);
+        let next = waiting.min_by_key(|it| (it.wanted.ahead, it.first_at))?;
         next.has_begun = true;
-        Some(next.wish)
+        Some(next.wanted)
     }
 
     /// Reserves memory for the block with these offsets. A block that is read ahead uses only half
     /// of the cache, and is worth no guess.
-    pub(crate) fn admit(&self, wish: Wish, offsets: &Range<i64>, bytes: u64) -> Admission {
+    pub(crate) fn admit(
+        &self,
+        wanted: BlockRequest,
+        offsets: &Range<i64>,
+        bytes: u64,
+    ) -> Admission {
         let state = &mut *self.state.lock();
         let now = Instant::now();
-        let key = (wish.place.0, offsets.end);
-        let is_ahead = 0 < wish.ahead;
+        let key = (wanted.place.0, offsets.end);
+        let is_ahead = 0 < wanted.ahead;
         if let Some(slot) = state.slots.get_mut(&key) {
             slot.start = slot.start.min(offsets.start);
             return Admission::Known(slot.block.is_some());
@@ -276,7 +281,7 @@ impl ColdCache {
         }
         let bytes_max = self.bytes_max / if is_ahead { 2 } else { 1 };
         while 0 < self.used_bytes() && bytes_max < self.used_bytes() + bytes {
-            if !state.make_room(wish, now) {
+            if !state.make_room(wanted, now) {
                 return Admission::NoRoom;
             }
         }
@@ -312,12 +317,14 @@ impl ColdCache {
         }
     }
 
-    /// Ends a wish. After a failure, `is_lost` says whether the bucket has lost the records.
-    pub(crate) fn end(&self, wish: Wish, is_lost: Option<bool>) {
+    /// Ends a request. After a failure, `is_lost` says whether the bucket has lost the records.
+    pub(crate) fn end(&self, wanted: BlockRequest, is_lost: Option<bool>) {
         let mut state = self.state.lock();
-        state.wishes.remove(&wish.place);
+        state.requests.remove(&wanted.place);
         if let Some(is_lost) = is_lost {
-            state.failures.insert(wish.place, (Instant::now(), is_lost));
+            state
+                .failures
+                .insert(wanted.place, (Instant::now(), is_lost));
         }
     }
 
@@ -347,16 +354,19 @@ impl ColdCache {
 }
 
 impl State {
-    /// Drops one block for `wish`, if one may go.
-    fn make_room(&mut self, wish: Wish, now: Instant) -> bool {
+    /// Drops one block for `wanted`, if one may go.
+    fn make_room(&mut self, wanted: BlockRequest, now: Instant) -> bool {
         let slots = self.slots.iter().filter(|(_, it)| it.block.is_some());
         let Some((&key, slot)) = slots.min_by_key(|(_, it)| (!it.is_finished, it.used_at)) else {
             return false;
         };
         if !slot.is_finished {
             // A consumer that pauses neither asks nor reads, so it never displaces its own blocks.
-            let asked_at = self.wishes.get(&wish.place).map_or(now, |it| it.last_at);
-            let may_guess = wish.ahead == 0
+            let asked_at = self
+                .requests
+                .get(&wanted.place)
+                .map_or(now, |it| it.last_at);
+            let may_guess = wanted.ahead == 0
                 && self.suspended_for == 0
                 && self
                     .displaced

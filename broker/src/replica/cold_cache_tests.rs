@@ -25,12 +25,12 @@ fn read(cache: &ColdCache, offset: i64) -> Cold {
     cache.read(FOLDER, &request, 100)
 }
 
-/// Fulfils the next wish. Returns its offset, and whether there was room.
+/// Fulfils the next request. Returns its offset, and whether there was room.
 fn download(cache: &ColdCache) -> Option<(i64, bool)> {
-    let wish = cache.begin_next()?;
-    let start = wish.place.1 / 2 * 2;
-    let admission = cache.admit(wish, &(start..start + 2), BYTES);
-    cache.end(wish, None);
+    let wanted = cache.begin_next()?;
+    let start = wanted.place.1 / 2 * 2;
+    let admission = cache.admit(wanted, &(start..start + 2), BYTES);
+    cache.end(wanted, None);
     let Admission::Granted(permit) = admission else {
         return Some((start, false));
     };

@@ -144,7 +144,7 @@ async fn release_follower(tier: &Tier, partition: &Arc<Partition>) -> Option<()>
         }
         Err(_) => Objects::Unreachable,
     };
-    partition.update(|it| it.looked_for_objects(objects));
+    partition.update(|it| it.checked_objects(objects));
     if partition.state(ReplicaState::is_in_the_way) {
         tier.replicas.look_for_unusable_logs();
     }

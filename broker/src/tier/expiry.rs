@@ -35,7 +35,7 @@ pub(super) async fn run(tier: &Tier) {
     loop {
         sleep(tier.config.storage.retention_check_interval).await;
         let mut led = tier.all_led();
-        led.retain(|it| it.pointer.rules_log_start() && !it.is_catching_up);
+        led.retain(|it| it.pointer.owns_log_start() && !it.is_catching_up);
         let mut known = std::mem::take(&mut oldest);
         let mut changes = Vec::new();
         let mut result = Ok(());

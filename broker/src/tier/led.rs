@@ -170,7 +170,7 @@ impl Tier {
                 return Ok(None);
             }
             let led = self.led(partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
-            let is_tiered = led.wants_tiering || led.pointer.rules_log_start();
+            let is_tiered = led.wants_tiering || led.pointer.owns_log_start();
             if !is_tiered || *offset <= led.pointer.start {
                 return Ok(None);
             }

@@ -1,7 +1,7 @@
 //! Serves fetches below the local log start offset: downloads blocks (runs of batches) of remote
 //! segments into the cache of remote reads.
 //!
-//! A fetch that misses that cache queues a [`Wish`], a request for the block with its offset. This
+//! A fetch that misses that cache queues a [`BlockRequest`], a request for the block with its offset. This
 //! loop downloads the block, queues the read-ahead, and wakes the fetches that wait.
 
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::replica::{
     Partition,
-    cold_cache::{Admission, Wish},
+    cold_cache::{Admission, BlockRequest},
 };
 
 /// The most downloads at the same time.
@@ -38,9 +38,9 @@ pub(super) async fn run(tier: &Tier) {
     let mut clear_failure_at = None;
     loop {
         while running.len() < DOWNLOADS_MAX
-            && let Some(wish) = cache.begin_next()
+            && let Some(wanted) = cache.begin_next()
         {
-            running.push(serve(tier, wish));
+            running.push(serve(tier, wanted));
         }
         let now = Instant::now();
         tokio::select! {
@@ -52,7 +52,7 @@ pub(super) async fn run(tier: &Tier) {
                 expire_at = expire_at.or_else(|| cache.expire());
                 clear_failure_at = Some(Instant::now() + FAILURE_SHOWN);
             }
-            () = cache.has_wishes() => {}
+            () = cache.has_requests() => {}
             () = sleep_until(clear_failure_at.unwrap_or(now)), if clear_failure_at.is_some() => {
                 tier.problems.clear(Work::Reads);
                 clear_failure_at = None;
@@ -61,23 +61,23 @@ pub(super) async fn run(tier: &Tier) {
     }
 }
 
-async fn serve(tier: &Tier, wish: Wish) {
+async fn serve(tier: &Tier, wanted: BlockRequest) {
     let cache = tier.replicas.cold();
-    let folder = wish.place.0;
+    let folder = wanted.place.0;
     let Ok(partition) = tier
         .replicas
         .replica_by_id(folder.topic_id, folder.partition)
     else {
-        return cache.end(wish, None);
+        return cache.end(wanted, None);
     };
-    let downloaded = download(tier, &partition, wish).await;
+    let downloaded = download(tier, &partition, wanted).await;
     let is_lost = downloaded.as_ref().err().map(|error| match error {
         TierError::Store(error) => error.is_loss() || matches!(error, StoreError::TooNew(_)),
         error => matches!(error, TierError::NoUrl),
     });
-    cache.end(wish, is_lost);
+    cache.end(wanted, is_lost);
     if is_lost == Some(true) {
-        tier.losses.lock().suspect(folder, wish.place.1);
+        tier.losses.lock().suspect(folder, wanted.place.1);
     }
     if !matches!(downloaded, Ok(false)) {
         tier.note(Work::Reads, &downloaded);
@@ -89,10 +89,14 @@ async fn serve(tier: &Tier, wish: Wish) {
 }
 
 /// Returns whether the block is new in the cache.
-async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool, TierError> {
+async fn download(
+    tier: &Tier,
+    partition: &Partition,
+    wanted: BlockRequest,
+) -> Result<bool, TierError> {
     let bucket = tier.bucket()?;
     let cache = tier.replicas.cold();
-    let (folder, offset) = wish.place;
+    let (folder, offset) = wanted.place;
     let pointer = partition.tier().pointer().filter(|it| it.start <= offset);
     let pointer = pointer.ok_or(TierError::Outdated)?;
     let object = bucket.find(&pointer, offset, i64::MIN).await?;
@@ -107,22 +111,22 @@ async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool
     let offsets = offset.min(before.map_or(object.start, |it| it.end))..block.end;
     let deadline = Instant::now() + CACHE_FULL_WAIT_MAX;
     let permit = loop {
-        match cache.admit(wish, &offsets, block.len as u64) {
+        match cache.admit(wanted, &offsets, block.len as u64) {
             Admission::Granted(permit) => break permit,
-            Admission::NoRoom if wish.ahead == 0 && Instant::now() < deadline => {
+            Admission::NoRoom if wanted.ahead == 0 && Instant::now() < deadline => {
                 sleep(CACHE_FULL_RETRY_INTERVAL).await;
             }
             Admission::Known(is_there) => return Ok(is_there),
             Admission::NoRoom => return Ok(false),
         }
     };
-    if 1 < wish.ahead {
+    if 1 < wanted.ahead {
         let place = (folder, block.end);
-        let ahead = wish.ahead - 1;
-        cache.wish(Wish {
+        let ahead = wanted.ahead - 1;
+        cache.request(BlockRequest {
             place,
             ahead,
-            ..wish
+            ..wanted
         });
     }
     let read = bucket.block(&key, block).await;

@@ -110,7 +110,7 @@ pub const CONFIRMATIONS: i16 = 32;
 const FIRST_AS_WRITTEN_ONCE: i16 = 1;
 
 impl MetadataImage {
-    pub(crate) fn has_level_31(&self) -> bool {
+    pub(crate) fn has_durability_level(&self) -> bool {
         DURABILITY <= self.metadata_version()
     }
 

@@ -288,7 +288,7 @@ impl Leader {
     }
 
     /// Whether every in-sync follower has shown in this epoch that its log reaches `end`.
-    pub fn in_sync_have(&self, end: i64) -> bool {
+    pub fn isr_has_reached(&self, end: i64) -> bool {
         let mut in_sync = self.followers.iter().filter(|it| it.replica.in_sync);
         in_sync.all(|follower| Some(end) <= follower.log_end())
     }

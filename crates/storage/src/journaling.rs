@@ -80,7 +80,7 @@ impl JournaledLog for LogState {
         &self.journaled
     }
 
-    fn outlive_journal(&self, offset: i64) -> Result<bool, LogError> {
+    fn flush_if_journaled_below(&self, offset: i64) -> Result<bool, LogError> {
         if self.needs_journal_below(offset) {
             flush_for_writer(self, self.last_flush_ms.load(Ordering::Relaxed))?;
         }

@@ -202,7 +202,7 @@ impl Log {
             return Ok(false);
         }
         // After a crash, a replay could not begin at a log start that is inside a batch.
-        self.state.outlive_journal(offset)?;
+        self.state.flush_if_journaled_below(offset)?;
         self.state.set_local_start(offset);
         Ok(true)
     }

@@ -106,7 +106,7 @@ impl Log {
         if !self.view().is_marked_synced() {
             return Ok(());
         }
-        if self.state.outlive_journal(i64::MAX)? {
+        if self.state.flush_if_journaled_below(i64::MAX)? {
             self.state.journaled.forget();
             match self.write_mark() {
                 // A full disk must not stop a truncation.
@@ -125,7 +125,7 @@ impl Log {
         let state = &self.state;
         let path = self.mark_path();
         // The batches are synced even if a full disk keeps the recovery point from moving.
-        state.outlive_journal(i64::MAX)?;
+        state.flush_if_journaled_below(i64::MAX)?;
         state.journaled.forget();
         match state.disk().remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {

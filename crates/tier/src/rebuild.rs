@@ -179,7 +179,7 @@ pub(crate) fn manifest(
 ) -> (Manifest, BTreeSet<Uuid>) {
     let last = footers.iter().find(|it| it.entry.end == offsets.end);
     let purge_point = last.and_then(|it| it.purge_point);
-    if let Some(own) = purge_point.filter(|_| !pointer.rules_log_start()) {
+    if let Some(own) = purge_point.filter(|_| !pointer.owns_log_start()) {
         // Another copy of a compacted log may have values whose tombstones this copy lacks.
         footers.retain(|it| it.purge_point.is_none_or(|it| it == own));
     }

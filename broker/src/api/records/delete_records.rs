@@ -175,7 +175,7 @@ async fn everywhere(
     if partition
         .tier()
         .pointer()
-        .is_some_and(|it| it.rules_log_start() && log_start <= it.start)
+        .is_some_and(|it| it.owns_log_start() && log_start <= it.start)
     {
         return Ok(log_start);
     }

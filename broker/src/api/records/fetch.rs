@@ -31,7 +31,7 @@ use crate::{
         pass::{Limits, MayRead, Pass},
         reading::{Reader, Reading},
         relayed,
-        scratch::Looked,
+        scratch::PartitionRead,
         session::Session,
         subscription::{PartitionKey, TopicKey, Wanted},
     },
@@ -357,22 +357,22 @@ fn limits<'a>(
 fn respond(
     parts: FetchParts<'_>,
     session_id: i32,
-    looked: Drain<'_, Looked>,
+    results: Drain<'_, PartitionRead>,
     reader: Reader,
 ) -> Fetched {
     let mut slices = Vec::new();
-    let relayed = relayed::fields(looked.as_slice()).map(Box::new);
+    let relayed = relayed::fields(results.as_slice()).map(Box::new);
     // Only followers are throttled here. Our followers apply this time only to the throttled
     // partitions.
-    let held_back = looked
+    let held_back = results
         .as_slice()
         .iter()
-        .map(|looked| looked.reading.held_back)
+        .map(|results| results.reading.held_back)
         .max();
     let throttle_time_ms = held_back.unwrap_or_default().as_millis() as i32;
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
     let mut current: Option<TopicKey> = None;
-    for Looked { candidate, reading } in looked {
+    for PartitionRead { candidate, reading } in results {
         let topic = &candidate.key.topic;
         if current.as_ref() != Some(topic) {
             responses.push(topic_response(topic));

@@ -154,7 +154,10 @@ impl Attempt {
             state.source_start = start;
             return Ok(Step::Idle);
         }
-        self.copy.partition.mirror().source_ends(end, self.began);
+        self.copy
+            .partition
+            .mirror()
+            .note_source_end(end, self.began);
         let was_behind = state.caught_up_at().is_none();
         state.observe(end, self.began, position.high_watermark);
         if was_behind && state.caught_up_at().is_some() {

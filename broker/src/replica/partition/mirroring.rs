@@ -56,12 +56,12 @@ impl PartitionMirror<'_> {
     }
 
     /// The source has answered a request of `asked_at` with this high watermark.
-    pub(crate) fn source_ends(self, end: i64, asked_at: Instant) {
+    pub(crate) fn note_source_end(self, end: i64, asked_at: Instant) {
         self.partition
             .overshoot
             .lock()
             .get_or_insert_default()
-            .source_ends(end, asked_at);
+            .note_source_end(end, asked_at);
     }
 
     /// Whether a consumer asks the leader of a copy for an offset that its source lacks too.

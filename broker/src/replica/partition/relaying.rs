@@ -54,7 +54,7 @@ impl PartitionRelay<'_> {
 
     /// Whether the commit of a new record would wait for the bucket.
     pub(crate) fn uses_bucket(self) -> bool {
-        self.partition.state(ReplicaState::has_takers)
+        self.partition.state(ReplicaState::has_chunk_followers)
             && self
                 .partition
                 .services
@@ -70,7 +70,8 @@ impl PartitionRelay<'_> {
             && (self.partition.is_compacted_at(offset)
                 || offset < self.partition.view.purge_point().offset)
         {
-            self.partition.update(|it| it.takes_records(follower));
+            self.partition
+                .update(|it| it.follower_fetches_directly(follower));
             return Offer::Direct(Bypass::CatchingUp);
         }
         let outbox = &self.partition.services.outbox;

@@ -59,7 +59,7 @@ impl PartitionTier<'_> {
     /// Whether records below the local start may be in the bucket, now or in a moment.
     pub(crate) fn is_tiered(self) -> bool {
         self.partition.cleaning.config().tiering.is_enabled
-            || self.pointer().is_some_and(|it| it.rules_log_start())
+            || self.pointer().is_some_and(|it| it.owns_log_start())
     }
 
     /// Whether clients may read `offset`, but only from the bucket.
@@ -91,7 +91,7 @@ impl PartitionTier<'_> {
     /// Whether this replica leads, and each in-sync follower has shown the records below `end`.
     pub(crate) fn in_sync_replicas_have(self, end: i64) -> bool {
         self.partition
-            .state(|it| it.leading().is_some_and(|it| it.in_sync_have(end)))
+            .state(|it| it.leading().is_some_and(|it| it.isr_has_reached(end)))
     }
 
     /// The end of the segments that this replica would evict, if it saw their objects. Blocks.

@@ -96,13 +96,13 @@ pub(crate) trait LeaderEndpoint: fmt::Debug + Send + Sync {
 /// The downloads for [`FetcherKind::Relay`].
 pub(crate) trait RelayEndpoint: fmt::Debug + Send + Sync {
     /// The rack with which the next fetch asks for chunks, or the reason to ask for records.
-    fn rack_to_name(&self, leader: BrokerId) -> Result<String, Bypass>;
+    fn rack_for_fetch(&self, leader: BrokerId) -> Result<String, Bypass>;
 
     /// Replaces references with their records, or with none.
     fn fill(&self, leader: BrokerId, response: RelayFetchResponse) -> BoxFuture<'_, FetchResponse>;
 
     /// Counts the response to a fetch that has asked for records.
-    fn came_directly(&self, reason: Bypass, response: &FetchResponse);
+    fn count_direct_response(&self, reason: Bypass, response: &FetchResponse);
 }
 
 /// The active controller, on this or another broker.

@@ -91,7 +91,7 @@ impl LeaderEndpoint for Leaders {
             let waits = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
             let limit = ANSWER_TIME_MAX + waits;
             let unreachable = |error| Unreachable(ErrorChain(&error).to_string());
-            let rack = is_relayed.then(|| self.relay.rack_to_name(route.leader));
+            let rack = is_relayed.then(|| self.relay.rack_for_fetch(route.leader));
             if let Some(Ok(rack_id)) = rack {
                 let request = RelayFetchRequest(FetchRequest { rack_id, ..request });
                 let response = connection
@@ -105,7 +105,7 @@ impl LeaderEndpoint for Leaders {
                 .await
                 .map_err(unreachable)?;
             if let Some(Err(reason)) = rack {
-                self.relay.came_directly(reason, &response);
+                self.relay.count_direct_response(reason, &response);
             }
             Ok(response)
         })

@@ -23,12 +23,12 @@ pub(super) async fn check(tier: &Tier, led: &Led, enable: Change) -> Result<Chan
         return Ok(enable);
     }
     // The backup of a compacted log may have values that compaction has since removed.
-    if partition.tier().was_compacted() && !pointer.rules_log_start() {
+    if partition.tier().was_compacted() && !pointer.owns_log_start() {
         return drop_copy(led);
     }
     tier.new_id(0, 0)?;
     // Remote segments are never dropped. Local retention finds lost ones, and a repair follows.
-    if pointer.rules_log_start() {
+    if pointer.owns_log_start() {
         return Ok(enable);
     }
     for _ in 0..AUDITS_MAX {

@@ -68,12 +68,12 @@ pub(super) async fn append(
     let pointer = &*led.pointer;
     let view = led.partition.view();
     let is_new = previous.is_none();
-    if is_new && pointer.rules_log_start() {
+    if is_new && pointer.owns_log_start() {
         // The topic was tiered meanwhile, so its objects may have the only copy.
         return Err(TierError::Outdated);
     }
     // A tiered log is no longer compacted, and has no other source than this one.
-    let copied_from = (is_new || pointer.rules_log_start()).then(|| view.purge_point());
+    let copied_from = (is_new || pointer.owns_log_start()).then(|| view.purge_point());
     let from = if is_new { pointer.start } else { pointer.end };
     let mut draft = match previous {
         Some(previous) => Draft::extending(Arc::unwrap_or_clone(previous), pointer),
@@ -94,7 +94,7 @@ pub(super) async fn append(
     if from < next && is_new {
         // If retention has raised the log start offset, that is committed first.
         return Err(TierError::Outdated);
-    } else if from < next && pointer.rules_log_start() {
+    } else if from < next && pointer.owns_log_start() {
         let partition = led.partition.identity();
         tracing::warn!(%partition, from, to = next, "records were removed before their upload");
     }

@@ -75,7 +75,7 @@ pub(super) async fn repair(tier: &Tier, led: &Led) -> Result<Repaired, TierError
         return Ok(Repaired::Done);
     }
     tier.check_prefix().await?;
-    let is_copy = !pointer.rules_log_start();
+    let is_copy = !pointer.owns_log_start();
     if is_copy && (partition.config().cleanup_compact || partition.tier().was_compacted()) {
         return Ok(Repaired::NeedsRewrite);
     }

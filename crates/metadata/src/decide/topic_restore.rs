@@ -287,7 +287,7 @@ fn origin(image: &MetadataImage, request: &NewRestore, source: &Source, old: &Po
         local_bytes: source
             .local_bytes
             .get(old.partition as usize)
-            .filter(|_| image.has_level_31())
+            .filter(|_| image.has_durability_level())
             .map_or(0, |it| it.cast_signed()),
         first_checkpoint: first.map_or(-1, |it| it.0),
         name: source.topic.name.to_string(),

@@ -257,7 +257,8 @@ impl MetadataImage {
         let topic = self.topics.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
         self.configs
             .remove(&ConfigResource::topic(Arc::clone(&topic.name)));
-        self.mirrors.remove_topic(&topic, self.has_level_31());
+        self.mirrors
+            .remove_topic(&topic, self.has_durability_level());
         self.tier.remove_topic(id, topic.partitions.len());
         Ok(())
     }

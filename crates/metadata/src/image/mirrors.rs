@@ -150,14 +150,17 @@ impl MirrorsImage {
             .insert((record.topic_id, record.partition), Arc::new(record));
     }
 
-    pub(super) fn remove_topic(&mut self, topic: &TopicImage, has_level_31: bool) {
+    pub(super) fn remove_topic(&mut self, topic: &TopicImage, has_durability_level: bool) {
         let Some(removed) = self.topics.remove(&topic.id) else {
             return;
         };
         for index in 0..topic.partitions.len() as i32 {
             self.partitions.remove(&(topic.id, index));
         }
-        if has_level_31 && removed.owns_fence() && self.mirrors.contains_key(&removed.mirror) {
+        if has_durability_level
+            && removed.owns_fence()
+            && self.mirrors.contains_key(&removed.mirror)
+        {
             let key = format!("{FORMER_FENCE}{}", topic.name);
             self.ledger
                 .insert((removed.mirror.clone(), key), String::new());
@@ -168,7 +171,7 @@ impl MirrorsImage {
             let mirror = Arc::make_mut(mirror);
             let name = topic.name.to_string();
             let topic_id = removed.source_topic_id;
-            if has_level_31 && !topic_id.is_nil() {
+            if has_durability_level && !topic_id.is_nil() {
                 mirror.forget_retired(&name);
                 mirror.retired_sources.push(RetiredSource {
                     name: name.clone(),

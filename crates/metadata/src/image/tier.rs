@@ -248,7 +248,7 @@ impl Pointer {
 
     /// Whether `start` is the log start. Then a replica deletes only records that the pointer
     /// allows it to delete.
-    pub fn rules_log_start(&self) -> bool {
+    pub fn owns_log_start(&self) -> bool {
         self.is_tiered || self.history().is_some()
     }
 

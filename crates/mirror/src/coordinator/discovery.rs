@@ -114,7 +114,7 @@ pub fn replaceable<'a>(
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
-    (stored.has_level_31()
+    (stored.has_durability_level()
         && is_in_the_way
         && is_ordinary
         && is_original
@@ -131,7 +131,7 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
     let peer = found
         .values()
         .find_map(|it| it.as_copy.as_ref().and(it.peer.as_ref()));
-    let peer = peer.filter(|it| stored.has_level_31() && (it.acls || it.quotas))?;
+    let peer = peer.filter(|it| stored.has_durability_level() && (it.acls || it.quotas))?;
     let mut takeover = Takeover {
         acls: peer.acls,
         quotas: peer.quotas,

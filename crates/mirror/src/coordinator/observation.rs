@@ -169,7 +169,7 @@ impl StoredMirror {
     }
 
     /// Whether the metadata version is at least [`DURABILITY`], which has more mirror records.
-    pub fn has_level_31(&self) -> bool {
+    pub fn has_durability_level(&self) -> bool {
         DURABILITY <= self.image.metadata_version()
     }
 

@@ -26,7 +26,7 @@ pub struct Overshoot {
 
 impl Overshoot {
     /// Notes the source's high watermark, from a request that was sent at `asked_at`.
-    pub const fn source_ends(&mut self, end: i64, asked_at: Instant) {
+    pub const fn note_source_end(&mut self, end: i64, asked_at: Instant) {
         self.source_end = Some((end, asked_at));
     }
 
@@ -55,11 +55,11 @@ mod tests {
         let mut seen = Overshoot::default();
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        seen.source_ends(100, at(0));
+        seen.note_source_end(100, at(0));
         assert!(!seen.is_beyond_source(120, 90, at(1)));
         assert!(!seen.is_beyond_source(500, 90, at(1)));
         assert!(!seen.is_beyond_source(500, 90, at(20)));
-        seen.source_ends(120, at(20));
+        seen.note_source_end(120, at(20));
         assert!(!seen.is_beyond_source(120, 90, at(21)));
         assert!(seen.is_beyond_source(500, 90, at(21)));
         assert!(!seen.is_beyond_source(500, 90, at(60)));

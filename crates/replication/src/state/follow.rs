@@ -222,7 +222,7 @@ impl ReplicaState {
         self.commit();
         let pointer = self.in_bucket.pointer.as_ref();
         let deleted = pointer
-            .filter(|it| it.rules_log_start())
+            .filter(|it| it.owns_log_start())
             .map_or(i64::MAX, |it| it.start);
         self.permit_log_start(told.log_start.min(deleted))
     }

@@ -75,7 +75,7 @@ impl ReplicaState {
             is_blank: log.is_blank(),
             // A log that skips offsets takes its high watermark along.
             is_settled: self.high_watermark == end
-                && leader.in_sync_have(end)
+                && leader.isr_has_reached(end)
                 && !leader.is_unconfirmed(),
         })
     }
@@ -117,7 +117,7 @@ impl ReplicaState {
         }
         // In a tiered partition the metadata commits the start first.
         let pointer = self.in_bucket.pointer.as_ref();
-        let committed = pointer.filter(|it| it.rules_log_start()).map(|it| it.start);
+        let committed = pointer.filter(|it| it.owns_log_start()).map(|it| it.start);
         self.permit_log_start(committed.or_else(|| self.source_start()).unwrap_or(0))
     }
 

@@ -169,7 +169,7 @@ impl ReplicaState {
         let committed = self.high_watermark;
         let pointer = self.in_bucket.pointer.as_deref();
         let tiering = config.tiering;
-        let (limits, below) = match pointer.filter(|it| it.rules_log_start()) {
+        let (limits, below) = match pointer.filter(|it| it.owns_log_start()) {
             Some(pointer) => {
                 let evicts = pointer.is_tiered && tiering.is_enabled && !tiering.is_copy_disabled;
                 let limits = match (evicts, eviction.is_disk_full) {
@@ -188,7 +188,7 @@ impl ReplicaState {
         };
         // The last leader may have committed a start that it did not pass on.
         let start = match pointer {
-            Some(pointer) if leads || pointer.rules_log_start() => pointer.start,
+            Some(pointer) if leads || pointer.owns_log_start() => pointer.start,
             _ => self.source_start().unwrap_or(0),
         };
         RetentionPermit {

@@ -57,13 +57,13 @@ impl ReplicaState {
     }
 
     /// Whether the last fetch of some follower has asked for chunks.
-    pub fn has_takers(&self) -> bool {
+    pub fn has_chunk_followers(&self) -> bool {
         let relay = self.relay.as_ref();
         relay.is_some_and(|it| !it.chunk_followers.is_empty())
     }
 
     /// Notes that a follower gets the records in its fetch responses, so it needs no upload.
-    pub fn takes_records(&mut self, follower: BrokerId) {
+    pub fn follower_fetches_directly(&mut self, follower: BrokerId) {
         if let Some(relay) = &mut self.relay {
             relay.chunk_followers.retain(|it| *it != follower);
         }

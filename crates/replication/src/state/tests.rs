@@ -430,7 +430,7 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
             state.found_uploaded(500, LeaderEpoch(epoch), &Log);
             assert_eq!(state.high_watermark, committed);
         }
-        state.looked_for_objects(objects);
+        state.checked_objects(objects);
         assert_eq!(state.leader_answered(EPOCH, &moved, &Log).is_ok(), restarts);
         assert_eq!(state.is_in_the_way(), in_sync == 1);
     }

@@ -31,13 +31,13 @@ pub(super) enum TieredCopy {
 }
 
 impl ReplicaState {
-    /// Whether this follower waits until its broker has [looked](Self::looked_for_objects).
+    /// Whether this follower waits until its broker has [looked](Self::checked_objects).
     pub fn awaits_objects(&self) -> bool {
         self.tiered_copy == TieredCopy::Unchecked && self.following().is_some()
     }
 
     /// The broker has looked for the objects of the log's stable records.
-    pub fn looked_for_objects(&mut self, objects: Objects) {
+    pub fn checked_objects(&mut self, objects: Objects) {
         if self.awaits_objects() && objects == Objects::Seen {
             self.tiered_copy = TieredCopy::Dispensable;
         } else if self.awaits_objects() && self.is_under_min_in_sync {

@@ -50,7 +50,9 @@ impl Journal {
     pub fn finish_checkpoint(&self, checkpoint: JournalCheckpoint) -> Result<bool, LogError> {
         let mut is_flushed = Ok(true);
         for (log, end) in checkpoint.logs {
-            let flushed = log.upgrade().map_or(Ok(true), |it| it.outlive_journal(end));
+            let flushed = log
+                .upgrade()
+                .map_or(Ok(true), |it| it.flush_if_journaled_below(end));
             if !matches!(flushed, Ok(true)) {
                 let logs = &mut self.queue.lock().logs;
                 if !logs.iter().any(|it| it.ptr_eq(&log)) {

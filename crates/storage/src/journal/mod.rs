@@ -235,7 +235,7 @@ impl Journal {
         };
         let mut are_flushed = true;
         for log in logs.iter().filter_map(Weak::upgrade) {
-            are_flushed &= log.outlive_journal(i64::MAX)?;
+            are_flushed &= log.flush_if_journaled_below(i64::MAX)?;
         }
         if are_flushed {
             self.durable_below.fetch_max(end, Ordering::AcqRel);

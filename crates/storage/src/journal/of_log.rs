@@ -25,7 +25,7 @@ pub(crate) trait JournaledLog: Send + Sync + 'static {
     fn journaled(&self) -> &Journaled;
     /// Flushes the log, if records below `offset` are durable only in the journal. Returns whether
     /// the journal may now drop their entries.
-    fn outlive_journal(&self, offset: i64) -> Result<bool, LogError>;
+    fn flush_if_journaled_below(&self, offset: i64) -> Result<bool, LogError>;
 }
 
 /// The state of one log's entries. Only the log's writer adds entries.

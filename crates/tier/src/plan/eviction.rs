@@ -21,7 +21,7 @@ pub struct Replica {
 
 /// Whether [`due`] may find something.
 pub fn may_be_due(pointer: &Pointer, local_start: i64) -> bool {
-    pointer.rules_log_start() && local_start < pointer.start.max(pointer.tiered_end)
+    pointer.owns_log_start() && local_start < pointer.start.max(pointer.tiered_end)
 }
 
 /// The offsets whose objects must be verified; `None` if no segment can go. The range is empty if

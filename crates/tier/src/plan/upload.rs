@@ -122,7 +122,7 @@ pub fn change(led: &Leadership, upkeep: Upkeep) -> Option<Change> {
     let start = upkeep.decided_start;
     let has_tails = !pointer.tails.is_empty();
     let is_backed_up = led.uploads == Uploads::All;
-    let has_copy = !pointer.rules_log_start() && 0 < pointer.backup_end();
+    let has_copy = !pointer.owns_log_start() && 0 < pointer.backup_end();
     let permit = ForgetPermit(());
     if led.is_catching_up {
         // With `remote.log.copy.disable`, the partition drops its backup and need not wait for it.
@@ -150,7 +150,7 @@ pub fn change(led: &Leadership, upkeep: Upkeep) -> Option<Change> {
 /// no objects, because a leader applies retention on its disk until it hears of the pointer.
 fn follows_log_start(led: &Leadership) -> bool {
     let pointer = &*led.pointer;
-    if pointer.rules_log_start() {
+    if pointer.owns_log_start() {
         pointer.backup_end() <= pointer.start && !pointer.is_restoring()
     } else {
         led.uploads == Uploads::All
@@ -162,7 +162,7 @@ fn follows_log_start(led: &Leadership) -> bool {
 pub fn drop_unfit_copy(led: &Leadership, log: &Log, sound_end: i64) -> Option<Change> {
     let pointer = &*led.pointer;
     let has_all = !log.lacks_start && pointer.backup_end() <= sound_end;
-    (has_all && !pointer.rules_log_start()).then_some(Change::Forget(ForgetPermit(())))
+    (has_all && !pointer.owns_log_start()).then_some(Change::Forget(ForgetPermit(())))
 }
 
 /// The change that tells later leaders, and a restore, that the backup lacks records. `age` is the
@@ -202,14 +202,14 @@ pub fn may_be_due(led: &Leadership, log: &Log, has_lost_objects: bool) -> bool {
 
 /// Whether compaction has removed records that the copy has.
 fn is_compacted_since(led: &Leadership, log: &Log) -> bool {
-    log.is_compacted && !led.pointer.rules_log_start() && log.bytes < led.pointer.bytes as u64
+    log.is_compacted && !led.pointer.owns_log_start() && log.bytes < led.pointer.bytes as u64
 }
 
 /// The upload that is due.
 pub fn due(led: &Leadership, log: &Log, state: &UploadState) -> Option<Due> {
     let pointer = &*led.pointer;
     let stable = log.stable;
-    let is_copy = !pointer.rules_log_start();
+    let is_copy = !pointer.owns_log_start();
     // A new leader does not know yet that all these records are committed.
     if stable < pointer.end.max(log.purged_to)
         || !may_be_due(led, log, state.has_lost_objects)

@@ -381,7 +381,7 @@ impl Merge<'_> {
                 .writer_of(topic.id)
                 .is_some_and(|it| it.name == self.mirror.name),
             None => {
-                self.image.has_level_31()
+                self.image.has_durability_level()
                     && (self.is_shared || !self.mirror.has_retired(&pattern.name, Uuid::nil()))
             }
         };

@@ -131,7 +131,7 @@ pub(super) fn bequeath(image: &MetadataImage, mirror: &MirrorRecord) -> Vec<Reco
         .collect();
     let is_kept = |key: &str| {
         let is_rule = key.starts_with(ACL) || key.starts_with(QUOTA);
-        image.has_level_31()
+        image.has_durability_level()
             && (key.starts_with(FORMER_FENCE)
                 || key.starts_with(DELETED)
                 || of_topics.contains(key)

@@ -33,7 +33,11 @@ pub fn exist(image: &MetadataImage, mirror: &str) -> bool {
 /// The changes of ledgers that belong in one batch with a client's change of ACLs or quotas.
 pub fn of_change(image: &MetadataImage, records: &[Record]) -> Vec<Record> {
     let mut entries = Vec::new();
-    for mirror in image.mirrors.iter().filter(|_| image.has_level_31()) {
+    for mirror in image
+        .mirrors
+        .iter()
+        .filter(|_| image.has_durability_level())
+    {
         let has = |key: &str| image.mirrors.in_ledger(&mirror.name, key);
         for (key, is_removed) in records.iter().filter_map(|it| changed_rule(mirror, it)) {
             let tombstone = format!("{DELETED}{key}");

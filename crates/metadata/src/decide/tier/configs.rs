@@ -104,7 +104,7 @@ fn has_history(image: &MetadataImage, name: &str) -> bool {
         let mut partitions = 0..topic.partitions.len() as i32;
         partitions.any(|index| {
             let pointer = image.tier.pointer(topic.id, index);
-            pointer.is_some_and(|it| it.rules_log_start())
+            pointer.is_some_and(|it| it.owns_log_start())
         })
     })
 }

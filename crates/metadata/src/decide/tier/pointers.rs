@@ -146,7 +146,7 @@ fn check_keys(image: &MetadataImage, pointer: &Pointer, kind: i8) -> Result<(), 
         ENABLE => is_tiered,
         DISABLE => !is_tiered,
         FORGET | FORGET_TAILS if pointer.is_restoring() => false,
-        FORGET => !is_tiered || !pointer.rules_log_start(),
+        FORGET => !is_tiered || !pointer.owns_log_start(),
         _ => true,
     };
     fits.then_some(()).ok_or(ErrorCode::InvalidUpdateVersion)
