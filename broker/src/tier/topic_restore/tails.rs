@@ -1,5 +1,6 @@
-//! For a topic restore: copies the records that follow the source's segment objects into new
-//! *tails*, the kind of backup object that holds a partition's newest records.
+//! A topic restore copies a partition's backup at a restore point (the *source*) into the backup of
+//! a new topic. This file copies the source's newest records, which are in no segment object. They
+//! become *tails* of the new partition: the backup objects for recent records.
 //!
 //! These records may belong to open transactions, and a segment object must end at or below the
 //! last stable offset.
@@ -14,7 +15,8 @@ use odradek_tier::formats::{
 use super::report_loss;
 use crate::tier::{Tier, led::Led, problems::TierError, stored::Blocks, upload};
 
-/// Copies the records of `source` from `end` on. Joins neighbouring blocks.
+/// Copies the records of `source` from `end` on to `led`, the new partition that this broker leads.
+/// Joins neighbouring blocks.
 pub(super) async fn copy(
     tier: &Tier,
     led: &Led,
