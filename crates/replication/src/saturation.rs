@@ -1,31 +1,32 @@
 //! Notices a producer whose throughput the latency of the relay limits, before its records expire.
 //!
-//! A connection may have only so many requests in flight. If they wait for the relay and each
-//! answer releases the next request, that request always comes the same short *gap* after the
-//! answer: the round trip of the network. One answer is then delayed as a *probe*. A producer that
-//! keeps up collects more records meanwhile, and sends more bytes. A *saturated* one cannot.
+//! A producer may have only so many requests or bytes in flight. At that limit each answer releases
+//! the next request, always after the same short *gap*: the round trip of the network. One answer
+//! is then delayed as a *probe*. A producer that keeps up collects more records meanwhile, and
+//! makes up for the delay. A *saturated* one cannot.
 
 use std::{collections::VecDeque, time::Duration};
 
 use tokio::time::Instant;
 
-/// How long the gaps must be equal before a probe.
+/// How long the requests are watched before a probe.
 const OBSERVATION: Duration = Duration::from_secs(1);
 
 /// The longest gap, as for a producer on another continent.
 const GAP_MAX: Duration = Duration::from_millis(250);
 
-/// Gaps that differ by less are equal. With `linger.ms=100`, about every second gap is longer.
+/// Times that differ by less are equal. With `linger.ms=100`, about every second gap is longer.
 const TOLERANCE: Duration = Duration::from_millis(50);
 
 /// The delay of a probe. The waits for two commits differ by half as much.
 const PROBE: Duration = Duration::from_millis(500);
 
-/// A producer gets no probe for this long while it stays below a window that it has shown.
-const PROBE_INTERVAL: Duration = Duration::from_secs(30);
+/// The time without a probe after a passed one, unless the rate rises.
+const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
-/// The time on the direct path doubles with each repetition, this many times.
-const DOUBLINGS_MAX: u32 = 4;
+/// That interval, and the time on the direct path, double with each repetition, this many times.
+const PROBE_DOUBLINGS_MAX: u32 = 3;
+const DIRECT_DOUBLINGS_MAX: u32 = 4;
 
 /// The Produce requests of one connection.
 #[derive(Debug, Default)]
@@ -34,34 +35,40 @@ pub struct Saturation {
     in_flight: VecDeque<usize>,
     /// When each answer left that has released no request yet.
     answers: VecDeque<Instant>,
+    requested_at: Option<Instant>,
     observation: Option<Observation>,
-    /// The bytes in flight after the last probe that the producer passed, and when that was.
-    shown_window: Option<(usize, Instant)>,
+    /// The bytes a second at the last passed probe, and when the next probe is due.
+    passed: Option<(f64, Instant)>,
+    passes: u32,
     relayed_at: Option<Instant>,
     direct_until: Option<Instant>,
     repeats: u32,
 }
 
+/// The requests since the one at `began`.
 #[derive(Debug)]
 struct Observation {
     began: Instant,
-    shortest_gap: Duration,
-    gaps: u32,
-    longer_gaps: u32,
+    bytes: usize,
+    requests: u32,
+    shortest_gap: Option<Duration>,
+    /// The requests that no answer has released, or only after a longer gap.
+    late_requests: u32,
+    /// The released requests that came right after another. Java's producer sends them despite its
+    /// `linger.ms` when `buffer.memory` is full. Its gaps then depend on the other brokers.
+    hasty_requests: u32,
     probe: Option<Probe>,
 }
 
-/// Compares the requests in flight at a probe with as many requests after it.
 #[derive(Debug)]
 struct Probe {
     leaves_at: Instant,
+    /// The probe ends when the requests that it has held up are replaced.
     requests_left: usize,
-    bytes_before: usize,
-    bytes_after: usize,
-}
-
-const fn is_clearly_more(bytes: usize, than: usize) -> bool {
-    than + than / 5 < bytes
+    /// Their bytes. `None` if the producer sends more without waiting for the probe.
+    window: Option<usize>,
+    /// The bytes a second before the probe.
+    rate: f64,
 }
 
 impl Saturation {
@@ -77,82 +84,106 @@ impl Saturation {
 
     /// An answer is ready. Returns how long it must wait before it leaves.
     pub fn answering(&mut self, now: Instant) -> Duration {
-        let is_due = |it: &mut Observation| it.probe.is_none() && it.began + OBSERVATION <= now;
-        let mut delay = Duration::ZERO;
-        if let Some(observation) = self.observation.take_if(is_due)
-            && self.needs_probe(&observation, now)
-        {
-            let probe = Some(Probe {
-                leaves_at: now + PROBE,
-                requests_left: self.in_flight.len().max(1),
-                bytes_before: self.in_flight.iter().sum(),
-                bytes_after: 0,
-            });
-            self.observation = Some(Observation {
-                probe,
-                ..observation
-            });
-            delay = PROBE;
-        }
+        let began = self.requested_at.unwrap_or(now);
+        let has_ended =
+            |it: &mut Observation| it.probe.is_none() && it.began + OBSERVATION <= began;
+        let ended = self.observation.take_if(has_ended);
+        let probe = ended.and_then(|it| self.probe_after(&it, began, now));
+        let leaves_at = probe.as_ref().map_or(now, |it| it.leaves_at);
+        self.observation.get_or_insert(Observation {
+            began,
+            bytes: 0,
+            requests: 0,
+            shortest_gap: None,
+            late_requests: 0,
+            hasty_requests: 0,
+            probe,
+        });
         self.in_flight.pop_front();
         // Answers leave in the order of their requests.
         let previous = self.answers.back().copied().unwrap_or(now);
-        self.answers.push_back(previous.max(now + delay));
-        delay
+        self.answers.push_back(previous.max(leaves_at));
+        leaves_at - now
     }
 
-    fn needs_probe(&self, observation: &Observation, now: Instant) -> bool {
-        let bytes = self.in_flight.iter().sum();
-        let shown = self.shown_window.filter(|it| now < it.1 + PROBE_INTERVAL);
-        Some(observation.began) <= self.relayed_at
-            && self.direct_until(now).is_none()
-            && 4 * observation.longer_gaps <= observation.gaps
-            && !shown.is_some_and(|it| is_clearly_more(it.0, bytes))
+    fn probe_after(&self, seen: &Observation, ended: Instant, now: Instant) -> Option<Probe> {
+        let rate = seen.bytes as f64 / (ended - seen.began).as_secs_f64();
+        let is_at_limit =
+            4 * seen.late_requests <= seen.requests || seen.requests <= 4 * seen.hasty_requests;
+        let has_passed = self
+            .passed
+            .is_some_and(|it| rate < 1.25 * it.0 && now < it.1);
+        let waits = Some(seen.began) <= self.relayed_at && self.direct_until(now).is_none();
+        (waits && is_at_limit && !has_passed).then_some(Probe {
+            leaves_at: now + PROBE,
+            requests_left: self.in_flight.len(),
+            window: Some(self.in_flight.iter().sum()),
+            rate,
+        })
     }
 
     /// A request has arrived. Returns whether it proves the saturation. The connection's partitions
     /// then go directly for `pause`, or for longer if they have done so recently.
     pub fn requested(&mut self, bytes: usize, pause: Duration, now: Instant) -> bool {
+        let previous = self.requested_at.replace(now);
+        let is_hasty =
+            !self.in_flight.is_empty() && previous.is_some_and(|it| now < it + TOLERANCE);
         self.in_flight.push_back(bytes);
         let answer = self.answers.pop_front();
         let gap = answer.and_then(|it| now.checked_duration_since(it));
-        let Some(gap) = gap.filter(|it| *it <= GAP_MAX) else {
-            let probe = self.observation.take().and_then(|it| it.probe);
-            if let (Some(probe), None) = (probe, gap) {
-                // The producer has not waited for the probe, so its window was not full.
-                self.shown_window = Some((2 * probe.bytes_before, now));
-            }
+        let gap = gap.filter(|it| *it <= GAP_MAX);
+        if gap.is_none() {
             self.answers.clear();
+        }
+        let Some(seen) = &mut self.observation else {
             return false;
         };
-        let observation = self.observation.get_or_insert(Observation {
-            began: now,
-            shortest_gap: gap,
-            gaps: 0,
-            longer_gaps: 0,
-            probe: None,
-        });
-        observation.gaps += 1;
-        observation.longer_gaps += u32::from(gap.abs_diff(observation.shortest_gap) > TOLERANCE);
-        observation.shortest_gap = observation.shortest_gap.min(gap);
-        let Some(probe) = observation.probe.as_mut().filter(|it| it.leaves_at <= now) else {
+        seen.add(bytes, gap, is_hasty);
+        let Some(probe) = &mut seen.probe else {
             return false;
         };
-        probe.bytes_after += bytes;
-        probe.requests_left -= 1;
-        if probe.requests_left > 0 {
+        probe.window = probe.window.filter(|_| gap.is_some());
+        probe.requests_left = probe
+            .requests_left
+            .saturating_sub((probe.leaves_at <= now).into());
+        if now < probe.leaves_at || 0 < probe.requests_left && gap.is_some() {
             return false;
         }
-        let has_grown = is_clearly_more(probe.bytes_after, probe.bytes_before);
-        self.shown_window = has_grown.then_some((probe.bytes_after, now));
+        let rate = probe.rate;
+        let has_not_grown = probe.window.is_some_and(|it| seen.bytes <= it + it / 5);
+        let lost_seconds = (now - seen.began).as_secs_f64() - seen.bytes as f64 / rate;
+        let has_fallen_behind = PROBE.as_secs_f64() / 2.0 < lost_seconds;
+        let has_paused = probe.leaves_at + 2 * OBSERVATION < now;
+        let is_saturated = has_not_grown || has_fallen_behind && !has_paused;
         self.observation = None;
-        if !has_grown {
-            let pause_max = pause * (1 << DOUBLINGS_MAX);
-            let is_repeat = self.direct_until.is_some_and(|it| now < it + pause_max);
-            self.repeats = u32::from(is_repeat) * DOUBLINGS_MAX.min(self.repeats + 1);
-            self.direct_until = Some(now + pause * (1 << self.repeats));
+        if is_saturated {
+            self.go_directly(pause, now);
+        } else {
+            self.passed = Some((rate, now + PROBE_INTERVAL * (1 << self.passes)));
+            self.passes = PROBE_DOUBLINGS_MAX.min(self.passes + 1);
         }
-        !has_grown
+        is_saturated
+    }
+
+    fn go_directly(&mut self, pause: Duration, now: Instant) {
+        let pause_max = pause * (1 << DIRECT_DOUBLINGS_MAX);
+        let is_repeat = self.direct_until.is_some_and(|it| now < it + pause_max);
+        self.repeats = u32::from(is_repeat) * DIRECT_DOUBLINGS_MAX.min(self.repeats + 1);
+        self.direct_until = Some(now + pause * (1 << self.repeats));
+        self.passed = None;
+        self.passes = 0;
+    }
+}
+
+impl Observation {
+    /// `gap` is `None` if no answer has released the request.
+    fn add(&mut self, bytes: usize, gap: Option<Duration>, is_hasty: bool) {
+        let is_usual = |gap: Duration| gap.abs_diff(self.shortest_gap.unwrap_or(gap)) <= TOLERANCE;
+        self.bytes += bytes;
+        self.requests += 1;
+        self.late_requests += u32::from(!gap.is_some_and(is_usual));
+        self.hasty_requests += u32::from(is_hasty && gap.is_some());
+        self.shortest_gap = self.shortest_gap.into_iter().chain(gap).min();
     }
 }
 

@@ -1,3 +1,9 @@
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    mem,
+};
+
 use super::*;
 
 /// A producer that sends a request every `period_ms`, as far as its window allows. It gets a byte
@@ -101,4 +107,92 @@ fn a_full_window_is_saturated_only_if_its_batches_cannot_grow() {
 #[test]
 fn a_window_that_the_relay_has_not_filled_is_left_alone() {
     assert_eq!(verdicts(producer(5, 0, 1), 200, 0, false), [0; 0]);
+}
+
+/// The connection of a Java producer to one of three brokers.
+#[derive(Default)]
+struct Connection {
+    saturation: Saturation,
+    /// When the open batch of each partition got its first record.
+    open: BTreeMap<u64, u64>,
+    open_bytes: usize,
+    /// For each request, the time of its commit and its batches.
+    commits: VecDeque<(u64, usize)>,
+    /// The same for the answers that are on their way.
+    answers: VecDeque<(u64, usize)>,
+}
+
+/// Offers three records each millisecond to 300 partitions, for 45 s and with `linger.ms=100`. The
+/// buffer holds `batches_max` batches. Returns the records that were not taken, and the number of
+/// saturated connections.
+fn share_a_buffer(batches_max: usize, seed: u64) -> (u64, usize) {
+    let began = Instant::now();
+    let partition_of =
+        |record: u64| BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, record)) % 300;
+    let mut connections: [Connection; 3] = Default::default();
+    let mut free = batches_max;
+    let mut acknowledged = 0;
+    let mut taken = 0;
+    let mut saturated = 0;
+    for ms in 0..45_000 {
+        let now = began + Duration::from_millis(ms);
+        // The producer runs the callbacks of a batch before it frees that batch.
+        let freed = acknowledged.min(6);
+        acknowledged -= freed;
+        free += freed;
+        let mut is_blocked = false;
+        for record in taken..(3 * ms).min(taken + 8) {
+            let partition = partition_of(record);
+            let connection = &mut connections[partition as usize % 3];
+            if let Entry::Vacant(batch) = connection.open.entry(partition) {
+                is_blocked = free == 0;
+                if is_blocked {
+                    break;
+                }
+                free -= 1;
+                batch.insert(ms);
+            }
+            connection.open_bytes += 1000;
+            taken += 1;
+        }
+        for (broker, it) in (0..).zip(&mut connections) {
+            if it.answers.is_empty()
+                && let Some((_, batches)) = it.commits.pop_front_if(|it| it.0 <= ms)
+            {
+                let delay_ms = it.saturation.answering(now).as_millis() as u64;
+                it.answers.push_back((ms + delay_ms, batches));
+            }
+            acknowledged += it
+                .answers
+                .pop_front_if(|it| it.0 <= ms)
+                .map_or(0, |it| it.1);
+            let is_ready = it
+                .open
+                .values()
+                .any(|first| is_blocked || first + 100 <= ms);
+            if !is_ready || it.commits.len() + it.answers.len() == 5 {
+                continue;
+            }
+            let bytes = mem::take(&mut it.open_bytes);
+            saturated += usize::from(it.saturation.requested(bytes, Duration::from_mins(1), now));
+            let mut commit_ms = ms + 10;
+            if it.saturation.direct_until(now).is_none() {
+                it.saturation.relayed(now);
+                let phase_ms = (seed + 1) * broker * 37 % 250;
+                commit_ms = (ms + phase_ms).next_multiple_of(250) - phase_ms + 220;
+            }
+            it.commits
+                .push_back((commit_ms, mem::take(&mut it.open).len()));
+        }
+    }
+    (3 * 45_000 - taken, saturated)
+}
+
+#[test]
+fn a_producer_whose_buffer_is_full_catches_up_and_one_with_room_keeps_the_relay() {
+    for seed in 0..4 {
+        let (held_back, saturated) = share_a_buffer(256, seed);
+        assert!(held_back < 1000 && 0 < saturated, "{seed}: {held_back}");
+        assert_eq!(share_a_buffer(2680, seed), (3, 0), "{seed}");
+    }
 }
