@@ -12,36 +12,6 @@ const LONG: &[(&str, &str)] = &[
     ("broker/src/api/mod.rs", "answer"),
     ("broker/src/metadata/decision.rs", "decide"),
     ("broker/src/telemetry/metrics.rs", "new"),
-    ("crates/cli/src/tools/reassign_partitions.rs", "action"),
-    (
-        "crates/protocol/tests/golden_frames/placement.rs",
-        "describe_quorum_names_directories_and_listeners",
-    ),
-    (
-        "crates/storage/src/recovery_tests.rs",
-        "damaged_files_are_repaired_or_refused_but_never_cause_a_panic",
-    ),
-    (
-        "tests/integration/admin/partitions.rs",
-        "growth_is_checked_topic_by_topic_and_nothing_ever_shrinks",
-    ),
-    (
-        "tests/integration/broker/bad_input.rs",
-        "batches_that_lie_are_refused_with_kafkas_codes_and_leave_no_trace",
-    ),
-    (
-        "tests/integration/cli/groups.rs",
-        "a_group_with_members_is_shown_with_them_and_is_left_alone",
-    ),
-    ("tests/integration/storage/full_disk.rs", "fill_up"),
-    (
-        "tests/integration/client/interop.rs",
-        "topics_are_created_described_grown_and_deleted",
-    ),
-    (
-        "tests/integration/client/groups.rs",
-        "positions_are_committed_found_again_and_moved",
-    ),
     (
         "tests/integration/broker/versions.rs",
         "what_is_advertised_is_answered_in_every_version",

@@ -1,7 +1,7 @@
 //! One statement, one thought: `let (a, b) = (f(), g()?);` is written as two statements. Swaps
 //! stay, and so do the [`PAIRS`] that are one thing.
 
-use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use super::{File, Findings, syntax::is_mark};
 
@@ -29,17 +29,21 @@ fn bundled_lines(tokens: TokenStream) -> Vec<usize> {
     let tokens: Vec<TokenTree> = tokens.into_iter().collect();
     let mut lines = Vec::new();
     for (at, token) in tokens.iter().enumerate() {
-        let TokenTree::Group(left) = token else {
-            continue;
-        };
-        if let [equals, TokenTree::Group(right), end, ..] = &tokens[at + 1..]
+        if let [equals, right, end, ..] = &tokens[at + 1..]
             && is_mark(equals, '=')
             && is_mark(end, ';')
-            && is_bundle(&elements(left), &elements(right))
         {
-            lines.push(left.span().start().line);
+            let left = match &tokens[..at] {
+                [.., pattern, colon] if is_mark(colon, ':') => pattern,
+                _ => token,
+            };
+            if is_bundle(&elements(left), &elements(right)) {
+                lines.push(left.span().start().line);
+            }
         }
-        lines.extend(bundled_lines(left.stream()));
+        if let TokenTree::Group(group) = token {
+            lines.extend(bundled_lines(group.stream()));
+        }
     }
     lines
 }
@@ -51,11 +55,12 @@ fn is_bundle(left: &[String], right: &[String]) -> bool {
     1 < left.len() && 1 < right.len() && !is_swap && !is_pair
 }
 
-/// The texts between the commas of a tuple. Other groups have none.
-fn elements(group: &Group) -> Vec<String> {
-    if group.delimiter() != Delimiter::Parenthesis {
-        return Vec::new();
-    }
+/// The texts between the commas of a tuple. Other tokens have none.
+fn elements(token: &TokenTree) -> Vec<String> {
+    let group = match token {
+        TokenTree::Group(group) if group.delimiter() == Delimiter::Parenthesis => group,
+        _ => return Vec::new(),
+    };
     let tokens: Vec<TokenTree> = group.stream().into_iter().collect();
     tokens
         .split(|token| is_mark(token, ','))
@@ -76,6 +81,8 @@ mod tests {
     fn bindings_and_assignments_of_tuples_are_found() {
         let code = "fn f() {\n let (mut a, b) = (0, c.len()?);\n (a, d.e) = (1, 2,);\n}";
         assert_eq!(lines(code), [2, 3]);
+        assert_eq!(lines("let (a, b): (u8, _) = (1, 2);"), [1]);
+        assert_eq!(lines("const A: (u8, u8) = (1, 2);"), [0; 0]);
     }
 
     #[test]
