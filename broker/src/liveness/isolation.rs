@@ -134,8 +134,9 @@ impl Isolation {
                     self.alive.lock().retain(|id| overdue.contains(id));
                     for id in overdue {
                         if id != dialler.me.node_id && asked.insert(id) {
-                            let verdict = self.probe(id, dialler, listener);
-                            probes.push(async move { (id, verdict.await == Some(ProbeResult::Lives)) });
+                            let probe = self.probe(id, dialler, listener);
+                            let lives = Some(ProbeResult::Lives);
+                            probes.push(async move { (id, probe.await == lives) });
                         }
                     }
                 }

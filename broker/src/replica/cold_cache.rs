@@ -1,7 +1,7 @@
 //! Blocks of tiered records in memory, and the list of those that readers wait for.
 //!
-//! A read never waits here. It gets the batches or leaves a request, and `tier/reads.rs` downloads the
-//! block. So a cold partition never holds back the other partitions of a fetch.
+//! A read never waits here. It gets the batches or leaves a request, and `tier/reads.rs` downloads
+//! the block. So a cold partition never holds back the other partitions of a fetch.
 //!
 //! A replay of more partitions than the cache has blocks finishes some blocks before it gets the
 //! others. A block that is not read to its end makes room only if its reader seems gone. Each wrong
@@ -250,7 +250,7 @@ impl ColdCache {
         self.has_requests.notified().await;
     }
 
-    /// The next request, first those for which a reader waits. The caller must [`end`](Self::end) it.
+    /// The next request, first one for which a reader waits. The caller must [`end`](Self::end) it.
     pub(crate) fn begin_next(&self) -> Option<BlockRequest> {
         let mut state = self.state.lock();
         let waiting = state.requests.values_mut().filter(|it| !it.has_begun);

@@ -1,7 +1,7 @@
 //! Serves fetches below the local log start offset: downloads blocks (runs of batches) of remote
 //! segments into the cache of remote reads.
 //!
-//! A fetch that misses that cache queues a [`BlockRequest`], a request for the block with its offset. This
+//! A fetch that misses that cache queues a [`BlockRequest`] for the block with its offset. This
 //! loop downloads the block, queues the read-ahead, and wakes the fetches that wait.
 
 use std::time::Duration;
