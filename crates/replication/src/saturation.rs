@@ -21,7 +21,10 @@ const TOLERANCE: Duration = Duration::from_millis(50);
 /// The delay of a probe. The waits for two commits differ by half as much.
 const PROBE: Duration = Duration::from_millis(500);
 
-/// The time without a probe after a passed one, unless the rate rises.
+/// A producer that is silent for this long after a probe has had no records.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+
+/// The time without a probe after a passed one, while the producer stays below its shown window.
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
 /// That interval, and the time on the direct path, double with each repetition, this many times.
@@ -37,8 +40,8 @@ pub struct Saturation {
     answers: VecDeque<Instant>,
     requested_at: Option<Instant>,
     observation: Option<Observation>,
-    /// The bytes a second at the last passed probe, and when the next probe is due.
-    passed: Option<(f64, Instant)>,
+    /// The bytes that the last passed probe has shown, and when the next probe is due.
+    passed: Option<(usize, Instant)>,
     passes: u32,
     relayed_at: Option<Instant>,
     direct_until: Option<Instant>,
@@ -65,10 +68,17 @@ struct Probe {
     leaves_at: Instant,
     /// The probe ends when the requests that it has held up are replaced.
     requests_left: usize,
-    /// Their bytes. `None` if the producer sends more without waiting for the probe.
-    window: Option<usize>,
-    /// The bytes a second before the probe.
-    rate: f64,
+    /// Their bytes.
+    window: usize,
+    /// Whether the producer sends only the requests that answers release.
+    waits: bool,
+    /// The bytes a second before the probe, if the requests were hasty. A full buffer moves to the
+    /// connection that waits, so its window grows, but its rate falls.
+    rate: Option<f64>,
+}
+
+const fn is_clearly_more(bytes: usize, than: usize) -> bool {
+    than + than / 5 < bytes
 }
 
 impl Saturation {
@@ -108,17 +118,18 @@ impl Saturation {
 
     fn probe_after(&self, seen: &Observation, ended: Instant, now: Instant) -> Option<Probe> {
         let rate = seen.bytes as f64 / (ended - seen.began).as_secs_f64();
-        let is_at_limit =
-            4 * seen.late_requests <= seen.requests || seen.requests <= 4 * seen.hasty_requests;
-        let has_passed = self
-            .passed
-            .is_some_and(|it| rate < 1.25 * it.0 && now < it.1);
+        let is_hasty = seen.requests <= 4 * seen.hasty_requests;
+        let is_at_limit = 4 * seen.late_requests <= seen.requests || is_hasty;
+        let window = self.in_flight.iter().sum();
+        let passed = self.passed.filter(|it| now < it.1);
+        let has_passed = passed.is_some_and(|it| is_clearly_more(it.0, window));
         let waits = Some(seen.began) <= self.relayed_at && self.direct_until(now).is_none();
         (waits && is_at_limit && !has_passed).then_some(Probe {
             leaves_at: now + PROBE,
             requests_left: self.in_flight.len(),
-            window: Some(self.in_flight.iter().sum()),
-            rate,
+            window,
+            waits: true,
+            rate: is_hasty.then_some(rate),
         })
     }
 
@@ -142,24 +153,28 @@ impl Saturation {
         let Some(probe) = &mut seen.probe else {
             return false;
         };
-        probe.window = probe.window.filter(|_| gap.is_some());
-        probe.requests_left = probe
-            .requests_left
-            .saturating_sub((probe.leaves_at <= now).into());
-        if now < probe.leaves_at || 0 < probe.requests_left && gap.is_some() {
+        probe.waits &= gap.is_some();
+        if now < probe.leaves_at {
             return false;
         }
-        let rate = probe.rate;
-        let has_not_grown = probe.window.is_some_and(|it| seen.bytes <= it + it / 5);
-        let lost_seconds = (now - seen.began).as_secs_f64() - seen.bytes as f64 / rate;
-        let has_fallen_behind = PROBE.as_secs_f64() / 2.0 < lost_seconds;
-        let has_paused = probe.leaves_at + 2 * OBSERVATION < now;
-        let is_saturated = has_not_grown || has_fallen_behind && !has_paused;
+        probe.requests_left = probe.requests_left.saturating_sub(1);
+        if 0 < probe.requests_left && gap.is_some() {
+            return false;
+        }
+        let lost_seconds = |rate| (now - seen.began).as_secs_f64() - seen.bytes as f64 / rate;
+        let rate = probe.rate.filter(|_| now < probe.leaves_at + PAUSE_MIN);
+        let is_saturated = probe.waits && !is_clearly_more(seen.bytes, probe.window)
+            || rate.is_some_and(|it| PROBE.as_secs_f64() / 2.0 < lost_seconds(it));
+        let shown = if probe.waits {
+            seen.bytes
+        } else {
+            2 * probe.window
+        };
         self.observation = None;
         if is_saturated {
             self.go_directly(pause, now);
         } else {
-            self.passed = Some((rate, now + PROBE_INTERVAL * (1 << self.passes)));
+            self.passed = Some((shown, now + PROBE_INTERVAL * (1 << self.passes)));
             self.passes = PROBE_DOUBLINGS_MAX.min(self.passes + 1);
         }
         is_saturated

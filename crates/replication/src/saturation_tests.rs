@@ -127,8 +127,6 @@ struct Connection {
 /// saturated connections.
 fn share_a_buffer(batches_max: usize, seed: u64) -> (u64, usize) {
     let began = Instant::now();
-    let partition_of =
-        |record: u64| BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, record)) % 300;
     let mut connections: [Connection; 3] = Default::default();
     let mut free = batches_max;
     let mut acknowledged = 0;
@@ -142,7 +140,7 @@ fn share_a_buffer(batches_max: usize, seed: u64) -> (u64, usize) {
         free += freed;
         let mut is_blocked = false;
         for record in taken..(3 * ms).min(taken + 8) {
-            let partition = partition_of(record);
+            let partition = random(seed, record) % 300;
             let connection = &mut connections[partition as usize % 3];
             if let Entry::Vacant(batch) = connection.open.entry(partition) {
                 is_blocked = free == 0;
@@ -195,4 +193,36 @@ fn a_producer_whose_buffer_is_full_catches_up_and_one_with_room_keeps_the_relay(
         assert!(held_back < 1000 && 0 < saturated, "{seed}: {held_back}");
         assert_eq!(share_a_buffer(2680, seed), (3, 0), "{seed}");
     }
+}
+
+/// Whether a producer counts as saturated within 100 s, if it sends one record about every
+/// `period_ms` without waiting for answers. The transfers take between 200 and 280 ms.
+fn is_trickle_saturated(period_ms: u64, seed: u64) -> bool {
+    let began = Instant::now();
+    let at = |ms| began + Duration::from_millis(ms);
+    let mut saturation = Saturation::default();
+    let mut commits = VecDeque::new();
+    let mut next_answer_ms = 0;
+    (0..100_000 / period_ms).any(|record| {
+        let ms = seed * 37 % 250 + record * period_ms + random(seed, record) % 10;
+        while let Some(commit_ms) = commits.pop_front_if(|it| next_answer_ms.max(*it) <= ms) {
+            next_answer_ms = next_answer_ms.max(commit_ms);
+            next_answer_ms += saturation.answering(at(next_answer_ms)).as_millis() as u64;
+        }
+        saturation.relayed(at(ms));
+        commits.push_back(ms.next_multiple_of(250) + 200 + random(seed, ms) % 80);
+        saturation.requested(180, Duration::from_mins(1), at(ms))
+    })
+}
+
+#[test]
+fn a_trickle_of_single_records_is_not_saturated() {
+    for period_ms in [150, 250, 400, 500, 600, 1000] {
+        let found = (0..100).filter(|seed| is_trickle_saturated(period_ms, *seed));
+        assert_eq!(found.count(), 0, "{period_ms}");
+    }
+}
+
+fn random(seed: u64, number: u64) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, number))
 }
