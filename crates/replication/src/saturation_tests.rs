@@ -139,8 +139,9 @@ fn share_a_buffer(batches_max: usize, seed: u64) -> (u64, usize) {
         acknowledged -= freed;
         free += freed;
         let mut is_blocked = false;
-        for record in taken..(3 * ms).min(taken + 8) {
-            let partition = random(seed, record) % 300;
+        let end = (3 * ms).min(taken + 8);
+        while taken < end {
+            let partition = random(seed, taken) % 300;
             let connection = &mut connections[partition as usize % 3];
             if let Entry::Vacant(batch) = connection.open.entry(partition) {
                 is_blocked = free == 0;
