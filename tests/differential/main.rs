@@ -58,7 +58,6 @@ use odradek_protocol::messages::describe_log_dirs::{
 };
 use odradek_protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsResponse;
 use odradek_protocol::messages::fetch::{Compacted, FetchRequest, FetchResponse};
-use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use odradek_protocol::messages::read_share_group_state::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
@@ -108,11 +107,6 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
         ", is_controller_only: false, is_stopping: false",
     ),
     (ApiKey::BrokerRegistration, ", error_message: \"\""),
-    (ApiKey::Metadata, ", with_outages: false"),
-    (
-        ApiKey::Metadata,
-        ", lacks_quorum: false, lacks_coordinators: false",
-    ),
     (ApiKey::DescribeLogDirs, ", with_load: false"),
     (ApiKey::DescribeLogDirs, ", reserved_bytes: 0"),
     (
@@ -315,13 +309,6 @@ fn clear_own_fields(value: &mut dyn Any) {
     }
     if let Some(response) = value.downcast_mut::<BrokerRegistrationResponse>() {
         response.error_message.clear();
-    }
-    if let Some(request) = value.downcast_mut::<MetadataRequest>() {
-        request.with_outages = false;
-    }
-    if let Some(response) = value.downcast_mut::<MetadataResponse>() {
-        response.lacks_quorum = false;
-        response.lacks_coordinators = false;
     }
     if let Some(request) = value.downcast_mut::<DescribeLogDirsRequest>() {
         request.with_load = false;

@@ -55,11 +55,12 @@ mod users;
 use std::{future::ready, pin::Pin, sync::Arc};
 
 use odradek_protocol::{
-    Api, ApiKey, DecodeError, EncodeError, Wire,
+    Api, ApiKey, DecodeError, EncodeError, Message, Wire,
     frame::{self, EncodedFrame},
     header::HeaderError,
     messages::{
         fetch::{FetchRequest, FetchResponse},
+        outages::OutagesRequest,
         produce::ProduceRequest,
         share_fetch::ShareFetchRequest,
     },
@@ -259,6 +260,9 @@ fn start_here(
             Api::Key(key) if key.supported().max < reply.version => {
                 converted::start(key, ctx, reply, request)
             }
+            Api::Key(ApiKey::Metadata) if asks_for_outages(request) => {
+                Ok(Box::pin(ready(reply.with(topics::metadata::outages(&ctx)))))
+            }
             Api::Key(key) => answer(key, ctx, reply, request),
             Api::AlterReplicaLogDirs => {
                 let body = request.decode_body()?;
@@ -273,6 +277,12 @@ fn start_here(
             }
         }
     })
+}
+
+fn asks_for_outages(request: &Request) -> bool {
+    let is_asking = |it: OutagesRequest| it.with_outages;
+    request.header.api_version == OutagesRequest::VERSIONS.max
+        && request.decode_body().is_ok_and(is_asking)
 }
 
 /// The one match on the API key.

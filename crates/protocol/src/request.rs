@@ -111,6 +111,10 @@ answers! {
     write_txn_markers: WriteTxnMarkersRequest => WriteTxnMarkersResponse;
 }
 
+impl Request for messages::outages::OutagesRequest {
+    type Response = messages::outages::OutagesResponse;
+}
+
 impl Request for messages::relay_fetch::RelayFetchRequest {
     type Response = messages::relay_fetch::RelayFetchResponse;
 }

@@ -15,9 +15,12 @@ use odradek_metadata::{MetadataImage, TopicImage, decide::create_topics::NewTopi
 use odradek_protocol::{
     BrokerId, ErrorCode,
     acl::{Operation::Create, ResourceType::Topic},
-    messages::metadata::{
-        MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
-        MetadataResponsePartition, MetadataResponseTopic,
+    messages::{
+        metadata::{
+            MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
+            MetadataResponsePartition, MetadataResponseTopic,
+        },
+        outages::OutagesResponse,
     },
 };
 use tokio::time::Instant;
@@ -95,10 +98,15 @@ pub(in crate::api) async fn handle(
             };
         }
     };
-    MetadataResponse {
-        lacks_quorum: request.with_outages && services.staleness.lacks_quorum(),
-        lacks_coordinators: request.with_outages && Coordinator::is_any_missing(view.seen_by.image),
-        ..view.response(topics, request.include_cluster_authorized_operations)
+    view.response(topics, request.include_cluster_authorized_operations)
+}
+
+/// Answers a tool that asks whether this broker's other answers may be stale or incomplete.
+pub(in crate::api) fn outages(ctx: &RequestContext) -> OutagesResponse {
+    OutagesResponse {
+        lacks_quorum: ctx.services.staleness.lacks_quorum(),
+        lacks_coordinators: Coordinator::is_any_missing(&ctx.services.metadata.image()),
+        ..Default::default()
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use odradek_connection::{Address, Connection};
-use odradek_protocol::messages::metadata::MetadataRequest;
+use odradek_protocol::messages::outages::OutagesRequest;
 use tokio::time::timeout;
 use tracing::Level;
 
@@ -65,8 +65,7 @@ impl Outages {
         if self.has_asked.swap(true, Ordering::Relaxed) {
             return;
         }
-        let request = MetadataRequest {
-            topics: Some(Vec::new()),
+        let request = OutagesRequest {
             with_outages: true,
             ..Default::default()
         };

@@ -18,8 +18,6 @@ message! {
         pub include_cluster_authorized_operations: bool, in 8..=10;
         /// Whether to say what the client may do with each topic (KIP-430).
         pub include_topic_authorized_operations: bool, in 8..;
-        /// Odradek only: asks for `lacks_quorum` and `lacks_coordinators`.
-        pub with_outages: bool, tag 20001 in 9..;
     }
 
     /// One topic to describe, by name or by id.
@@ -48,10 +46,6 @@ message! {
         /// An error of the whole request: `RebootstrapRequired` sends the client back to its
         /// bootstrap servers (KIP-1102).
         pub error_code: ErrorCode, in 13..;
-        /// Odradek only: the broker reaches no controller, so its metadata may be out of date.
-        pub lacks_quorum: bool, tag 20001 in 9..;
-        /// Odradek only: some groups have no coordinator, so no broker lists them.
-        pub lacks_coordinators: bool, tag 20002 in 9..;
     }
 
     /// One broker.

@@ -68,6 +68,7 @@ pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
+pub mod outages;
 pub mod peer_hello;
 pub mod produce;
 pub mod quorum_message;
