@@ -130,7 +130,6 @@ async fn metadata(source: &Admin) -> Result<MetadataResponse, Error> {
         allow_auto_topic_creation: false,
         include_cluster_authorized_operations: true,
         include_topic_authorized_operations: true,
-        ..Default::default()
     };
     // Only this call retries, and tries each bootstrap server.
     source.describe_topics(&[]).await?;
