@@ -483,7 +483,7 @@ impl Cluster {
             News::Nothing
                 if self.hosts[host]
                     .broker()
-                    .is_some_and(|it| it.is_superseded()) =>
+                    .is_some_and(odradek_broker::simulation::SimulatedBroker::is_superseded) =>
             {
                 self.hosts[host].stop();
             }

@@ -122,7 +122,9 @@ impl Accident for LostQuorum {
             } => {
                 let host = &scene.hosts[*survivor];
                 if *starts < host.starts() && host.broker().is_some() {
-                    lost.iter().for_each(|at| scene.hosts[*at].turn_on());
+                    for at in lost.iter() {
+                        scene.hosts[*at].turn_on();
+                    }
                     *self = Self::Rejoining;
                 }
             }
