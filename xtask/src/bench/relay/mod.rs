@@ -66,15 +66,17 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         bytes_per_second: arguments.rate_mb * MB,
         half: Duration::from_secs(arguments.seconds),
     };
-    setup.store.server.use_only_idle_cpu()?;
     let latency = Duration::from_millis(arguments.latency_ms);
     setup.store.proxy.set_latency(latency);
+    let logs = || format!("the logs are in {}", setup.folder.display());
+    let of_clients = clients::measure(&setup, &arguments.clients).with_context(logs)?;
+    println!("{of_clients}");
+    // Not earlier: a client that starts takes both cores, and the store would then have an outage.
+    setup.store.server.use_only_idle_cpu()?;
     let mut comparisons = Vec::new();
     let measured = measure(&setup, arguments, &mut comparisons);
     println!("\n{}", report::tables(&comparisons));
-    let of_clients = measured.and_then(|()| clients::measure(&setup, &arguments.clients));
-    let measured = of_clients.map(|table| println!("{table}"));
-    measured.with_context(|| format!("the logs are in {}", setup.folder.display()))
+    measured.with_context(logs)
 }
 
 fn measure(
