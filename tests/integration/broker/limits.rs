@@ -346,7 +346,8 @@ async fn a_stop_waits_for_nobody_for_long_and_says_meanwhile_that_it_is_not_read
 /// Each producer id costs the partition some memory, and anybody can have as many as they like.
 #[tokio::test(flavor = "multi_thread")]
 async fn producers_without_number_do_not_make_the_broker_grow() {
-    const PRODUCERS: i64 = 16_000;
+    const STEP: i64 = 8000;
+    const PRODUCERS: i64 = 3 * STEP;
     // On a slow machine the periodic flush would come during the test, and it needs 2 MB once.
     let mut broker = Broker::start_with(&[("log.recovery.flush.interval.ms", "3600000")]);
     create_topic(&broker, "producers", 1, &[]).await;
@@ -354,8 +355,8 @@ async fn producers_without_number_do_not_make_the_broker_grow() {
     let id = topic_id(&mut wire, "producers");
     let mut grown = Vec::new();
     let mut before = broker.resident_bytes();
-    for half in [0..PRODUCERS / 2, PRODUCERS / 2..PRODUCERS] {
-        for producer_id in half {
+    for first in [0, STEP, 2 * STEP] {
+        for producer_id in first..first + STEP {
             let batch =
                 BatchBuilder::new()
                     .producer(producer_id, 0, 0)
@@ -366,11 +367,9 @@ async fn producers_without_number_do_not_make_the_broker_grow() {
         grown.push(now.saturating_sub(before));
         before = now;
     }
-    println!(
-        "grown by {grown:?} bytes with each {} producers",
-        PRODUCERS / 2
-    );
-    assert!(grown[1] < 2 << 20, "{grown:?}");
+    println!("grown by {grown:?} bytes with each {STEP} producers");
+    // Without a limit each step takes 2 MB. A buffer or a huge page takes as much, but only once.
+    assert!(grown[1].min(grown[2]) < 1 << 20, "{grown:?}");
     broker.kill();
     broker.start_again();
     // The newest producers are still known: a retry is detected as a duplicate.
