@@ -63,13 +63,11 @@ is_untouched() {
 }
 
 invalidate_cache() {
-  local target=$CARGO_TARGET_DIR simulator
+  local target=$CARGO_TARGET_DIR
   if ! is_untouched; then
     clean_own_crates . "$target"
-    for simulator in sim sim-quorum; do
-      clean_own_crates "tests/$simulator" "$target/$simulator" --release
-      clean_own_crates "tests/$simulator" "$target/clippy-sim"
-    done
+    clean_own_crates tests/sim "$target/sim" --release
+    clean_own_crates tests/sim "$target/clippy-sim"
     rm -rf "$target/fuzz"
   fi
   rm -rf "$target"/{bucket,chaos,upgrade} "$cache_state/end"

@@ -4,7 +4,6 @@
 step_format() {
   cargo fmt --all --check
   cargo fmt --check --manifest-path tests/sim/Cargo.toml
-  cargo fmt --check --manifest-path tests/sim-quorum/Cargo.toml
 }
 
 step_shellcheck() {
@@ -86,10 +85,7 @@ step_clippy() { cargo clippy --workspace --all-targets --locked -- -D warnings; 
 step_client_api() { cargo xtask client-api; }
 
 step_clippy_sim() {
-  local simulator
-  for simulator in tests/sim tests/sim-quorum; do
-    env --chdir $simulator cargo clippy --locked --target-dir "$CARGO_TARGET_DIR/clippy-sim" -- -D warnings
-  done
+  env --chdir tests/sim cargo clippy --locked --target-dir "$CARGO_TARGET_DIR/clippy-sim" -- -D warnings
 }
 
 # Later steps find their programs built, so no compiler delays the timers of a step beside them.

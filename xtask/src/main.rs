@@ -201,8 +201,8 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Pgo(arguments) => pgo::run(&arguments),
         Command::E2e(arguments) => e2e::run(&arguments),
         Command::Peer(arguments) => peer::run(&arguments),
-        Command::Sim(arguments) => sim::run("tests/sim", &arguments),
-        Command::SimQuorum(arguments) => sim::run("tests/sim-quorum", &arguments),
+        Command::Sim(arguments) => sim::run("odradek-sim", &arguments),
+        Command::SimQuorum(arguments) => sim::run("odradek-sim-quorum", &arguments),
         Command::Vectors => vectors::run(),
     }
 }

@@ -1,4 +1,4 @@
-//! Simulations in virtual time, seed by seed: `tests/sim` and `tests/sim-quorum`.
+//! Simulations in virtual time, seed by seed: the programs of `tests/sim`.
 
 use std::process::Command;
 
@@ -11,14 +11,14 @@ pub(crate) struct Arguments {
     arguments: Vec<String>,
 }
 
-/// Runs the simulation in `folder`. It is a separate workspace, so that no other build gets its
-/// compiler flags.
-pub(crate) fn run(folder: &str, arguments: &Arguments) -> anyhow::Result<()> {
+/// Runs a simulation. They have a separate workspace, so that no other build gets their compiler
+/// flags.
+pub(crate) fn run(program: &str, arguments: &Arguments) -> anyhow::Result<()> {
     let mut command = Command::new("cargo");
-    workspace::separate_target(&mut command, folder.trim_start_matches("tests/"));
+    workspace::separate_target(&mut command, "sim");
     command
-        .current_dir(workspace::root().join(folder))
-        .args(["run", "--quiet", "--release", "--"])
+        .current_dir(workspace::root().join("tests/sim"))
+        .args(["run", "--quiet", "--release", "--bin", program, "--"])
         .args(&arguments.arguments);
     workspace::run(&mut command)
 }
