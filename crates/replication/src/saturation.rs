@@ -57,9 +57,9 @@ struct Observation {
     shortest_gap: Option<Duration>,
     /// The requests that no answer has released, or only after a longer gap.
     late_requests: u32,
-    /// The released requests that came right after another. Java's producer sends them despite its
-    /// `linger.ms` when `buffer.memory` is full. Its gaps then depend on the other brokers.
-    hasty_requests: u32,
+    /// The bytes of the released requests that came right after another. Java's producer sends
+    /// many of its bytes so when `buffer.memory` is full. Its gaps then depend on the other brokers.
+    hasty_bytes: usize,
     probe: Option<Probe>,
 }
 
@@ -106,7 +106,7 @@ impl Saturation {
             requests: 0,
             shortest_gap: None,
             late_requests: 0,
-            hasty_requests: 0,
+            hasty_bytes: 0,
             probe,
         });
         self.in_flight.pop_front();
@@ -118,7 +118,7 @@ impl Saturation {
 
     fn probe_after(&self, seen: &Observation, ended: Instant, now: Instant) -> Option<Probe> {
         let rate = seen.bytes as f64 / (ended - seen.began).as_secs_f64();
-        let is_hasty = seen.requests <= 4 * seen.hasty_requests;
+        let is_hasty = seen.bytes <= 4 * seen.hasty_bytes;
         let is_at_limit = 4 * seen.late_requests <= seen.requests || is_hasty;
         let window = self.in_flight.iter().sum();
         let passed = self.passed.filter(|it| now < it.1);
@@ -153,7 +153,9 @@ impl Saturation {
         let Some(probe) = &mut seen.probe else {
             return false;
         };
-        probe.waits &= gap.is_some();
+        // A producer with a backlog leaves no request unused.
+        let unused = gap.min(previous.map(|it| now - it));
+        probe.waits &= unused.is_some_and(|it| it <= seen.shortest_gap.unwrap_or(it) + TOLERANCE);
         if now < probe.leaves_at {
             return false;
         }
@@ -197,7 +199,7 @@ impl Observation {
         self.bytes += bytes;
         self.requests += 1;
         self.late_requests += u32::from(!gap.is_some_and(is_usual));
-        self.hasty_requests += u32::from(is_hasty && gap.is_some());
+        self.hasty_bytes += bytes * usize::from(is_hasty && gap.is_some());
         self.shortest_gap = self.shortest_gap.into_iter().chain(gap).min();
     }
 }

@@ -224,6 +224,55 @@ fn a_trickle_of_single_records_is_not_saturated() {
     }
 }
 
+/// The probes and the saturations in 100 s of a producer with `linger.ms=100` and five requests in
+/// flight. As with franz-go, a few partitions often miss a request, and follow in a small one. The
+/// transfers take from 200 ms to `transfer_ms_max`.
+fn linger(transfer_ms_max: u64, seed: u64) -> (usize, usize) {
+    let began = Instant::now();
+    let mut saturation = Saturation::default();
+    let mut commits = VecDeque::new();
+    let mut answers = VecDeque::new();
+    let mut due_ms = seed * 37 % 250;
+    let mut sent_ms = 0;
+    let mut probes = 0;
+    let mut saturations = 0;
+    for ms in 0..100_000 {
+        let now = began + Duration::from_millis(ms);
+        while answers.is_empty() && commits.pop_front_if(|it| *it <= ms).is_some() {
+            let delay_ms = saturation.answering(now).as_millis() as u64;
+            probes += usize::from(0 < delay_ms);
+            answers.extend((0 < delay_ms).then_some(ms + delay_ms));
+        }
+        if answers.pop_front_if(|it| *it <= ms).is_some() {
+            continue;
+        }
+        if ms < due_ms || commits.len() + answers.len() == 5 {
+            continue;
+        }
+        let bytes = ms - mem::replace(&mut sent_ms, ms);
+        let has_stragglers = 50 < bytes && random(seed, ms).is_multiple_of(3);
+        due_ms = ms + if has_stragglers { 4 } else { 104 };
+        saturation.relayed(now);
+        let is_found = saturation.requested(bytes as usize, Duration::ZERO, now);
+        saturations += usize::from(is_found);
+        let upload_ms = ms.next_multiple_of(250);
+        commits.push_back(upload_ms + 200 + random(seed, upload_ms) % (transfer_ms_max - 199));
+    }
+    (probes, saturations)
+}
+
+#[test]
+fn a_lingering_producer_at_its_limit_of_requests_keeps_the_relay() {
+    for transfer_ms_max in [200, 260, 400, 700] {
+        let (probes, saturations): (Vec<_>, Vec<_>) =
+            (0..20).map(|seed| linger(transfer_ms_max, seed)).unzip();
+        assert_eq!(saturations, [0; 20], "{transfer_ms_max}");
+        // A probe delays records, so a store that is as fast as usual must cause few.
+        let is_rare = probes.iter().sum::<usize>() <= 10;
+        assert!(is_rare || 260 < transfer_ms_max, "{probes:?}");
+    }
+}
+
 fn random(seed: u64, number: u64) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, number))
 }
