@@ -291,6 +291,28 @@ async fn dropping_the_last_handle_closes_the_socket() {
     closed.await.unwrap();
 }
 
+/// A reset discards what the kernel has not sent, so no request arrives after its retry.
+#[tokio::test]
+async fn a_connection_between_brokers_ends_with_a_reset() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
+    let options = ConnectionOptions {
+        between_brokers: true,
+        ..options(Duration::from_mins(1))
+    };
+    let accept = async {
+        let (stream, _) = listener.accept().await.unwrap();
+        let mut peer = Peer { stream };
+        peer.answer_handshake().await;
+        peer
+    };
+    let (connection, peer) = tokio::join!(Connection::open(&address, &options), accept);
+    connection.unwrap().close();
+    let reset = peer.stream.ready(tokio::io::Interest::ERROR);
+    let reset = tokio::time::timeout(Duration::from_mins(1), reset).await;
+    assert!(reset.unwrap().unwrap().is_error());
+}
+
 #[tokio::test]
 async fn what_is_no_broker_is_told_apart_from_what_is_not_there() {
     let http = open(|mut peer| async move {

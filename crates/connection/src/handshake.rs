@@ -48,6 +48,15 @@ impl Connection {
                     Some(found) => connect(address, found, options.connect_timeout).await?,
                     None => dial(address, options.connect_timeout).await?,
                 };
+                if options.between_brokers {
+                    // After a normal close the kernel goes on sending. A transaction marker could
+                    // then arrive long after its retry, and end the producer's next transaction.
+                    let reset_at_close = stream.set_zero_linger();
+                    reset_at_close.map_err(|source| ConnectError::Dial {
+                        address: address.clone(),
+                        source,
+                    })?;
+                }
                 let Some(tls) = &options.security.tls else {
                     return Self::introduce(
                         stream,
