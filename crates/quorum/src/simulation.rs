@@ -1,7 +1,7 @@
 //! Runs voters on the caller's runtime, in virtual time. A seed decides the order.
 //!
-//! Only the simulations use this (`tests/sim-quorum`, `tests/sim`). The code of the voters is the
-//! real one. Only the runtime, the threads for blocking work and the randomness are different.
+//! Only the simulations use this (`tests/sim`). The code of the voters is the real one. Only the
+//! runtime, the threads for blocking work and the randomness are different.
 
 use std::{future::Future, sync::Arc};
 
