@@ -68,13 +68,6 @@ impl Dialogue {
         }
     }
 
-    /// Fails if the child has ended early.
-    pub(crate) fn check_alive(&mut self) -> anyhow::Result<()> {
-        let status = self.child.try_wait()?;
-        ensure!(status.is_none(), "the load ended early");
-        Ok(())
-    }
-
     fn read<T: DeserializeOwned>(&mut self) -> anyhow::Result<T> {
         let line = match self.output.recv_timeout(ANSWER_LIMIT) {
             Ok(line) => line,

@@ -43,17 +43,27 @@ impl Layout {
     /// Waits until every replica of every partition is in sync, and then until every partition is
     /// led by its preferred leader. Returns the layout then.
     pub(crate) fn heal(load: &Path, cluster: &mut Cluster) -> anyhow::Result<Self> {
+        Self::heal_while(load, cluster, || Ok(()))
+    }
+
+    /// Like [`heal`](Self::heal), but it ends as soon as `check` fails.
+    pub(crate) fn heal_while(
+        load: &Path,
+        cluster: &mut Cluster,
+        check: impl Fn() -> anyhow::Result<()>,
+    ) -> anyhow::Result<Self> {
         let deadline = Instant::now() + HEALING_LIMIT;
         let mut last = None;
         while Instant::now() < deadline {
             cluster.check_alive()?;
+            check()?;
             match Self::read(load, cluster, &["--elect-preferred"]) {
                 Ok(layout) if layout.partitions.iter().all(Partition::is_whole) => {
                     return Ok(layout);
                 }
                 answer => last = Some(answer),
             }
-            sleep(Duration::from_millis(50));
+            sleep(Duration::from_millis(200));
         }
         bail!("the cluster has not recovered after {HEALING_LIMIT:?}: {last:?}");
     }

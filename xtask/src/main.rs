@@ -9,8 +9,7 @@
 //! - [`demo`]: produces and consumes real flight data, with and without SIGKILL.
 //! - [`full_disk`]: the test of a full disk on a loop device.
 //! - [`bench`]: the figures of docs/benchmarks.md, beside Apache Kafka.
-//! - [`chaos`]: brokers are killed under load, and nothing may be lost.
-//! - [`stress`]: a thousand clients, thousands of partitions, little memory and grey failures.
+//! - [`soak`]: all features, clients and faults at once; `chaos` and `stress` are its presets.
 //! - [`bucket`]: tiering and a restore on a real S3 server, with Kafka's tools.
 //! - [`exactly_once`]: Kafka's transactional copier and Kafka Streams under kills.
 //! - [`mirror`]: applications move in from Apache Kafka, while brokers are killed.
@@ -29,13 +28,14 @@
 //! - [`vectors`]: results of Kafka's Java client, as data for tests.
 //!
 //! The crate `odradek-harness` starts the brokers. Shared modules: [`dialogue`] (a child process
-//! that answers line by line), [`layout`] (leaders and replicas), [`witness`] (clients, and the
-//! proof that nothing was lost), [`other_commit`] (an older or newer broker of ours),
+//! that answers line by line), [`layout`] (leaders and replicas), [`witness`] (clients that
+//! check every answer), [`replicas`] (their comparison),
+//! [`other_commit`] (an older or newer broker of ours),
 //! [`kubernetes`] (a cluster for tests), [`packing`] (reproducible archives), [`s3`] (an object
 //! store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
 //! `odradek-load`), [`workspace`] (paths, tools, release builds), [`markdown`] (tables),
 //! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker), [`slow_calls`] (slow
-//! fsyncs, and slow or failing DNS), [`relay`] (the bucket of relayed topics).
+//! or failing calls), [`loop_disk`] (a slow or full disk), [`relay`] (the bucket of relayed topics).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.
@@ -48,7 +48,6 @@
 mod apis;
 mod bench;
 mod bucket;
-mod chaos;
 mod client_api;
 mod cluster;
 mod compat;
@@ -66,6 +65,7 @@ mod image;
 mod kubernetes;
 mod layout;
 mod load;
+mod loop_disk;
 mod markdown;
 mod memory_limit;
 mod mirror;
@@ -77,12 +77,13 @@ mod peer;
 mod pgo;
 mod python;
 mod relay;
+mod replicas;
 mod s3;
 mod security;
 mod sim;
 mod slow_calls;
+mod soak;
 mod statistics;
-mod stress;
 mod tidy;
 mod tiering;
 mod tools;
@@ -124,10 +125,12 @@ enum Command {
     FullDisk(full_disk::Arguments),
     /// Measures Odradek, and also Apache Kafka if Java and Maven are installed.
     Bench(Box<bench::Arguments>),
+    /// Runs all features, clients and faults at once, and checks every answer.
+    Soak(soak::presets::Soak),
     /// Kills brokers of a cluster under load and checks that nothing was lost.
-    Chaos(chaos::Arguments),
+    Chaos(soak::presets::Chaos),
     /// Injects faults under 1 000 clients, and fails on a lost record, a stall or an OOM kill.
-    Stress(stress::Arguments),
+    Stress(soak::presets::Stress),
     /// Checks tiering and a restore on a real S3 server, with Apache Kafka's tools.
     Bucket(bucket::Arguments),
     /// Kills Kafka's transactional copier, a Kafka Streams word count and their brokers.
@@ -185,8 +188,9 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Demo(arguments) => demo::run(&arguments),
         Command::FullDisk(arguments) => full_disk::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
-        Command::Chaos(arguments) => chaos::run(&arguments),
-        Command::Stress(arguments) => stress::run(&arguments),
+        Command::Soak(preset) => soak::run(&preset.plan()),
+        Command::Chaos(preset) => soak::run(&preset.plan()),
+        Command::Stress(preset) => soak::run(&preset.plan()),
         Command::Bucket(arguments) => bucket::run(&arguments),
         Command::ExactlyOnce(arguments) => exactly_once::run(&arguments),
         Command::Mirror(arguments) => mirror::run(&arguments),

@@ -1,22 +1,39 @@
-// A library for LD_PRELOAD that makes syncs slow, and name lookups slow or fail.
-// The compiler gets SYNC_MS. The first letter in the file $STRESS_DNS_FILE is the state of DNS.
+// A library for LD_PRELOAD that makes calls slow, or lets them fail. The compiler gets SYNC_MS, and
+// in SWITCHES the name of a file with a byte for each variant of `Switch` in slow_calls.rs.
 
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { SLOW_LOOKUP_MS = 1200 };
+enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, SWITCH_COUNT };
 
-static struct timespec after(long ms) {
+static const char all_off[SWITCH_COUNT];
+static const volatile char *is_on = all_off;
+
+__attribute__((constructor)) static void map_switches(void) {
+  int file = open(SWITCHES, O_RDONLY | O_CLOEXEC);
+  is_on = mmap(NULL, SWITCH_COUNT, PROT_READ, MAP_SHARED, file, 0);
+  close(file);
+  srandom(getpid());
+}
+
+// Declares `next` as the function that this library hides.
+#define FIND_NEXT(name) static __typeof__(name) *next; if (!next) next = dlsym(RTLD_NEXT, #name)
+
+static struct timespec after(long microseconds) {
   struct timespec time;
   clock_gettime(CLOCK_MONOTONIC, &time);
-  long long ns = time.tv_nsec + ms * 1000000LL;
+  long long ns = time.tv_nsec + microseconds * 1000LL;
   time.tv_sec += ns / 1000000000;
   time.tv_nsec = ns % 1000000000;
   return time;
@@ -28,38 +45,66 @@ static void sleep_until(struct timespec end) {
   }
 }
 
-static int sync_slowly(long call, int file) {
-  struct timespec end = after(SYNC_MS);
-  int result = (int)syscall(call, file);
+static void jitter(void) {
+  long lot = is_on[JITTER] ? random() % 1000 : 1000;
+  if (lot < 60) {
+    sleep_until(after(random() % (lot < 3 ? 120000 : 8000)));
+  }
+}
+
+#define LATE(type, name, parameters, arguments) \
+  type name parameters {                        \
+    FIND_NEXT(name);                            \
+    jitter();                                   \
+    type result = next arguments;               \
+    jitter();                                   \
+    return result;                              \
+  }
+
+LATE(ssize_t, pread64, (int file, void *to, size_t size, off64_t at), (file, to, size, at))
+LATE(int, ftruncate64, (int file, off64_t size), (file, size))
+LATE(int, rename, (const char *from, const char *to), (from, to))
+LATE(int, unlink, (const char *path), (path))
+
+static int sync_slowly(int (*next)(int), int file) {
+  char link[32], path[PATH_MAX] = "";
+  snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+  if (is_on[FAILING_SYNCS] && readlink(link, path, sizeof path - 1) > 0 && !strstr(path, "__quorum")) {
+    errno = EIO;
+    return -1;
+  }
+  struct timespec end = after(SYNC_MS * 1000L);
+  int result = next(file);
   sleep_until(end);
+  jitter();
   return result;
 }
 
-int fsync(int file) { return sync_slowly(SYS_fsync, file); }
-int fdatasync(int file) { return sync_slowly(SYS_fdatasync, file); }
-int syncfs(int file) { return sync_slowly(SYS_syncfs, file); }
+int fsync(int file) { FIND_NEXT(fsync); return sync_slowly(next, file); }
+int fdatasync(int file) { FIND_NEXT(fdatasync); return sync_slowly(next, file); }
+int syncfs(int file) { FIND_NEXT(syncfs); return sync_slowly(next, file); }
 
-static char dns_state(void) {
-  const char *path = getenv("STRESS_DNS_FILE");
-  int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-  if (file < 0) {
-    return 0;
+static int is_log(int file) {
+  struct stat one, log;
+  return !fstat(file, &one) && !fstat(STDERR_FILENO, &log) && one.st_ino == log.st_ino && one.st_dev == log.st_dev;
+}
+
+ssize_t write(int file, const void *from, size_t size) {
+  FIND_NEXT(write);
+  while (is_on[STUCK_LOG] && is_log(file)) {
+    sleep_until(after(10000));
   }
-  char state;
-  ssize_t count = read(file, &state, 1);
-  close(file);
-  return count == 1 ? state : 0;
+  return next(file, from, size);
 }
 
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
                 struct addrinfo **result) {
-  char state = dns_state();
-  if (state == 'f') {
+  FIND_NEXT(getaddrinfo);
+  if (is_on[FAILING_DNS]) {
     return EAI_AGAIN;
   }
-  if (state == 's') {
-    sleep_until(after(SLOW_LOOKUP_MS));
+  if (is_on[SLOW_DNS]) {
+    sleep_until(after(1200000));
   }
-  __typeof__(getaddrinfo) *next = dlsym(RTLD_NEXT, "getaddrinfo");
   return next(host, service, hints, result);
 }

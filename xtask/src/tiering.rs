@@ -14,7 +14,7 @@ use odradek_harness::{
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{load::Load, witness::segments};
+use crate::{load::Load, replicas::segments};
 
 /// How long the brokers may take for their work on the bucket. A benchmark uploads gigabytes.
 const WORK_LIMIT: Duration = Duration::from_mins(10);

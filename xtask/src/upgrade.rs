@@ -22,7 +22,12 @@ use anyhow::Context;
 use groups::Groups;
 use odradek_harness::{cluster::Cluster, server::Program};
 
-use crate::{layout::Layout, other_commit, tools::Tools, witness::Witness, workspace};
+use crate::{
+    layout::Layout,
+    other_commit, replicas,
+    witness::{PARTITIONS, TOPIC, Witness},
+    workspace,
+};
 
 /// The files that name the older commits from which an upgrade has to work, and the last release.
 const FROM: [&str; 3] = [
@@ -71,7 +76,8 @@ fn upgrade_from(from: &str, old: PathBuf, arguments: &Arguments) -> anyhow::Resu
     let tools = workspace::build_debug("odradek")?;
     let folder = workspace::target_folder("upgrade")?;
     let cluster = Cluster::start(&old, &folder, arguments.port, 3, &[])?;
-    let mut witness = Witness::begin(load.clone(), &cluster, arguments.rate)?;
+    let rate = format!("--rate={}", arguments.rate);
+    let mut witness = Witness::start(&load, &cluster, &folder, &[rate])?;
     let mut upgrade = Upgrade {
         groups: Groups::begin(&tools, cluster.bootstrap_servers(), &folder)?,
         cluster,
@@ -79,8 +85,7 @@ fn upgrade_from(from: &str, old: PathBuf, arguments: &Arguments) -> anyhow::Resu
         begin: Instant::now(),
     };
     let steps = upgrade.carry_out(&old, &new, &tools, &mut witness);
-    let done =
-        steps.and_then(|()| witness.conclude(&mut upgrade.cluster, &Tools::odradek(&tools)?));
+    let done = steps.and_then(|()| upgrade.conclude(&mut witness));
     done.with_context(|| format!("from {from}; data and logs are in {}", folder.display()))?;
     println!(
         "upgraded from {from} under load in {:.0} s: no error, nothing lost",
@@ -133,7 +138,7 @@ impl Upgrade {
         self.cluster.change_program(program);
         for id in self.cluster.ids() {
             Layout::heal(&self.load, &mut self.cluster)?;
-            witness.check_alive()?;
+            witness.check()?;
             let seconds = self.begin.elapsed().as_secs_f64();
             println!("{seconds:6.1} s: broker {id} restarts, {way}");
             self.cluster.terminate(id)?;
@@ -142,8 +147,24 @@ impl Upgrade {
         }
         Layout::heal(&self.load, &mut self.cluster)?;
         self.groups.check()?;
-        witness.check_alive()
+        witness.check()
     }
+
+    fn conclude(&self, witness: &mut Witness) -> anyhow::Result<()> {
+        witness.finish()?;
+        replicas::check_equal(&self.cluster, TOPIC, PARTITIONS)?;
+        self.cluster.check_logs()
+    }
+}
+
+/// Raises each feature of a cluster to its highest level. `tools` is the program `odradek`.
+pub(crate) fn raise_features(tools: &Path, cluster: &Cluster) -> anyhow::Result<()> {
+    finalise(tools, cluster, &higher_levels(tools, cluster)?)
+}
+
+/// The commit of the last release.
+pub(crate) fn last_release() -> anyhow::Result<String> {
+    listed_commits()?.pop().context("no commit is listed")
 }
 
 fn features(tools: &Path, cluster: &Cluster, verb: &str) -> Command {

@@ -11,8 +11,7 @@
 //! - [`steady`]: records at a fixed rate through a disturbance, and the proof that none is lost.
 //! - [`flights`]: real records, keyed, and the proof that each arrived once and in order.
 //! - [`layout`]: the leader and the replicas of each partition.
-//! - [`history`]: checks everything that clients saw while brokers were killed.
-//! - [`transfers`]: a similar check for transactions, which move money between accounts.
+//! - [`witness`]: many clients, and the check of every answer while brokers fail.
 //! - [`queues`]: a similar check for a share group with retries and dead letters.
 #![expect(
     clippy::print_stdout,
@@ -24,7 +23,6 @@ mod client;
 mod consume;
 mod digest;
 mod flights;
-mod history;
 mod latency;
 mod layout;
 mod own;
@@ -33,7 +31,7 @@ mod queues;
 mod samples;
 mod steady;
 mod topics;
-mod transfers;
+mod witness;
 
 use std::process::ExitCode;
 
@@ -72,11 +70,8 @@ enum Command {
     Flights(flights::Arguments),
     /// Prints the leader and the replicas of each partition.
     Layout(layout::Arguments),
-    /// Writes and reads until its input ends, and checks what the clients saw.
-    History(history::Arguments),
-    /// Moves money in transactions until its input ends, and checks the balances at each input
-    /// line.
-    Transfers(transfers::Arguments),
+    /// Writes and reads with many clients until its input ends, and checks every answer.
+    Witness(witness::Arguments),
     /// Writes and works on a queue with this project's own client until its input ends, and checks
     /// the fate of each record.
     Queues(queues::Arguments),
@@ -109,8 +104,7 @@ fn run(arguments: Arguments) -> anyhow::Result<serde_json::Value> {
         Command::Steady(arguments) => steady::run(&broker, &arguments),
         Command::Flights(arguments) => flights::run(&broker, &arguments),
         Command::Layout(arguments) => layout::run(&broker, &arguments),
-        Command::History(arguments) => history::run(&broker, &arguments),
+        Command::Witness(arguments) => witness::run(&broker, arguments),
         Command::Queues(arguments) => queues::run(&cluster, &arguments),
-        Command::Transfers(arguments) => transfers::run(&broker, &arguments),
     }
 }

@@ -49,7 +49,6 @@ mod report;
 mod results;
 mod round;
 mod rows;
-mod slow_disk;
 mod sustained;
 mod synced;
 mod testbed;

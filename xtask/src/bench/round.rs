@@ -23,12 +23,12 @@ use super::{
     report::{BASELINE, MACHINE, OTHER_COMMIT, Table},
     results::Results,
     rows::{Row, warm_bytes},
-    slow_disk::SlowDisk,
     sustained, synced,
     testbed::{Setup, Testbed},
 };
 use crate::{
-    credentials::Credentials, memory_limit::MemoryLimit, peer::Peer, slow_calls::SlowCalls,
+    credentials::Credentials, loop_disk::LoopDisk, memory_limit::MemoryLimit, peer::Peer,
+    slow_calls::SlowCalls,
 };
 
 /// Rows that share a cluster, each with its title and its share of the warm-up. Java compiles code
@@ -237,7 +237,7 @@ impl Rounds<'_> {
         if has_throttled {
             let folder = bench.folder.join("slow-disk");
             let rate = sustained::THROTTLED_BYTES_PER_SECOND;
-            match SlowDisk::create(&folder, megabytes + 2000, rate) {
+            match LoopDisk::throttled(&folder, megabytes + 2000, rate) {
                 Ok(disk) => {
                     let folder = Some(&*disk.folder);
                     self.sustain(Row::Throttled, sustained::THROTTLED, megabytes / 2, folder);
@@ -300,7 +300,7 @@ impl Rounds<'_> {
         for (subject, program) in self.subjects_of(Row::OneSlowDisk) {
             let prepare = || {
                 let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
-                let disk = SlowDisk::create(&bench.folder.join("slow-disk"), megabytes, rate)?;
+                let disk = LoopDisk::throttled(&bench.folder.join("slow-disk"), megabytes, rate)?;
                 anyhow::Ok((limit, disk))
             };
             let (limit, disk) = match prepare() {

@@ -18,7 +18,7 @@ const CARRIED_MS: f64 = 100.0;
 pub(super) fn setup<'a>(slow_calls: &SlowCalls) -> Setup<'a> {
     Setup {
         name: "synced",
-        wrapper: slow_calls.wrapper(),
+        wrapper: slow_calls.wrapper(None),
         settings: vec!["log.flush.interval.messages=1".to_owned()],
         ..Setup::default()
     }

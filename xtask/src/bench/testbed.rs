@@ -74,10 +74,9 @@ impl Testbed {
         let last_folder = last_broker.zip(setup.last_disk.map(|it| it.join(subject)));
         let launch = Launch {
             has_tls: setup.credentials.is_some(),
-            has_racks: false,
-            host: None,
             wrappers: wrappers.into_iter().filter(|it| !it.1.is_empty()).collect(),
             folders: last_folder.into_iter().collect(),
+            ..Launch::default()
         };
         let tls = setup.credentials.map(|it| it.settings("broker"));
         let settings = tls.iter().flatten().chain(&setup.settings);

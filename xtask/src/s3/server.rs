@@ -183,11 +183,7 @@ impl Server {
         folder: &str,
         extension: &str,
     ) -> anyhow::Result<Vec<Object>> {
-        // Older versions of curl sign the query as it is, so its names must be sorted.
-        let query = format!("?list-type=2&max-keys=10000&prefix={prefix}%2F{folder}%2F");
-        let listing = workspace::output(self.curl().arg(self.url(&query)))?;
-        let is_whole = listing.contains("<IsTruncated>false<");
-        ensure!(is_whole, "{prefix} has too many objects for one listing");
+        let listing = self.list(&format!("{prefix}%2F{folder}"))?;
         let entry = format!(r"(?s)<Key>([^<]*\.{extension})</Key>.*?<Size>(\d+)</Size>");
         let entry = Regex::new(&entry)?;
         let objects = entry.captures_iter(&listing).map(|found| {
@@ -196,6 +192,20 @@ impl Server {
             Ok(Object { key, bytes })
         });
         objects.collect()
+    }
+
+    /// The number of all objects below `prefix`.
+    pub(crate) fn count(&self, prefix: &str) -> anyhow::Result<usize> {
+        Ok(self.list(prefix)?.matches("<Key>").count())
+    }
+
+    fn list(&self, folder: &str) -> anyhow::Result<String> {
+        // Older versions of curl sign the query as it is, so its names must be sorted.
+        let query = format!("?list-type=2&max-keys=10000&prefix={folder}%2F");
+        let listing = workspace::output(self.curl().arg(self.url(&query)))?;
+        let is_whole = listing.contains("<IsTruncated>false<");
+        ensure!(is_whole, "{folder} has too many objects for one listing");
+        Ok(listing)
     }
 
     /// The command that downloads the objects one after the other, and discards their bytes.

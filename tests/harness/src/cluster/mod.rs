@@ -8,6 +8,7 @@ pub mod network;
 mod plan;
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -64,6 +65,9 @@ struct Node {
     votes: bool,
     port: u16,
     folder: PathBuf,
+    data: PathBuf,
+    /// The keys that take the place of those in the properties file.
+    overrides: BTreeMap<String, String>,
     process: Option<Running>,
 }
 
@@ -94,8 +98,7 @@ impl Cluster {
             let id = i32::from(number) + 1;
             let votes = number < u16::from(VOTERS_MAX);
             let port = port + number * PORTS_PER_NODE;
-            let folder = launch.folders.get(&id).map_or(folder, PathBuf::as_path);
-            nodes.push(Node::new(id, votes, port, folder)?);
+            nodes.push(Node::new(id, votes, port, folder, launch.folders.get(&id))?);
         }
         let voters = nodes.iter().filter(|node| node.votes);
         let mut cluster = Self {
@@ -165,7 +168,7 @@ impl Cluster {
         let last = self.nodes.last().context("there is no broker yet")?;
         let id = last.id + 1;
         let port = last.port + PORTS_PER_NODE;
-        let node = Node::new(id, false, port, &self.folder)?;
+        let node = Node::new(id, false, port, &self.folder, None)?;
         self.format(&node)?;
         self.nodes.push(node);
         self.spawn(id)?;
@@ -191,10 +194,15 @@ impl Cluster {
         } else {
             ("broker", None)
         };
-        let own = match self.program {
+        let mut own = match self.program {
             Program::Odradek(_) => format!("admin.listener=127.0.0.1:{}", node.admin_port()),
             Program::Kafka(_) => "transaction.state.log.min.isr=1".to_owned(),
         };
+        if let Some(token) = self.launch.admin_token {
+            let file = node.folder.join("token");
+            fs::write(&file, token)?;
+            own = format!("{own}\nadmin.token.file={}", file.display());
+        }
         let rack = if self.launch.has_racks {
             format!("broker.rack=rack-{}\n", node.id)
         } else {
@@ -210,7 +218,7 @@ impl Cluster {
             node.id,
             self.launch.listeners(node.port, listener),
             self.plan.controllers(host),
-            node.folder.join("data").display(),
+            node.data.display(),
             replicas.div_ceil(2),
             self.settings,
         );
@@ -231,6 +239,10 @@ impl Cluster {
         };
         let mut server = Server::new(self.program.clone(), node.port, probe);
         server.arguments.push(node.properties().into());
+        for (key, value) in &node.overrides {
+            let words = ["--override".into(), format!("{key}={value}").into()];
+            server.arguments.extend(words);
+        }
         server.wrapper = self
             .launch
             .wrappers
@@ -243,11 +255,19 @@ impl Cluster {
 
     /// The addresses of all nodes, for `bootstrap.servers`.
     pub fn bootstrap_servers(&self) -> String {
-        self.nodes
-            .iter()
-            .map(Node::address)
-            .collect::<Vec<_>>()
-            .join(",")
+        self.servers(&self.ids(), false)
+    }
+
+    /// The same for clients with TLS.
+    pub fn tls_servers(&self) -> String {
+        self.servers(&self.ids(), true)
+    }
+
+    fn servers(&self, ids: &[i32], wants_tls: bool) -> String {
+        let nodes = self.nodes.iter().filter(|node| ids.contains(&node.id));
+        let ports = nodes.map(|node| self.launch.client_port(node.port, wants_tls));
+        let addresses: Vec<_> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
+        addresses.join(",")
     }
 
     /// The ids of all nodes, from 1.
@@ -257,7 +277,24 @@ impl Cluster {
 
     /// The data folder of a node.
     pub fn data(&self, id: i32) -> anyhow::Result<PathBuf> {
-        Ok(self.node(id)?.folder.join("data"))
+        Ok(self.node(id)?.data.clone())
+    }
+
+    /// The file with all output of a node.
+    pub fn log(&self, id: i32) -> anyhow::Result<PathBuf> {
+        Ok(self.node(id)?.log())
+    }
+
+    /// The port of a node's metrics and status.
+    pub fn admin_port(&self, id: i32) -> anyhow::Result<u16> {
+        Ok(self.node(id)?.admin_port())
+    }
+
+    /// Sets a key of a node's configuration, from its next start on.
+    pub fn set_override(&mut self, id: i32, key: &str, value: &str) -> anyhow::Result<()> {
+        let overrides = &mut self.node_mut(id)?.overrides;
+        overrides.insert(key.to_owned(), value.to_owned());
+        Ok(())
     }
 
     /// Nodes that are started from now on run that program.
@@ -356,11 +393,12 @@ impl Cluster {
         id: i32,
         tool: impl Fn() -> anyhow::Result<Command>,
     ) -> anyhow::Result<()> {
-        let others = self.nodes.iter().filter(|node| node.id != id);
-        let servers: Vec<_> = others.map(Node::address).collect();
+        let mut others = self.ids();
+        others.retain(|other| *other != id);
+        let servers = self.servers(&others, false);
         let quorum = || {
             let mut tool = tool()?;
-            tool.args(["--bootstrap-server", &servers.join(",")]);
+            tool.args(["--bootstrap-server", &servers]);
             anyhow::Ok(tool)
         };
         let data = self.data(id)?;
@@ -418,7 +456,11 @@ impl Cluster {
 
     /// A page of the node's admin port.
     pub fn get(&self, id: i32, path: &str) -> anyhow::Result<String> {
-        let response = http::get_within(self.node(id)?.admin_port(), path, ADMIN_TIMEOUT);
+        let port = self.node(id)?.admin_port();
+        let response = match self.launch.admin_token {
+            Some(token) if path != "/metrics" => http::get_with_token(port, path, token),
+            _ => http::get_within(port, path, ADMIN_TIMEOUT),
+        };
         Ok(response
             .with_context(|| format!("ask broker {id} for {path}"))?
             .1)
@@ -426,7 +468,12 @@ impl Cluster {
 
     /// Sends a POST to the node's admin port, and fails if it is refused.
     pub fn post(&self, id: i32, path: &str) -> anyhow::Result<()> {
-        let (status, body) = http::post(self.node(id)?.admin_port(), path)?;
+        let token = self.launch.admin_token;
+        let authorization = token.map(|it| format!("Authorization: Bearer {it}\r\n"));
+        let headers = authorization.unwrap_or_default() + http::JSON;
+        let port = self.node(id)?.admin_port();
+        let sent = http::send(port, &format!("POST {path}"), &headers, "")?;
+        let (status, body) = http::receive(sent)?;
         ensure!(
             status == 200,
             "broker {id} answers {path} with {status}: {body}"
@@ -458,11 +505,18 @@ impl Cluster {
 }
 
 impl Node {
-    /// A node with an empty folder below that of its cluster.
-    fn new(id: i32, votes: bool, port: u16, cluster: &Path) -> anyhow::Result<Self> {
+    /// A node with an empty folder below that of its cluster. Its data is there too, or on `disk`.
+    fn new(
+        id: i32,
+        votes: bool,
+        port: u16,
+        cluster: &Path,
+        disk: Option<&PathBuf>,
+    ) -> anyhow::Result<Self> {
         let folder = cluster.join(format!("node-{id}"));
-        if folder.exists() {
-            fs::remove_dir_all(&folder).with_context(|| format!("empty {}", folder.display()))?;
+        let data = disk.unwrap_or(&folder).join("data");
+        for old in [&data, &folder].into_iter().filter(|it| it.exists()) {
+            fs::remove_dir_all(old).with_context(|| format!("empty {}", old.display()))?;
         }
         fs::create_dir_all(&folder)?;
         Ok(Self {
@@ -470,12 +524,10 @@ impl Node {
             votes,
             port,
             folder,
+            data,
+            overrides: BTreeMap::new(),
             process: None,
         })
-    }
-
-    fn address(&self) -> String {
-        format!("127.0.0.1:{}", self.port)
     }
 
     fn controller_port(&self) -> u16 {

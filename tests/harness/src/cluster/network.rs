@@ -1,6 +1,7 @@
 //! A network namespace for one run, in which the connections between brokers can be cut.
 //!
 //! The namespace has only loopback, and ends with its last process, so no rule is ever left behind.
+//! The run's mounts are its own too.
 //! Each broker runs with its own Unix group id. nftables finds the sender of a packet by this id,
 //! and the receiver by the port. Packets are dropped silently, as by a broken switch.
 
@@ -35,13 +36,13 @@ pub fn enter() -> anyhow::Result<()> {
         process::output(Command::new("ip").args(["address", "add", "127.0.0.2/8", "dev", "lo"]))?;
         return nft(TABLE);
     }
-    let trial = process::output(Command::new("unshare").args(["--net", "nft", TABLE]));
+    let trial = process::output(Command::new("unshare").args(["--net", "--mount", "nft", TABLE]));
     if trial.is_err() || !process::is_installed("ip", "-V") {
         println!("skipped: network partitions need root, nftables and iproute2");
         return Ok(());
     }
     let mut again = Command::new("unshare");
-    again.arg("--net").args(env::args_os());
+    again.args(["--net", "--mount"]).args(env::args_os());
     again.env(OUTER_VARIABLE, std::fs::read_link("/proc/self/ns/net")?);
     Err(again.exec()).context("start again in a network namespace")
 }

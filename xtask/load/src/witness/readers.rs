@@ -1,0 +1,277 @@
+//! Sends single Fetch requests to leaders, followers and the standby, and checks each answer.
+
+use std::{collections::BTreeMap, sync::Arc, thread::sleep, time::Duration};
+
+use anyhow::{Context, ensure};
+use odradek_client::{
+    Admin, ClientConfig, ErrorCode, TopicPartition,
+    admin::{offsets::OffsetSpec, records::DeleteBefore},
+};
+use odradek_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+
+use super::{
+    answers::{self, Consumed, Question},
+    ledger::Id,
+    run::{Patience, Run, now_ms, own_config},
+    topics::{Partition, Topic},
+};
+
+/// The last version that names topics.
+const FETCH_VERSION: i16 = 12;
+
+/// A reader then turns to another broker.
+const ANSWER_LIMIT: Duration = Duration::from_secs(3);
+
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// The topics that the standby mirrors.
+const MIRRORED: [Topic; 2] = [Topic::Plain, Topic::Compacted];
+
+/// The connection to one broker.
+pub(super) struct Source {
+    address: String,
+    admin: Admin,
+    is_standby: bool,
+}
+
+pub(super) fn start(run: &Arc<Run>) {
+    for name in ["reader 1", "reader 2"] {
+        run.spawn(name, |run, random| read_anywhere(run, random));
+    }
+    if run.arguments.topics.contains(&Topic::Short) {
+        run.spawn("DeleteRecords", |run, _| delete_records(run));
+    }
+}
+
+impl Source {
+    pub(super) fn new(mut config: ClientConfig, is_standby: bool) -> Self {
+        config.request_timeout = ANSWER_LIMIT;
+        config.connect_timeout = ANSWER_LIMIT;
+        Self {
+            address: format!("{}", config.bootstrap_servers[0]),
+            admin: Admin::beside_broker(config),
+            is_standby,
+        }
+    }
+
+    /// One source for each of these addresses.
+    fn each(servers: &str, is_standby: bool) -> anyhow::Result<Vec<Self>> {
+        let source = |address| Ok(Self::new(own_config(address)?, is_standby));
+        servers.split(',').map(source).collect()
+    }
+
+    /// `None` if the broker does not answer.
+    pub(super) fn fetch(&self, run: &Run, question: Question, bytes: i32) -> Option<PartitionData> {
+        let partition = FetchPartition {
+            partition: question.partition.index,
+            fetch_offset: question.offset,
+            partition_max_bytes: bytes,
+            ..Default::default()
+        };
+        let topic = FetchTopic {
+            topic: question.partition.topic.name().to_owned(),
+            partitions: vec![partition],
+            ..Default::default()
+        };
+        let request = FetchRequest {
+            isolation_level: question.is_read_committed.into(),
+            topics: vec![topic],
+            ..Default::default()
+        };
+        let response = run.runtime.block_on(async {
+            let connection = self.admin.connection(None).await.ok()?;
+            connection.call_up_to(FETCH_VERSION, &request).await.ok()
+        });
+        response?.responses.pop()?.partitions.pop()
+    }
+
+    /// `None` if there is no answer with records.
+    fn read(&self, run: &Run, question: Question, bytes: i32) -> anyhow::Result<Option<Consumed>> {
+        let partition = question.partition;
+        let deleted_before = run.ledger().log(partition).deleted_before;
+        let answer = self.fetch(run, question, bytes);
+        let Some(answer) = answer.filter(|it| it.error_code == ErrorCode::None) else {
+            return Ok(None);
+        };
+        let kind = ["answers", "answers of the standby"][usize::from(self.is_standby)];
+        run.count(kind, 1);
+        let mut ledger = run.ledger();
+        if ledger.is_at_risk(partition.topic) {
+            return Ok(None);
+        }
+        let mut check = || {
+            if !self.is_standby {
+                ledger.start_at(partition, answer.log_start_offset, now_ms())?;
+            }
+            let consumed = answers::check(&mut ledger, question, &answer)?;
+            let has_deleted = question.offset < deleted_before.min(consumed.next_offset);
+            ensure!(!has_deleted, "records before {deleted_before} were deleted");
+            Ok(Some(consumed))
+        };
+        check().with_context(|| format!("{} answers {question:?}", self.address))
+    }
+}
+
+/// Reads at the start, at the end and in the middle of the logs.
+fn read_anywhere(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
+    let mut sources = Source::each(&run.servers, false)?;
+    if let Some(standby) = &run.arguments.standby {
+        sources.extend(Source::each(standby, true)?);
+        run.count("answers of the standby", 0);
+    }
+    let mut partitions = run.partitions(|_| true);
+    // Its start moves, which is where answers go wrong.
+    partitions.extend(run.partitions(|it| it == Topic::Short).repeat(10));
+    loop {
+        sleep(PAUSE);
+        let source = &sources[random.usize(..sources.len())];
+        let partition = partitions[random.usize(..partitions.len())];
+        let _turn = (partition.topic == Topic::Unsynced).then(|| run.unsynced.read());
+        let end = run.ledger().log(partition).end;
+        let mut question = Question {
+            partition,
+            offset: (end - random.i64(0..100)).max(0),
+            is_read_committed: 0 < random.u8(..5),
+        };
+        source.read(run, question, 20_000)?;
+        let start = run.ledger().log(partition).start;
+        question.offset = match random.u8(..4) {
+            0 => start,
+            1 => (start + random.i64(-50..50)).max(0),
+            _ => random.i64(start..=end.max(start)),
+        };
+        for _ in 0..3 {
+            let bytes = [2000, 20_000, 100_000][random.usize(..3)];
+            match source.read(run, question, bytes)? {
+                Some(consumed) => question.offset = consumed.next_offset,
+                None => break,
+            }
+        }
+    }
+}
+
+fn delete_records(run: &Run) -> anyhow::Result<()> {
+    const NAME: &str = "DeleteRecords";
+    let admin = Admin::new(own_config(&run.servers)?);
+    let partition = Partition {
+        topic: Topic::Short,
+        index: 0,
+    };
+    while !run.is_stopped() {
+        sleep(Duration::from_secs(7));
+        run.begin_call(NAME, Patience::Patient);
+        let offset = (run.ledger().log(partition).end - 100).max(0);
+        run.ledger().log(partition).deleting_before = offset;
+        let name = TopicPartition::new(partition.topic.name(), partition.index);
+        let wanted = [(name, DeleteBefore::Offset(offset))].into();
+        let answers = run.runtime.block_on(admin.delete_records(&wanted));
+        if answers.values().all(Result::is_ok) {
+            run.ledger().log(partition).deleted_before = offset;
+            run.end_call(NAME);
+        }
+    }
+    run.end_call(NAME);
+    Ok(())
+}
+
+/// Reads each partition as far as it is new since the last scan, and the compacted one as a whole.
+/// Returns the partition and the offset of each confirmed record that a power cut has taken.
+pub(super) fn scan_all(
+    run: &Run,
+    scanned: &mut BTreeMap<Partition, i64>,
+) -> anyhow::Result<Vec<(i32, i64)>> {
+    let sources = Source::each(&run.servers, false)?;
+    for partition in run.partitions(|it| it != Topic::Unsynced) {
+        let is_whole = partition.topic == Topic::Compacted;
+        let from = scanned.get(&partition).filter(|_| !is_whole);
+        let (end, _) = scan(run, &sources, partition, from.copied().unwrap_or(0))?;
+        scanned.insert(partition, end);
+    }
+    let _no_writes = run.unsynced.write();
+    let mut lost = run.ledger().take_at_risk();
+    for partition in run.partitions(|it| it == Topic::Unsynced) {
+        let (_, mut found) = scan(run, &sources, partition, 0)?;
+        found.sort_unstable();
+        let start = run.ledger().log(partition).start;
+        let is_missing = |id: &Id, offset| start <= offset && found.binary_search(id).is_err();
+        lost.retain(|(id, at, offset)| *at != partition || is_missing(id, *offset));
+    }
+    Ok(lost.iter().map(|it| (it.1.index, it.2)).collect())
+}
+
+/// Reads the mirrored topics on the standby, up to their present ends in the source.
+pub(super) fn scan_standby(run: &Run) -> anyhow::Result<()> {
+    if let Some(standby) = &run.arguments.standby {
+        let sources = Source::each(standby, true)?;
+        for partition in run.partitions(|it| MIRRORED.contains(&it)) {
+            scan(run, &sources, partition, 0)?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads the committed records up to the high watermark, so it never ends if a transaction hangs.
+/// Returns that offset and the records.
+fn scan(
+    run: &Run,
+    sources: &[Source],
+    partition: Partition,
+    from: i64,
+) -> anyhow::Result<(i64, Vec<Id>)> {
+    let confirmed = run.ledger().log(partition).end;
+    let mut newest = run.ledger().log(partition).newest.clone();
+    let name = TopicPartition::new(partition.topic.name(), partition.index);
+    let admin = Admin::new(own_config(&run.servers)?);
+    let wanted = [(name, OffsetSpec::Latest)].into();
+    let end = loop {
+        let found = run.runtime.block_on(admin.list_offsets(&wanted));
+        if let Some(end) = found.into_values().find_map(|it| it.ok()?.offset) {
+            break end;
+        }
+    };
+    ensure!(
+        confirmed <= end,
+        "{partition} ends at {end}, but had {confirmed}"
+    );
+    let is_compacted = partition.topic == Topic::Compacted;
+    let mut question = Question {
+        partition,
+        offset: from,
+        is_read_committed: true,
+    };
+    let mut records = Vec::new();
+    let mut sources = sources.iter().cycle().peekable();
+    loop {
+        question.offset = question.offset.max(run.ledger().log(partition).start);
+        let source = sources.peek().context("there is no broker")?;
+        let Some(consumed) = source.read(run, question, 500_000)? else {
+            sources.next();
+            sleep(PAUSE);
+            // Each replica compacts by itself, so only one replica as a whole has every key.
+            if is_compacted {
+                question.offset = 0;
+                records.clear();
+            }
+            continue;
+        };
+        if consumed.next_offset == question.offset {
+            sleep(PAUSE);
+        }
+        question.offset = consumed.next_offset;
+        records.extend(consumed.records);
+        // Compaction may have replaced a record by one that is newer than `end`.
+        let is_at_end = !is_compacted || consumed.last_stable_offset <= question.offset;
+        if end <= question.offset && is_at_end {
+            break;
+        }
+    }
+    run.count("scans", 1);
+    if is_compacted {
+        let ledger = run.ledger();
+        let table = records.iter().map(|(at, id)| (ledger.key_of(*id), *at));
+        let table: BTreeMap<_, _> = table.collect();
+        newest.retain(|key, offset| table.get(key) < Some(offset));
+        ensure!(newest.is_empty(), "{partition} has lost keys: {newest:?}");
+    }
+    Ok((end, records.into_iter().map(|it| it.1).collect()))
+}

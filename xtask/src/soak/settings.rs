@@ -1,0 +1,64 @@
+//! The configs of the brokers. Periodic work comes more often than by default, so that a run has
+//! much of it.
+
+use std::time::Duration;
+
+use super::plan::{End, Plan};
+use crate::{relay::Store, s3::Server};
+
+/// The prefix of the backup and of the tiered segments.
+pub(super) const BACKUP_PREFIX: &str = "backup";
+
+/// The usual delay of each request to the store.
+pub(super) const STORE_LATENCY: Duration = Duration::from_millis(50);
+
+pub(super) const STANDBY: &[&str] = &[
+    "offsets.topic.num.partitions=1",
+    "log.retention.check.interval.ms=5000",
+    "log.segment.delete.delay.ms=500",
+];
+
+const FREQUENT_WORK: &[&str] = &[
+    "log.retention.check.interval.ms=200",
+    "log.segment.delete.delay.ms=500",
+    "log.cleaner.backoff.ms=500",
+    "offsets.topic.num.partitions=3",
+    "offsets.topic.segment.bytes=1048576",
+    "transaction.state.log.num.partitions=3",
+    "transaction.state.log.segment.bytes=1048576",
+    "share.coordinator.state.topic.num.partitions=3",
+    "share.coordinator.state.topic.segment.bytes=1048576",
+];
+
+/// Only the guest has a certificate of its own.
+const SECURITY: &[&str] = &[
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS;User:CN=broker",
+    "ssl.client.auth=requested",
+    "audit.output=stdout",
+];
+
+/// With these times, the sweeper deletes while brokers that were away still name old objects.
+const BUCKET: &[&str] = &[
+    "tier.backup.interval.ms=2000",
+    "tier.backup.fold.ms=20000",
+    "tier.backup.retention.ms=60000",
+    "tier.upload.pause.intervals=0",
+    "replication.bucket.min.bytes=0",
+];
+
+pub(super) fn of_plan(plan: &Plan) -> Vec<&'static str> {
+    match (plan.end, plan.crowd) {
+        // With the default of five minutes, the flood would fill the disk.
+        (End::Overload, _) => vec!["log.retention.check.interval.ms=2000"],
+        (_, Some(_)) => Vec::new(),
+        _ if plan.has_everything => [FREQUENT_WORK, SECURITY].concat(),
+        _ => FREQUENT_WORK.to_vec(),
+    }
+}
+
+pub(super) fn of_store(store: &Store) -> Vec<String> {
+    let mut settings = store.settings(BUCKET);
+    settings.push(format!("tier.url={}", Server::location(BACKUP_PREFIX)));
+    settings
+}
