@@ -70,7 +70,7 @@ invalidate_cache() {
     clean_own_crates tests/sim "$target/clippy-sim"
     rm -rf "$target/fuzz"
   fi
-  rm -rf "$target"/{bucket,chaos,upgrade} "$cache_state/end"
+  rm -rf "$target"/{bucket,soak,upgrade} "$cache_state/end"
 }
 
 release_cache() { touch "$cache_state/end"; }

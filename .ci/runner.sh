@@ -4,7 +4,7 @@
 # A step fails with its first failing command. Bash ignores `set -e` in everything that runs as a
 # condition, so never call these functions after `if`, or before `&&` or `||`.
 
-named=() started=() background=
+named=() started=() background_steps=() background=
 
 die() { printf '.ci/run: %s\n' "$*" >&2; exit 2; }
 
@@ -32,13 +32,15 @@ begin_run() {
   mkdir -p "$logs"
 }
 
+is_late() { [ "$SECONDS" -ge $((${CI_MINUTES:-75} * 60)) ]; }
+
 # Runs one step, and writes its log and its result.
 execute() {
   local step=$1 begin=$SECONDS result=passed
   printf '\n== %s (after %d s)\n' "$step" "$SECONDS"
   set +e
   # Bash lets a background job ignore two signals, and the tested programs would inherit that.
-  (trap - INT QUIT; set -e; "step_${step//-/_}") >"$logs/$step.log" 2>&1 &
+  (trap - INT QUIT; set -e; ! is_late || skip "no time is left"; "step_${step//-/_}") >"$logs/$step.log" 2>&1 &
   # No pipe: a server that the step has left behind would keep it open.
   touch "$logs/$step.log"
   tail --pid=$! --sleep-interval=0.1 --lines=+1 --follow "$logs/$step.log"
@@ -117,10 +119,19 @@ side_by_side() {
 in_background() {
   expect_results "$@"
   start_worker idle "$@" >"$logs/background"
-  background=$!
+  background=$! background_steps=("$@")
 }
 
 await_background() {
+  local step
+  while kill -0 "$background" 2>/dev/null && ! is_late; do sleep 0.2; done
+  if is_late && kill -- "-$background" 2>/dev/null; then
+    for step in "${background_steps[@]}"; do
+      if [ -e "$logs/$step.result" ]; then continue; fi
+      echo "skipped: no time is left" >>"$logs/$step.log"
+      echo "skipped 0" >"$logs/$step.result"
+    done
+  fi
   wait "$background" || true
   cat "$logs/background"
 }

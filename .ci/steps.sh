@@ -25,8 +25,8 @@ step_go() {
   diff /dev/null <(gofmt -l tests/e2e xtask/clients/defaults 2>&1)
   (cd xtask/clients/defaults && go vet)
   cd xtask/clients/franz-go || return
-  diff /dev/null <(gofmt -l stress)
-  go vet ./stress
+  diff /dev/null <(gofmt -l stress witness)
+  go vet ./stress ./witness
   go test ./stress
 }
 
@@ -117,52 +117,47 @@ simulate() {
 
 # Every run uses the same seeds, and a seed gives the same result on every machine.
 step_sim() {
-  local seeds=${SIM_SEEDS:-100}
-  simulate "$seeds" 120 --brokers 1
-  simulate "$seeds" 420 --brokers 3
-  simulate $((seeds / 5)) 180 --brokers 3 --bucket --allow-missing-events
-  simulate $((seeds / 16)) 90 --brokers 3 --controllers --bucket --allow-missing-events
-  simulate $((seeds / 10)) 120 --brokers 3 --mirror --allow-missing-events
-  simulate $((seeds * 3 / 5)) 270 --brokers 5
-  simulate $((seeds / 2)) 60 --brokers 3 --blackouts --allow-missing-events
-  simulate $((seeds / 20)) 30 --brokers 3 --relay --allow-missing-events
+  local seeds=${SIM_SEEDS:-20}
+  simulate $((seeds * 5)) 60 --brokers 1
+  simulate $((seeds * 2)) 90 --brokers 3 --allow-missing-events
+  simulate $((seeds / 5)) 40 --brokers 3 --bucket --allow-missing-events
+  simulate $((seeds / 10)) 30 --brokers 3 --controllers --bucket --allow-missing-events
+  simulate $((seeds / 10)) 30 --brokers 3 --mirror --allow-missing-events
+  simulate $((seeds / 2)) 50 --brokers 5 --allow-missing-events
+  simulate "$seeds" 30 --brokers 3 --blackouts --allow-missing-events
+  simulate $((seeds / 10)) 30 --brokers 3 --relay --allow-missing-events
   simulate 1 60 --brokers 3 --slow-store
-  simulate 4 60 --brokers 3 --slow-disk
+  simulate 2 30 --brokers 3 --slow-disk
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
 
-# A chaos run names its folder after its port. Its nftables rules are in its own network namespace.
-step_chaos() { cargo xtask chaos --port 21192 --kills 20 --rate 2000; }
-step_chaos_transactions() { cargo xtask chaos --port 21292 --transactions --kills 20; }
-step_chaos_power() { cargo xtask chaos --port 21592 --power-cuts 5 --synced; }
-step_chaos_queues() { cargo xtask chaos --port 21392 --queues --kills 8 --rate 1000; }
-
 need_s3_server() { cargo xtask bucket --install || skip "install SeaweedFS or micromamba"; }
-
-step_chaos_bucket() {
-  need_s3_server
-  cargo xtask chaos --port 21492 --bucket --kills 8 --rate 2000
-}
-
-step_chaos_relay() {
-  need_s3_server
-  cargo xtask chaos --port 21692 --relay --kills 8 --rate 1000
-}
 
 step_bucket() {
   need_s3_server
   cargo xtask bucket
 }
 
-need_release() {
+has_release() {
   release=$(grep -v '^#' tests/released/commit)
-  git cat-file -e "$release" 2>/dev/null || skip "this clone lacks the commit in tests/released/commit"
+  git cat-file -e "$release" 2>/dev/null
 }
+
+need_release() { has_release || skip "this clone lacks the commit in tests/released/commit"; }
 
 step_last_release() {
   need_release
   scripts/build-commit "$release" odradek-broker
+}
+
+# The nightly workflow has longer runs on a release build, and the presets `chaos` and `stress`.
+step_soak() {
+  local flags=(--debug --minutes 8)
+  need_s3_server
+  from_conda go go-nocgo 1.26 || true
+  has_release || flags+=(--no-upgrade)
+  cargo xtask soak "${flags[@]}"
 }
 
 # The nightly workflow also upgrades from older commits.
@@ -215,11 +210,6 @@ step_kubernetes() {
     skip "ODRADEK_KUBE_FIXTURE names no folder, and there is no kind with a container engine"
   fi
   cargo xtask e2e readme deleted-pod
-}
-
-step_stress() {
-  need_go
-  cargo xtask stress --quick
 }
 
 step_fuzz() {

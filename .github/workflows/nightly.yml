@@ -22,6 +22,10 @@ jobs:
           - sim --seconds 3600 --keep-going --brokers 3 --bucket
           - sim --seconds 3600 --keep-going --brokers 3 --mirror
           - sim --seconds 3600 --keep-going --brokers 5
+          - sim --seconds 3600 --keep-going --brokers 3 --controllers --bucket
+          - sim --seconds 3600 --keep-going --brokers 3 --blackouts --allow-missing-events
+          - sim --seconds 3600 --keep-going --brokers 3 --relay --allow-missing-events
+          - sim --seconds 3600 --keep-going --brokers 3 --slow-disk
           - sim-quorum --minutes 60 --twice
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
@@ -57,3 +61,33 @@ jobs:
           fetch-depth: 0
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lua5.1 strace zlib1g-dev
       - run: cargo xtask ${{ matrix.command }}
+
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - soak --minutes 60
+          - stress
+          - chaos --kills 100
+          - chaos --transactions --kills 100
+          - chaos --queues --kills 30 --rate 1000
+          - chaos --power-cuts 20
+          - chaos --bucket --kills 30
+          - chaos --relay --kills 30
+          - chaos --nemesis operate --steps 30 --rate 200
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+          # The soak begins with the last release.
+          fetch-depth: 0
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends nftables zlib1g-dev
+      - name: Install the S3 server
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/s3" --override-channels --channel conda-forge seaweedfs=4.18
+          echo "WEED=$RUNNER_TEMP/s3/bin/weed" >>"$GITHUB_ENV"
+      # Network faults, disks and memory limits need root.
+      - run: sudo --preserve-env env "PATH=$PATH" cargo xtask ${{ matrix.command }} --seed "$GITHUB_RUN_NUMBER"
