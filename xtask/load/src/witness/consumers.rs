@@ -149,6 +149,8 @@ impl Consumer {
         let consumer: BaseConsumer = client::config(&run.servers)
             .set("group.id", self.name)
             .set("auto.offset.reset", "earliest")
+            // The crate polls while it closes a consumer, and drops those records.
+            .set("enable.auto.offset.store", "false")
             .create()?;
         consumer.subscribe(&topic_names(run))?;
         let (outbox, inbox) = mpsc::channel();
@@ -165,6 +167,8 @@ impl Consumer {
                 if let Err(error) = self.receive(&run, &line) {
                     let _ = outbox.send(error);
                 }
+                // This fails if the partition has just been revoked.
+                let _ = consumer.store_offset_from_message(&it);
             }
         });
         inbox.recv_timeout(stay).map_or(Ok(()), Err)

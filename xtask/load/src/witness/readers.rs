@@ -24,6 +24,11 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(3);
 
 const PAUSE: Duration = Duration::from_millis(10);
 
+const SHORT: Partition = Partition {
+    topic: Topic::Short,
+    index: 0,
+};
+
 /// The topics that the standby mirrors.
 const MIRRORED: [Topic; 2] = [Topic::Plain, Topic::Compacted];
 
@@ -35,10 +40,11 @@ pub(super) struct Source {
 }
 
 pub(super) fn start(run: &Arc<Run>) {
-    for name in ["reader 1", "reader 2"] {
-        run.spawn(name, |run, random| read_anywhere(run, random));
-    }
+    run.spawn("the reader", |run, random| read_anywhere(run, random));
     if run.arguments.topics.contains(&Topic::Short) {
+        run.spawn("the reader of a start", |run, random| {
+            read_start(run, random)
+        });
         run.spawn("DeleteRecords", |run, _| delete_records(run));
     }
 }
@@ -119,9 +125,7 @@ fn read_anywhere(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
         sources.extend(Source::each(standby, true)?);
         run.count("answers of the standby", 0);
     }
-    let mut partitions = run.partitions(|_| true);
-    // Its start moves, which is where answers go wrong.
-    partitions.extend(run.partitions(|it| it == Topic::Short).repeat(10));
+    let partitions = run.partitions(|_| true);
     loop {
         sleep(PAUSE);
         let source = &sources[random.usize(..sources.len())];
@@ -150,18 +154,41 @@ fn read_anywhere(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
     }
 }
 
+/// Reads all the time where retention and DeleteRecords remove records, and just before.
+fn read_start(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
+    let sources = Source::each(&run.servers, false)?;
+    loop {
+        sleep(PAUSE / 5);
+        let source = &sources[random.usize(..sources.len())];
+        let start = run.ledger().log(SHORT).start;
+        let mut question = Question {
+            partition: SHORT,
+            offset: (start + random.i64(-2..10)).max(0),
+            is_read_committed: true,
+        };
+        if source.read(run, question, 20_000)?.is_none() {
+            // This answer has the new start.
+            question.offset = run.ledger().log(SHORT).end;
+            source.read(run, question, 1)?;
+        }
+    }
+}
+
 fn delete_records(run: &Run) -> anyhow::Result<()> {
     const NAME: &str = "DeleteRecords";
     let admin = Admin::new(own_config(&run.servers)?);
-    let partition = Partition {
-        topic: Topic::Short,
-        index: 0,
-    };
+    let partition = SHORT;
     while !run.is_stopped() {
-        sleep(Duration::from_secs(7));
+        sleep(Duration::from_secs(2));
         run.begin_call(NAME, Patience::Patient);
-        let offset = (run.ledger().log(partition).end - 100).max(0);
-        run.ledger().log(partition).deleting_before = offset;
+        let offset = {
+            let mut ledger = run.ledger();
+            let log = ledger.log(partition);
+            // Most records stay for retention.
+            let offset = log.end.min(log.start + (log.end - log.start) / 3);
+            log.deleting_before = log.deleting_before.max(offset);
+            log.deleting_before
+        };
         let name = TopicPartition::new(partition.topic.name(), partition.index);
         let wanted = [(name, DeleteBefore::Offset(offset))].into();
         let answers = run.runtime.block_on(admin.delete_records(&wanted));

@@ -59,7 +59,7 @@ impl Topic {
     pub(super) const fn configs(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Self::Plain => &[("segment.ms", "20000")],
-            Self::Short => &[("segment.ms", "1000"), ("file.delete.delay.ms", "0")],
+            Self::Short => &[("segment.ms", "500"), ("file.delete.delay.ms", "0")],
             Self::Compacted => &[
                 ("segment.ms", "2000"),
                 ("cleanup.policy", "compact"),
