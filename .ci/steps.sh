@@ -151,9 +151,12 @@ step_last_release() {
   scripts/build-commit "$release" odradek-broker
 }
 
-# The nightly workflow has longer runs on a release build, and the presets `chaos` and `stress`.
+# These faults take about eight minutes. The nightly workflow has all faults on a release build, and
+# the presets `chaos` and `stress`.
 step_soak() {
-  local flags=(--debug --minutes 8)
+  local faults=(kill-leader kill-coordinator kill-all wipe-disk dropped-connections power-cut
+    slow-disk full-disk stuck-log store-outage)
+  local flags=(--debug --minutes 0 --faults "$(IFS=,; echo "${faults[*]}")")
   need_s3_server
   from_conda go go-nocgo 1.26 || true
   has_release || flags+=(--no-upgrade)

@@ -148,7 +148,7 @@ impl Soak {
             features: Feature::value_variants().to_vec(),
             spares_after: (LONG_RUN <= length).then_some(length / 2),
             topics: topics.into(),
-            rate: 300,
+            rate: if self.debug { 100 } else { 300 },
             has_transactions: true,
             has_everything: true,
             has_upgrade: !self.no_upgrade,

@@ -22,7 +22,7 @@ use super::{
     plan::{Fault, Plan, SURVIVOR},
     programs::Programs,
     queue::{self, Queue},
-    rules::LIGHT_SECONDS_MAX,
+    rules::{DEBUG_SECONDS_MAX, LIGHT_SECONDS_MAX},
     settings,
 };
 use crate::{
@@ -191,9 +191,12 @@ impl<'a> Rig<'a> {
         let ports = |it: &Cluster| it.ids().into_iter().map(|id| it.admin_port(id)).collect();
         let clusters = [Some(&cluster), standby.as_ref()].into_iter().flatten();
         let clusters = clusters.map(ports).collect::<anyhow::Result<_>>()?;
-        let limit = plan
-            .crowd
-            .map_or(LIGHT_SECONDS_MAX, |it| it.stall_seconds.into());
+        let usual = if plan.is_release {
+            LIGHT_SECONDS_MAX
+        } else {
+            DEBUG_SECONDS_MAX
+        };
+        let limit = plan.crowd.map_or(usual, |it| it.stall_seconds.into());
         let monitor = Monitor::start(witness, alerts, clusters, limit);
         let crowd = programs.crowd.as_ref().zip(plan.crowd);
         let crowd = crowd.map(|(it, size)| Crowd::start(it, &cluster, &credentials, size));

@@ -7,6 +7,9 @@ use crate::{statistics::median, witness::Wait};
 /// The longest wait of a light client. librdkafka alone pauses for up to 10 s before it reconnects.
 pub(super) const LIGHT_SECONDS_MAX: f64 = 20.0;
 
+/// The same with debug builds of the brokers, which keep two cores busy.
+pub(super) const DEBUG_SECONDS_MAX: f64 = 40.0;
+
 /// The longest wait of the other clients. By default a session ends after 45 s, and a transaction
 /// after 60 s.
 pub(super) const PATIENT_SECONDS_MAX: f64 = 120.0;

@@ -58,6 +58,8 @@ pub(super) fn start(run: &Arc<Run>) {
             run.spawn(name, move |run, mut random| {
                 loop {
                     let seconds = random.u64(MEMBERSHIP_SECONDS) + 20 * member as u64;
+                    // The start of a JVM takes seconds of CPU time.
+                    let seconds = seconds * if language == Language::Java { 3 } else { 1 };
                     let stay = has_group.then(|| Duration::from_secs(seconds));
                     consumer.follow_child(run, language, role, stay)?;
                 }

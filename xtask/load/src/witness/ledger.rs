@@ -62,7 +62,7 @@ pub(super) struct Log {
     records: BTreeMap<i64, Id>,
     /// The highest log start offset in any answer.
     pub(super) start: i64,
-    /// The offset after the last confirmed record.
+    /// The offset after the last record that is known to be committed.
     pub(super) end: i64,
     /// The offset of each key's last confirmed record.
     pub(super) newest: BTreeMap<u8, i64>,
@@ -239,6 +239,12 @@ impl Ledger {
             Some(id) => bail!("{} is deleted before its time", self.describe(id)),
             None => Ok(()),
         }
+    }
+
+    /// Enters a high watermark.
+    pub(super) fn end_at(&mut self, at: Partition, end: i64) {
+        let log = self.log(at);
+        log.end = log.end.max(end);
     }
 
     /// Whether nothing certain is known of the topic, between a power cut and the next scan.

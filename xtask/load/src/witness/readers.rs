@@ -91,6 +91,16 @@ impl Source {
         response?.responses.pop()?.partitions.pop()
     }
 
+    /// Asks for the end of the log, because only an answer without an error has its start.
+    fn learn_start(&self, run: &Run, partition: Partition) -> anyhow::Result<()> {
+        let question = Question {
+            partition,
+            offset: run.ledger().log(partition).end,
+            is_read_committed: false,
+        };
+        self.read(run, question, 1).map(drop)
+    }
+
     /// `None` if there is no answer with records.
     fn read(&self, run: &Run, question: Question, bytes: i32) -> anyhow::Result<Option<Consumed>> {
         let partition = question.partition;
@@ -127,7 +137,7 @@ fn read_anywhere(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
     }
     let partitions = run.partitions(|_| true);
     loop {
-        sleep(PAUSE);
+        sleep(3 * PAUSE);
         let source = &sources[random.usize(..sources.len())];
         let partition = partitions[random.usize(..partitions.len())];
         let _turn = (partition.topic == Topic::Unsynced).then(|| run.unsynced.read());
@@ -158,18 +168,16 @@ fn read_anywhere(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
 fn read_start(run: &Run, mut random: fastrand::Rng) -> anyhow::Result<()> {
     let sources = Source::each(&run.servers, false)?;
     loop {
-        sleep(PAUSE / 5);
+        sleep(PAUSE / 2);
         let source = &sources[random.usize(..sources.len())];
         let start = run.ledger().log(SHORT).start;
-        let mut question = Question {
+        let question = Question {
             partition: SHORT,
             offset: (start + random.i64(-2..10)).max(0),
             is_read_committed: true,
         };
         if source.read(run, question, 20_000)?.is_none() {
-            // This answer has the new start.
-            question.offset = run.ledger().log(SHORT).end;
-            source.read(run, question, 1)?;
+            source.learn_start(run, SHORT)?;
         }
     }
 }
@@ -208,16 +216,19 @@ pub(super) fn scan_all(
     scanned: &mut BTreeMap<Partition, i64>,
 ) -> anyhow::Result<Vec<(i32, i64)>> {
     let sources = Source::each(&run.servers, false)?;
-    for partition in run.partitions(|it| it != Topic::Unsynced) {
+    let is_at_risk = run.ledger().is_at_risk(Topic::Unsynced);
+    let is_recounted = |topic| topic == Topic::Unsynced && is_at_risk;
+    for partition in run.partitions(|it| !is_recounted(it)) {
         let is_whole = partition.topic == Topic::Compacted;
         let from = scanned.get(&partition).filter(|_| !is_whole);
         let (end, _) = scan(run, &sources, partition, from.copied().unwrap_or(0))?;
         scanned.insert(partition, end);
     }
-    let _no_writes = run.unsynced.write();
+    let _no_writes = is_at_risk.then(|| run.unsynced.write());
     let mut lost = run.ledger().take_at_risk();
-    for partition in run.partitions(|it| it == Topic::Unsynced) {
-        let (_, mut found) = scan(run, &sources, partition, 0)?;
+    for partition in run.partitions(is_recounted) {
+        let (end, mut found) = scan(run, &sources, partition, 0)?;
+        scanned.insert(partition, end);
         found.sort_unstable();
         let start = run.ledger().log(partition).start;
         let is_missing = |id: &Id, offset| start <= offset && found.binary_search(id).is_err();
@@ -260,6 +271,7 @@ fn scan(
         confirmed <= end,
         "{partition} ends at {end}, but had {confirmed}"
     );
+    run.ledger().end_at(partition, end);
     let is_compacted = partition.topic == Topic::Compacted;
     let mut question = Question {
         partition,
@@ -272,6 +284,7 @@ fn scan(
         question.offset = question.offset.max(run.ledger().log(partition).start);
         let source = sources.peek().context("there is no broker")?;
         let Some(consumed) = source.read(run, question, 500_000)? else {
+            source.learn_start(run, partition)?;
             sources.next();
             sleep(PAUSE);
             // Each replica compacts by itself, so only one replica as a whole has every key.
