@@ -69,7 +69,8 @@ async fn the_controller_and_a_dead_voter_hand_their_votes_to_observers() {
     cluster.broker_mut(controller).stop();
     cluster.broker_mut(dead).kill();
     let (_, warning) = tool(&asked.bootstrap(), &format!("broker remove {dead}"));
-    assert_eq!(warning.find("Warning"), None, "{warning}");
+    // The tool may also say that it cannot reach one of the two brokers.
+    assert_eq!(warning.find("voters"), None, "{warning}");
     assert_eq!(voters(asked).await, [stays, 4, 5]);
 
     // The two new voters are a majority.
