@@ -29,13 +29,12 @@
 //!
 //! The crate `odradek-harness` starts the brokers. Shared modules: [`dialogue`] (a child process
 //! that answers line by line), [`layout`] (leaders and replicas), [`witness`] (clients that
-//! check every answer), [`replicas`] (their comparison),
-//! [`other_commit`] (an older or newer broker of ours),
-//! [`kubernetes`] (a cluster for tests), [`packing`] (reproducible archives), [`s3`] (an object
-//! store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
+//! check every answer), [`replicas`] (their comparison), [`other_commit`] (an older or newer broker
+//! of ours), [`kubernetes`] (a cluster for tests), [`packing`] (reproducible archives), [`s3`] (an
+//! object store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
 //! `odradek-load`), [`workspace`] (paths, tools, release builds), [`markdown`] (tables),
-//! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker), [`slow_calls`] (slow
-//! or failing calls), [`loop_disk`] (a slow or full disk), [`relay`] (the bucket of relayed topics).
+//! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker), [`slow_calls`] (slow or
+//! failing calls), [`loop_disk`] (a slow or full disk), [`relay`] (the bucket of relayed topics).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.

@@ -57,8 +57,8 @@ struct Observation {
     shortest_gap: Option<Duration>,
     /// The requests that no answer has released, or only after a longer gap.
     late_requests: u32,
-    /// The bytes of the released requests that came right after another. Java's producer sends
-    /// many of its bytes so when `buffer.memory` is full. Its gaps then depend on the other brokers.
+    /// The bytes of the released requests that came right after another. Java's producer sends many
+    /// so when `buffer.memory` is full. Its gaps then depend on the other brokers.
     hasty_bytes: usize,
     probe: Option<Probe>,
 }

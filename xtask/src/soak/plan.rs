@@ -1,4 +1,4 @@
-//! What a run consists of: its clients, its features and its faults.
+//! The parts of a run: its clients, its features and its faults.
 
 use std::{fmt, iter, time::Duration};
 

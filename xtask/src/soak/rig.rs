@@ -66,7 +66,7 @@ pub(super) struct Rig<'a> {
     pub(super) machines: Machines,
 }
 
-/// What the first three brokers run on.
+/// The surroundings of the first three brokers.
 pub(super) struct Machines {
     calls: BTreeMap<i32, SlowCalls>,
     /// Empty if this machine cannot mount disks, or if no fault needs them.

@@ -181,7 +181,10 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-security",
         ],
     ),
-    ("odradek-load", &["odradek-client", "odradek-features"]),
+    (
+        "odradek-load",
+        &["odradek-client", "odradek-features", "odradek-protocol"],
+    ),
     ("xtask", &["odradek-harness"]),
 ];
 

@@ -25,7 +25,7 @@ pub(super) struct Question {
     pub(super) is_read_committed: bool,
 }
 
-/// What a consumer makes of an answer.
+/// The result of an answer for a consumer.
 #[derive(Debug)]
 pub(super) struct Consumed {
     pub(super) next_offset: i64,

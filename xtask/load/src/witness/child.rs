@@ -3,8 +3,8 @@
 //! The arguments are `BROKERS CA_FILE ROLE NAME`, and the roles are:
 //!
 //! - `produce`, `produce-singly` (a batch for each record) and `transact`. A line of input is
-//!   `commit`, `abort`, or `send` and the words `TOPIC,PARTITION,KEY,TIMESTAMP,VALUE`. The answer is
-//!   a line, with the offsets after `send`. At its first error the program ends.
+//!   `commit`, `abort`, or `send` and the words `TOPIC,PARTITION,KEY,TIMESTAMP,VALUE`. The answer
+//!   is a line, with the offsets after `send`. At its first error the program ends.
 //! - `assign` (no group), `classic`, `consumer` and `share`. The topics follow the name. The
 //!   program prints `TOPIC PARTITION OFFSET VALUE` for each record.
 //! - `streams`, which runs `WordCount.java` with its state in the folder `NAME`.

@@ -1,4 +1,4 @@
-//! What the clients know of each record. It does no I/O, and reads no clock.
+//! The facts about each record. It does no I/O, and reads no clock.
 //!
 //! A record can be read before its producer has the acknowledgement. So whoever sees a fact first
 //! enters it, and everybody who sees it later must agree.
@@ -56,7 +56,7 @@ struct Entry {
     delivered: u8,
 }
 
-/// What is known of one partition.
+/// The facts about one partition.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     records: BTreeMap<i64, Id>,
