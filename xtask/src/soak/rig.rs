@@ -114,7 +114,7 @@ impl Machines {
             has_tls: plan.crowd.is_some() || plan.has_everything && plan.seed % 2 == 1,
             second_listener: Some(SECOND_LISTENERS),
             has_racks: plan.has_store(),
-            admin_token: Some("the-token-of-a-test-on-loopback"),
+            admin_token: plan.has_everything.then_some("the-token-of-a-test"),
             host: Some("localhost"),
             wrappers: self.calls.iter().map(wrapper).collect(),
             folders: disks.collect(),

@@ -161,7 +161,7 @@ mod tests {
             is_read_committed: true,
         };
         let checked = check(ledger, question, &answer);
-        checked.err().map_or("none".to_owned(), |it| it.to_string())
+        checked.map_or_else(|it| it.to_string(), |_| "none".to_owned())
     }
 
     #[test]
