@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn each_round_has_every_fault_in_an_order_that_the_seed_decides() {
         let all = Fault::value_variants();
-        let first = |seed| Vec::from_iter(rounds(all.to_vec(), seed).take(3 * all.len()));
+        let first = |seed| -> Vec<_> { rounds(all.to_vec(), seed).take(3 * all.len()).collect() };
         assert_eq!(first(1), first(1));
         assert_ne!(first(1), first(2));
         for round in first(1).chunks(all.len()) {
