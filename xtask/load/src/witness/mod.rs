@@ -3,7 +3,7 @@
 //! - [`topics`]: what the clients write to.
 //! - [`ledger`]: all that is known of each record; [`answers`]: the check of a fetch. No I/O.
 //! - [`producers`], [`consumers`]: unmodified clients. [`libraries`] and [`child`] drive them.
-//! - [`readers`]: single fetches from every replica, and scans of whole logs.
+//! - [`readers`]: single fetches from every broker, and scans of whole logs.
 //! - [`guest`]: a client that an ACL admits and refuses in turn.
 //!
 //! Each line of input gets the status as its answer, at once. The caller has all deadlines. A line

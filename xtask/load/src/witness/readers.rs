@@ -1,6 +1,11 @@
-//! Sends single Fetch requests to leaders, followers and the standby, and checks each answer.
+//! Sends single Fetch requests to each broker and to the standby, and checks each answer.
 
-use std::{collections::BTreeMap, sync::Arc, thread::sleep, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    thread::sleep,
+    time::Duration,
+};
 
 use anyhow::{Context, ensure};
 use odradek_client::{
@@ -36,6 +41,8 @@ const MIRRORED: [Topic; 2] = [Topic::Plain, Topic::Compacted];
 pub(super) struct Source {
     address: String,
     admin: Admin,
+    /// A broker other than that of the address.
+    broker: Option<i32>,
     is_standby: bool,
 }
 
@@ -56,6 +63,7 @@ impl Source {
         Self {
             address: format!("{}", config.bootstrap_servers[0]),
             admin: Admin::beside_broker(config),
+            broker: None,
             is_standby,
         }
     }
@@ -64,6 +72,23 @@ impl Source {
     fn each(servers: &str, is_standby: bool) -> anyhow::Result<Vec<Self>> {
         let source = |address| Ok(Self::new(own_config(address)?, is_standby));
         servers.split(',').map(source).collect()
+    }
+
+    /// One source for each of the first brokers, and for each later one that leads a partition.
+    fn with_added_brokers(run: &Run) -> anyhow::Result<Vec<Self>> {
+        let mut sources = Self::each(&run.servers, false)?;
+        let admin = Admin::new(own_config(&run.servers)?);
+        let topics = run.runtime.block_on(admin.list_topics());
+        let topics = topics.unwrap_or_default();
+        let partitions = topics.values().flat_map(|it| it.partitions.values());
+        let leaders: BTreeSet<_> = partitions.filter_map(|it| it.leader).collect();
+        for &id in leaders.range(sources.len() as i32 + 1..) {
+            let mut source = Self::new(own_config(&run.servers)?, false);
+            source.address = format!("broker {id}");
+            source.broker = Some(id);
+            sources.push(source);
+        }
+        Ok(sources)
     }
 
     /// `None` if the broker does not answer.
@@ -85,7 +110,7 @@ impl Source {
             ..Default::default()
         };
         let response = run.runtime.block_on(async {
-            let connection = self.admin.connection(None).await.ok()?;
+            let connection = self.admin.connection(self.broker).await.ok()?;
             connection.call_up_to(FETCH_VERSION, &request).await.ok()
         });
         response?.responses.pop()?.partitions.pop()
@@ -215,7 +240,7 @@ pub(super) fn scan_all(
     run: &Run,
     scanned: &mut BTreeMap<Partition, i64>,
 ) -> anyhow::Result<Vec<(i32, i64)>> {
-    let sources = Source::each(&run.servers, false)?;
+    let sources = Source::with_added_brokers(run)?;
     let is_at_risk = run.ledger().is_at_risk(Topic::Unsynced);
     let is_recounted = |topic| topic == Topic::Unsynced && is_at_risk;
     for partition in run.partitions(|it| !is_recounted(it)) {
