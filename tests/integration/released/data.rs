@@ -81,6 +81,15 @@ fn the_folders_of_released_commits_open_with_records_offsets_and_settings() {
 }
 
 #[test]
+fn the_journals_of_released_commits_give_back_their_records() {
+    for archive in &archives("journal-") {
+        let broker = setup().start_on(|data| unpack(archive, data, true));
+        run(&broker, "console-producer --topic synced", "new\n");
+        assert_eq!(records(&broker, "synced", 4), "0\n1\n2\nnew\n");
+    }
+}
+
+#[test]
 fn the_buckets_of_released_commits_are_read_continued_and_restored() {
     for archive in &archives("bucket-") {
         for has_disk in [true, false] {
