@@ -66,8 +66,7 @@ invalidate_cache() {
   local target=$CARGO_TARGET_DIR
   if ! is_untouched; then
     clean_own_crates . "$target"
-    clean_own_crates tests/sim "$target/sim" --release
-    clean_own_crates tests/sim "$target/clippy-sim"
+    clean_own_crates . "$target" --profile sim
     rm -rf "$target/fuzz"
   fi
   rm -rf "$target"/{bucket,soak,upgrade} "$cache_state/end"

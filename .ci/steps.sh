@@ -1,10 +1,7 @@
 # shellcheck shell=bash
 # The steps of .ci/run. A new step also needs a place in `plan` there.
 
-step_format() {
-  cargo fmt --all --check
-  cargo fmt --check --manifest-path tests/sim/Cargo.toml
-}
+step_format() { cargo fmt --all --check; }
 
 step_shellcheck() {
   shellcheck --external-sources .ci/* scripts/* bin/{odradek-broker,kubectl-odradek,programs.sh} \
@@ -85,7 +82,7 @@ step_clippy() { cargo clippy --workspace --all-targets --locked -- -D warnings; 
 step_client_api() { cargo xtask client-api; }
 
 step_clippy_sim() {
-  env --chdir tests/sim cargo clippy --locked --target-dir "$CARGO_TARGET_DIR/clippy-sim" -- -D warnings
+  env --chdir tests/sim cargo clippy --locked --profile sim --features simulation -- -D warnings
 }
 
 # Later steps find their programs built, so no compiler delays the timers of a step beside them.

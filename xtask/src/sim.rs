@@ -1,7 +1,5 @@
 //! Simulations in virtual time, seed by seed: the programs of `tests/sim`.
 
-use std::process::Command;
-
 use crate::workspace;
 
 #[derive(Debug, clap::Args)]
@@ -11,14 +9,12 @@ pub(crate) struct Arguments {
     arguments: Vec<String>,
 }
 
-/// Runs a simulation. They have a separate workspace, so that no other build gets their compiler
-/// flags.
+/// Runs a simulation from its own folder, where cargo finds its compiler flag.
 pub(crate) fn run(program: &str, arguments: &Arguments) -> anyhow::Result<()> {
-    let mut command = Command::new("cargo");
-    workspace::separate_target(&mut command, "sim");
+    let mut command = workspace::cargo(&workspace::root().join("tests/sim"), &workspace::target());
     command
-        .current_dir(workspace::root().join("tests/sim"))
-        .args(["run", "--quiet", "--release", "--bin", program, "--"])
+        .args(["run", "--quiet", "--profile=sim", "--features=simulation"])
+        .args(["--bin", program, "--"])
         .args(&arguments.arguments);
     workspace::run(&mut command)
 }

@@ -12,6 +12,7 @@
 //! - `trouble`: the faults, and the operator who changes voters
 //! - `checks`: the invariants
 //! - `trace`: the events of a run, as a hash to compare and as counts
+#![expect(clippy::print_stdout, reason = "it talks to a person")]
 
 mod checks;
 mod clients;

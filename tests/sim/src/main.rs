@@ -25,6 +25,11 @@
 //! - [`invariants`]: the invariants, one in each file.
 //! - [`trace`]: all events, to compare two runs of one seed.
 //! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "it talks to a person"
+)]
 
 mod bandwidth;
 mod budgets;
