@@ -15,7 +15,9 @@ use crate::{
     log::{Log, OpenOptions},
     log_dir::PreviousStop,
     producer_state::Confirmation,
-    test_support::{LogFixture, NOW_MS, append, batch, from_client, slice_of, small_segments},
+    test_support::{
+        LogFixture, NOW_MS, append, batch, from_client, request, slice_of, small_segments,
+    },
 };
 
 /// Appends a transactional batch or a marker. Returns the offset.
@@ -87,6 +89,39 @@ fn a_reader_is_told_of_the_transactions_that_it_meets() {
     // After the marker it must not be listed: the consumer would wait for that marker for ever.
     assert_eq!(aborted(&log, 3..5), []);
     assert_eq!(log.view().first_unstable_offset(7), None);
+}
+
+/// A replica begins at its leader's log start, which may lie between a batch and its marker.
+#[test]
+fn a_log_that_begins_with_a_marker_lets_the_producer_continue_its_sequence() {
+    for is_reopened in [false, true] {
+        let place = LogFixture::new(small_segments());
+        let mut log = place.open();
+        end(&mut log, 1, Outcome::Commit);
+        if is_reopened {
+            log.close_clean(NOW_MS).unwrap();
+            log = place.open();
+        }
+        let next = |sequence| AppendRequest {
+            admission: Admission::Transaction(Confirmation { asked_at: 1 }),
+            ..request(batch(0, 1, 10).producer(1, 0, sequence).transactional())
+        };
+        let mut is_appended = |request| {
+            let outcome = log.append_group(&[request], from_client());
+            outcome.results.iter().all(Result::is_ok)
+        };
+        assert!(!is_appended(AppendRequest {
+            has_epoch_per_transaction: true,
+            ..next(250)
+        }));
+        assert!(!is_appended(AppendRequest {
+            follows_unacknowledged: true,
+            ..next(250)
+        }));
+        assert!(is_appended(next(250)));
+        assert!(!is_appended(next(252)));
+        assert!(is_appended(next(251)));
+    }
 }
 
 #[test]

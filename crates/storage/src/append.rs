@@ -52,6 +52,9 @@ pub struct AppendRequest {
     /// The producer's batch before this one may have been refused. Then a producer that the log
     /// does not know must start at sequence 0; otherwise it may start anywhere.
     pub follows_unacknowledged: bool,
+    /// Each transaction of the producer has its own epoch, so the batch after a marker has sequence
+    /// 0 (KIP-890). Otherwise a marker says nothing about the sequence.
+    pub has_epoch_per_transaction: bool,
 }
 
 impl AppendRequest {
@@ -61,6 +64,7 @@ impl AppendRequest {
             records,
             admission: Admission::AsItSays,
             follows_unacknowledged: false,
+            has_epoch_per_transaction: false,
         }
     }
 }

@@ -284,6 +284,10 @@ impl Group<'_> {
             checked.map(|()| SequenceCheck::Append)
         } else if request.follows_unacknowledged {
             pending.check_from_zero(&producers, &sequenced)
+        } else if !request.has_epoch_per_transaction
+            && pending.lacks_sequence(&producers, &sequenced)
+        {
+            Ok(SequenceCheck::Append)
         } else {
             pending.check(&producers, &sequenced)
         };

@@ -521,6 +521,13 @@ impl PendingProducers {
         }
     }
 
+    /// Whether the producer is known in the batch's epoch, but none of its batches. That happens if
+    /// the log begins between a batch and its marker.
+    pub fn lacks_sequence(&self, state: &ProducerState, batch: &SequencedBatch) -> bool {
+        self.get(state, batch.producer_id)
+            .is_some_and(|it| it.epoch == batch.producer_epoch && it.batches.is_empty())
+    }
+
     /// Checks the epoch alone, for batches without a sequence of their own.
     pub fn check_epoch(
         &self,

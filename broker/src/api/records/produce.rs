@@ -34,7 +34,7 @@ use uuid::Uuid;
 use super::{
     leader_hint::LeaderHints,
     relayed_produce::{note_answer, note_batch, note_request},
-    transactional_produce::{Admissions, admissions, unconfirmed},
+    transactional_produce::{ADDS_PARTITIONS_FROM, Admissions, admissions, unconfirmed},
 };
 use crate::{
     api::{
@@ -390,6 +390,7 @@ fn enqueue(
     }
     let bytes = request.records.len() as u64;
     request.admission = admissions.of(&partition)?;
+    request.has_epoch_per_transaction = ADDS_PARTITIONS_FROM <= api_version;
     let is_confirmed = matches!(request.admission, Admission::Transaction(_));
     let reply = partition.enqueue_append_with(request, acks, drains);
     Ok(Enqueued {

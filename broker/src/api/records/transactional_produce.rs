@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// From this version on, a partition's leader adds the partition to the transaction (KIP-890).
-const ADDS_PARTITIONS_FROM: i16 = 12;
+pub(super) const ADDS_PARTITIONS_FROM: i16 = 12;
 /// From this version on clients know `TransactionAbortable`.
 const ABORTABLE_FROM: i16 = 11;
 /// From this version on, topics are named by id (KIP-516).
