@@ -148,6 +148,16 @@ pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
     build_release("odradek-load")
 }
 
+/// Builds the Go program in a folder of `xtask/clients`, and returns its path.
+pub(crate) fn build_go(folder: &str) -> anyhow::Result<PathBuf> {
+    let program = target_folder("go")?.join(folder.replace('/', "-"));
+    let mut command = Command::new("go");
+    command.current_dir(root().join("xtask/clients").join(folder));
+    command.args(["build", "-buildvcs=false", "-o"]);
+    run(command.arg(&program)).with_context(|| format!("build {folder}, which needs Go"))?;
+    Ok(program)
+}
+
 /// Builds a program with what the tests have compiled already, and returns its path.
 ///
 /// It builds all programs: for a single one, cargo would compile the dependencies again without the

@@ -8,7 +8,7 @@ use odradek_harness::server::Program;
 
 use super::{
     Bench, loads,
-    rows::{self, Row},
+    rows::Row,
     testbed::{self, Setup, Testbed},
 };
 use crate::workspace;
@@ -19,7 +19,7 @@ const SECONDS: f64 = 2.0;
 
 pub(super) fn run() -> anyhow::Result<()> {
     let broker = workspace::build_release("odradek-broker")?;
-    let client = rows::build_franz_go()?;
+    let client = workspace::build_go("franz-go")?;
     let program = Program::Odradek(broker.clone());
     let bench = Bench::alone(broker, "bench/audit", PORT)?;
     let start = |place, name, settings: &[&str]| {

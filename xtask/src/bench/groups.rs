@@ -17,7 +17,7 @@ use super::{
     loads::{CPU_PER_GB, CPU_SHARE},
     report::{COMPILER, Figures, OTHERS, Table},
     results::Results,
-    rows::{build_franz_go, number},
+    rows::number,
     usage::{Meter, Reading},
 };
 use crate::{dialogue::Dialogue, markdown, peer::Peer, workspace};
@@ -103,7 +103,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if !arguments.no_kafka {
         programs.push(("kafka", Peer::fetch()?.program()));
     }
-    let client = &build_franz_go()?;
+    let client = &workspace::build_go("franz-go")?;
     let mut subjects = Vec::new();
     for ((name, program), port) in programs.into_iter().zip((arguments.port..).step_by(3)) {
         let folder = workspace::target_folder(&format!("bench/groups-{name}"))?;

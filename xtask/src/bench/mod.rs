@@ -196,7 +196,7 @@ fn measure(arguments: &Arguments) -> anyhow::Result<Results> {
     };
     let mut rounds = Rounds {
         bench: &bench,
-        client: &rows::build_franz_go()?,
+        client: &workspace::build_go("franz-go")?,
         rows,
         count: runs,
         results: &mut results,

@@ -1,12 +1,9 @@
 //! The rows of the benchmark, and what all measurements share.
 
-use std::{path::PathBuf, process::Command};
-
 use anyhow::Context;
 use serde_json::Value;
 
 use super::machine::{memory_available, warm_memory};
-use crate::workspace;
 
 pub(super) const GB: u64 = 1_000_000_000;
 
@@ -53,16 +50,6 @@ pub(super) enum Row {
     OneSlowDisk,
     /// 3 000 records a second for 600 partitions with `flush.messages=1`, and syncs of 5 ms.
     Synced,
-}
-
-/// Builds the load of franz-go, and returns its path.
-pub(super) fn build_franz_go() -> anyhow::Result<PathBuf> {
-    let program = workspace::target_folder("bench/franz-go")?.join("load");
-    let mut command = Command::new("go");
-    command.current_dir(workspace::root().join("xtask/clients/franz-go"));
-    command.args(["build", "-o"]).arg(&program).arg(".");
-    workspace::run(&mut command).context("build the load of franz-go, which needs Go")?;
-    Ok(program)
 }
 
 pub(super) fn warm_bytes(bytes: u64) -> anyhow::Result<()> {

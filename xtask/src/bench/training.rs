@@ -8,10 +8,10 @@ use odradek_harness::server::Program;
 
 use super::{
     Bench, loads,
-    rows::{self, Row},
+    rows::Row,
     testbed::{self, Setup, Testbed},
 };
-use crate::credentials::Credentials;
+use crate::{credentials::Credentials, workspace};
 
 const PORT: u16 = 19592;
 
@@ -31,7 +31,7 @@ const SYNCED: &[(Row, f64)] = &[(Row::SmallBatches, 1.0), (Row::SingleRecords, 8
 
 /// Runs the loads on clusters of this broker. Each process writes its counts at a clean stop.
 pub(crate) fn train(broker: PathBuf) -> anyhow::Result<()> {
-    let client = rows::build_franz_go()?;
+    let client = workspace::build_go("franz-go")?;
     let program = Program::Odradek(broker.clone());
     let bench = Bench::alone(broker, "pgo/training", PORT)?;
     let credentials = Credentials::make(&bench.empty_folder("tls")?)?;

@@ -1,9 +1,6 @@
 //! Builds and fetches the programs of a run. In its network namespace nothing can be downloaded.
 
-use std::{
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::path::PathBuf;
 
 use anyhow::Context;
 use odradek_harness::server::Program;
@@ -27,11 +24,11 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    pub(super) fn build(plan: &Plan, folder: &Path) -> anyhow::Result<Self> {
-        let broker = if plan.is_release {
-            workspace::build_release("odradek-broker")?
+    pub(super) fn build(plan: &Plan) -> anyhow::Result<Self> {
+        let build = if plan.is_release {
+            workspace::build_release
         } else {
-            workspace::build_debug("odradek-broker")?
+            workspace::build_debug
         };
         let mut client_flags = Vec::new();
         if plan.crowd.is_none() {
@@ -42,7 +39,8 @@ impl Programs {
                 client_flags.push(format!("--java={}", class_path.display()));
             }
             if workspace::is_installed("go", "version") {
-                client_flags.push(format!("--go={}", build_go("witness", folder)?.display()));
+                let program = workspace::build_go("franz-go/witness")?;
+                client_flags.push(format!("--go={}", program.display()));
             } else {
                 println!("skipped: the clients of franz-go, which need Go");
             }
@@ -51,24 +49,16 @@ impl Programs {
             let built = other_commit::debug_broker(&upgrade::last_release()?);
             built.context("build the last release, or use --no-upgrade")
         });
+        let crowd = plan.crowd.map(|_| workspace::build_go("franz-go/stress"));
         Ok(Self {
-            broker: Program::Odradek(broker),
+            broker: Program::Odradek(build("odradek-broker")?),
             last_release: last_release.transpose()?.map(Program::Odradek),
             odradek: workspace::build_debug("odradek")?,
             tools: Tools::preferably_kafka()?,
-            load: Load(workspace::build_debug("odradek-load")?),
+            load: Load(build("odradek-load")?),
             client_flags,
-            crowd: plan.crowd.map(|_| build_go("stress", folder)).transpose()?,
+            crowd: crowd.transpose()?,
             weed: plan.has_store().then(s3::weed).transpose()?,
         })
     }
-}
-
-fn build_go(name: &str, folder: &Path) -> anyhow::Result<PathBuf> {
-    let program = folder.join(name);
-    let mut command = Command::new("go");
-    command.current_dir(workspace::root().join("xtask/clients/franz-go").join(name));
-    command.args(["build", "-buildvcs=false", "-o"]);
-    workspace::run(command.arg(&program)).context("build the clients, which needs Go")?;
-    Ok(program)
 }

@@ -54,12 +54,9 @@ struct Programs {
 impl Programs {
     fn build() -> anyhow::Result<Self> {
         let sources = workspace::root().join("xtask/clients/defaults");
-        let go = workspace::target_folder("bench/defaults")?.join("defaults");
-        let mut build = Command::new("go");
-        workspace::run(build.current_dir(&sources).args(["build", "-o"]).arg(&go))?;
         Ok(Self {
             peer: Peer::fetch()?,
-            go,
+            go: workspace::build_go("defaults")?,
             python: python::prepare("bench/defaults-python", &sources)?,
             sources,
         })

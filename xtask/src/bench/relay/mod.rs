@@ -20,7 +20,6 @@ use self::{
     report::Comparison,
     subject::{BUCKET, DIRECT, Setup, Subject},
 };
-use super::rows::build_franz_go;
 use crate::{load::Load, relay::Store, s3, workspace};
 
 const MB: u64 = 1_000_000;
@@ -60,7 +59,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let setup = Setup {
         program: Program::Odradek(workspace::build_release("odradek-broker")?),
         load: Load(workspace::build_debug("odradek-load")?),
-        client: build_franz_go()?,
+        client: workspace::build_go("franz-go")?,
         store: Store::start(&s3::weed()?, in_memory.path())?,
         folder,
         bytes_per_second: arguments.rate_mb * MB,
