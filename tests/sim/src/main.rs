@@ -17,7 +17,7 @@
 //! - [`link`]: a client's connection, with delays.
 //! - [`host`]: one machine with its disk and its broker, which can die.
 //! - [`network`]: the connections between brokers.
-//! - [`store`]: the object store, with `--bucket`; [`relay_store`]: its folder for the relay.
+//! - [`store`]: the object store, with `--bucket` or the relay.
 //! - [`faults`]: the faults, and the events that are counted.
 //! - [`damage`]: the bits that were flipped on disks.
 //! - [`history`]: the records that were acknowledged or read.
@@ -48,7 +48,6 @@ mod outcome;
 mod panics;
 mod peer;
 mod read_committed;
-mod relay_store;
 mod simulation;
 mod store;
 mod trace;

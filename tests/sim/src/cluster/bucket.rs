@@ -19,7 +19,7 @@ use crate::{
     faults::Event,
     host::Host,
     invariants::{backup_age::BackupAge, named_objects},
-    store::Cloud,
+    store::tier::TierStore,
     trace::Trace,
 };
 
@@ -32,7 +32,7 @@ const LOSS_MS_MAX: u64 = 2 * BACKUP_INTERVAL_MS + 600;
 /// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Bucket {
-    pub(super) cloud: Cloud,
+    pub(super) cloud: TierStore,
     random: fastrand::Rng,
     disaster_ms: u64,
     /// The objects at that time.
@@ -54,7 +54,7 @@ pub(super) struct Bucket {
 
 impl Bucket {
     pub(super) fn new(mut random: fastrand::Rng) -> Self {
-        let cloud = Cloud::new(MemoryStore::default(), random.fork());
+        let cloud = TierStore::new(MemoryStore::default(), random.fork());
         let disaster_ms = random.u64(2000..TROUBLE_MS);
         let loss = ObjectLoss::new(random.u64(disaster_ms..TROUBLE_MS), random.fork());
         Self {

@@ -35,7 +35,7 @@ use crate::{
     outcome::Outcome,
     panics,
     peer::{Interrupted, Peer},
-    relay_store::RelayStore,
+    store::relay::RelayStore,
     trace::Trace,
     workloads::Workload,
 };
@@ -169,7 +169,7 @@ impl Cluster {
             host.budgets = settings.budgets;
             bucket
                 .iter()
-                .for_each(|it| host.connect_store(it.cloud.access(at)));
+                .for_each(|it| host.connect_store(it.cloud.access(at, None)));
             host.move_clock(random.i64(-error_ms..=error_ms));
             host.format(id, settings::voters(first_voter, &names));
             host

@@ -21,7 +21,7 @@ use crate::{
     faults::Event,
     host::Host,
     invariants::{PartitionId, Start},
-    store::{Cloud, at_once},
+    store::{at_once, tier::TierStore},
     trace::Trace,
 };
 
@@ -83,7 +83,11 @@ impl ObjectLoss {
     }
 
     /// Checks the evictions since the last call.
-    pub(super) fn check_evictions(&mut self, cloud: &Cloud, hosts: &[Host]) -> Result<(), String> {
+    pub(super) fn check_evictions(
+        &mut self,
+        cloud: &TierStore,
+        hosts: &[Host],
+    ) -> Result<(), String> {
         // A replica that was moved away and back has a new log.
         let last = std::mem::take(&mut self.replicas);
         for (host, machine) in hosts.iter().enumerate() {

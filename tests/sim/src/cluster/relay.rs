@@ -5,9 +5,8 @@
 use super::{Cluster, settings::RelaySettings, stepping};
 use crate::{
     clients::switcher::Switcher,
-    faults::Event,
     peer::Peer,
-    relay_store::{HANG_WAITS, RelayStore},
+    store::relay::{HANG_WAITS, RelayStore},
 };
 
 /// Separates the relay's random numbers from the others of a seed.
@@ -45,7 +44,7 @@ impl Cluster {
         self.settings.relay = Some(settings);
         self.configure_hosts();
         for (at, host) in self.hosts.iter_mut().enumerate() {
-            let tier = self.bucket.as_ref().map(|it| it.cloud.access(at));
+            let tier = self.bucket.as_ref().map(|it| it.cloud.access(at, None));
             host.connect_store(store.access(at, tier));
         }
         self.relay = Some(store);
@@ -68,7 +67,7 @@ impl Cluster {
             store.calm_down();
         }
         for event in store.tick(self.world.now_ms, self.world.brokers(), &mut self.trace) {
-            self.world.count(Event::Relay(event));
+            self.world.count(event);
         }
     }
 

@@ -23,7 +23,7 @@ use crate::{
         PartitionId, RestoredLog, consistent_cut, error_lines, named_objects, transactions::Ledger,
     },
     logged, panics,
-    store::{Cloud, at_once},
+    store::{at_once, tier::TierStore},
     trace::Trace,
 };
 
@@ -34,7 +34,7 @@ const TROUBLE_MS: u64 = 4000;
 const WATCHED_MS: u64 = 2000;
 
 /// An empty machine that restores the backup in `cloud`.
-pub(super) fn host(cloud: &Cloud, random: fastrand::Rng) -> Host {
+pub(super) fn host(cloud: &TierStore, random: fastrand::Rng) -> Host {
     let mut lines = vec![
         "listeners=PLAINTEXT://127.0.0.1:9092".to_owned(),
         format!("tier.restore.cluster.id={CLUSTER_ID}"),
@@ -44,7 +44,7 @@ pub(super) fn host(cloud: &Cloud, random: fastrand::Rng) -> Host {
     ];
     lines.extend(BUCKET.iter().map(|&it| it.to_owned()));
     let mut host = Host::new(random, &lines, Network::System);
-    host.connect_store(cloud.access(0));
+    host.connect_store(cloud.access(0, None));
     host
 }
 
@@ -56,7 +56,7 @@ pub(super) fn run(
     ledger: &Ledger,
     trace: &mut Trace,
 ) -> Result<BTreeMap<PartitionId, RestoredLog>, String> {
-    let cloud = Cloud::new(objects, random.fork());
+    let cloud = TierStore::new(objects, random.fork());
     cloud.spoil_reads();
     let mut host = host(&cloud, random.fork());
     let mut served_ms = 0;

@@ -18,7 +18,7 @@ use crate::{
     outcome::Outcome,
     panics,
     peer::Peer,
-    relay_store::RelayStore,
+    store::relay::RelayStore,
 };
 
 /// The events of such a run.
