@@ -21,7 +21,7 @@ use crate::workspace;
 const FOLDER: &str = "tests/mutants";
 const CAUGHT_BY: &str = "Caught by: cargo ";
 /// The time limit, including builds. A test that hangs counts as having caught the fault.
-const LIMIT: Duration = Duration::from_mins(30);
+const LIMIT: Duration = Duration::from_hours(1);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {

@@ -61,10 +61,20 @@ static void jitter(void) {
     return result;                              \
   }
 
-LATE(ssize_t, pread64, (int file, void *to, size_t size, off64_t at), (file, to, size, at))
 LATE(int, ftruncate64, (int file, off64_t size), (file, size))
 LATE(int, rename, (const char *from, const char *to), (from, to))
 LATE(int, unlink, (const char *path), (path))
+
+// Some reads outlast all the syncs with which their segment is deleted.
+ssize_t pread64(int file, void *to, size_t size, off64_t at) {
+  FIND_NEXT(pread64);
+  jitter();
+  ssize_t result = next(file, to, size, at);
+  if (is_on[JITTER] && random() % 500 == 0) {
+    sleep_until(after(random() % 1000000));
+  }
+  return result;
+}
 
 static int sync_slowly(int (*next)(int), int file) {
   char link[32], path[PATH_MAX] = "";

@@ -21,7 +21,8 @@ pub(crate) enum Switch {
     /// A lookup takes 1.2 s.
     SlowDns,
     FailingDns,
-    /// One file call in eight is late by up to 8 ms, and a few by up to 120 ms.
+    /// One file call in eight is late by up to 8 ms, a few by up to 120 ms, and a few reads by
+    /// up to a second.
     Jitter,
     /// The syncs of all files outside of the metadata log fail with EIO.
     FailingSyncs,

@@ -11,7 +11,7 @@ use super::{
     crowd::{self, Job},
     features::Features,
     operate::Operator,
-    plan::Fault,
+    plan::{Fault, Feature},
     rig::Rig,
     settings::STORE_LATENCY,
     storage, topics,
@@ -100,6 +100,11 @@ impl Injector {
                 rig.store()?.proxy.begin_outage(outage, length);
                 rig.pause(0..1000)?;
                 kill_for_a_moment(rig, id)
+            }
+            Fault::Saturation => {
+                // A store that fails would send all records directly.
+                features.turn(rig, Feature::StoreFaults, false)?;
+                topics::saturate_relay(rig)
             }
             Fault::Move => topics::move_replicas(rig, id),
             Fault::Undo => topics::undo_deletion(rig),

@@ -22,6 +22,9 @@ use crate::{
     workspace,
 };
 
+/// A client that waits longer has not recovered from a fault.
+const CALM_SECONDS: f64 = 10.0;
+
 const MIB: f64 = 1_048_576.0;
 
 /// The number of ERROR lines that each broker's log had after the last fault.
@@ -37,6 +40,15 @@ impl Health {
     ) -> anyhow::Result<()> {
         rig.heal()?;
         rig.await_progress()?;
+        // Each move of a coordinator restarts the timeouts of its groups, as in Apache Kafka.
+        rig.until("no client has waited for long", |rig, _| {
+            let state = rig.monitor.state();
+            state
+                .status
+                .waits
+                .iter()
+                .all(|it| it.seconds < CALM_SECONDS)
+        })?;
         if let Some(queue) = &mut rig.queue {
             queue.await_progress()?;
         }

@@ -55,7 +55,7 @@ pub(crate) fn run(plan: &Plan) -> anyhow::Result<()> {
         fs::remove_dir_all(&folder)?;
     }
     fs::create_dir_all(&folder)?;
-    let programs = Programs::build(plan, &folder)?;
+    let programs = Programs::build(plan)?;
     network::enter()?;
     let seed = plan.seed;
     let place = || format!("with --seed {seed}; the logs are in {}", folder.display());
@@ -125,10 +125,6 @@ fn warm_up(rig: &mut Rig<'_>, health: &mut Health) -> anyhow::Result<()> {
         upgrade::raise_features(&rig.programs.odradek, &rig.cluster)?;
         health.await_recovery(rig, false)?;
     }
-    rig.until("every client has started", |rig, _| {
-        let state = rig.monitor.state();
-        state.status.waits.iter().all(|it| it.seconds < 5.0)
-    })?;
     rig.monitor.end_warm_up();
     Ok(())
 }

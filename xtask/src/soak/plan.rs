@@ -117,6 +117,8 @@ pub(super) enum Fault {
     SlowStore,
     /// The object store is away for some seconds, and a leader is killed meanwhile.
     StoreOutage,
+    /// A producer sends single records to a relayed topic, more than the relay can take in time.
+    Saturation,
     /// Each partition of a topic loses a replica, and gets it anew.
     Move,
     /// A topic is deleted, and restored from the backup.

@@ -22,6 +22,7 @@ const FREQUENT_WORK: &[&str] = &[
     "log.retention.check.interval.ms=200",
     "log.segment.delete.delay.ms=500",
     "log.cleaner.backoff.ms=500",
+    "log.recovery.flush.bytes=134217728",
     "offsets.topic.num.partitions=3",
     "offsets.topic.segment.bytes=1048576",
     "transaction.state.log.num.partitions=3",
@@ -29,6 +30,9 @@ const FREQUENT_WORK: &[&str] = &[
     "share.coordinator.state.topic.num.partitions=3",
     "share.coordinator.state.topic.segment.bytes=1048576",
 ];
+
+const FOLLOWER_FETCHING: &str =
+    "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 /// Only the guest has a certificate of its own.
 const SECURITY: &[&str] = &[
@@ -52,8 +56,8 @@ pub(super) fn of_plan(plan: &Plan) -> Vec<&'static str> {
         // With the default of five minutes, the flood would fill the disk.
         (End::Overload, _) => vec!["log.retention.check.interval.ms=2000"],
         (_, Some(_)) => Vec::new(),
-        _ if plan.has_everything => [FREQUENT_WORK, SECURITY].concat(),
-        _ => FREQUENT_WORK.to_vec(),
+        _ if plan.has_everything => [FREQUENT_WORK, &[FOLLOWER_FETCHING], SECURITY].concat(),
+        _ => [FREQUENT_WORK, &[FOLLOWER_FETCHING]].concat(),
     }
 }
 

@@ -50,7 +50,7 @@ pub(super) fn slow_disk(rig: &mut Rig<'_>, id: i32) -> anyhow::Result<()> {
     let configs = ["retention.bytes=50000000", "segment.bytes=20000000"];
     load.create(&rig.cluster, HEAVY, 6, &configs)?;
     disk(rig, id)?.limit(SLOW_BYTES_PER_SECOND)?;
-    let words = format!("produce --topic {HEAVY} --bytes 1000000000");
+    let words = format!("produce --topic {HEAVY} --size 100000 --bytes 1000000000");
     let mut heavy = load.command(&rig.cluster, &words);
     let heavy = Running::start(HEAVY, heavy.stdout(Stdio::null()).stderr(Stdio::null()))?;
     rig.watch(SLOW_TIME)?;

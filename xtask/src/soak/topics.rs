@@ -1,12 +1,23 @@
-//! An administrator's work on topics: a move of replicas, and the undo of a deletion.
+//! Faults that concern one topic: a move of replicas, the undo of a deletion, and a producer that
+//! saturates the relay.
 
-use std::{fs, time::UNIX_EPOCH};
+use std::{
+    fs,
+    process::Stdio,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use anyhow::ensure;
+use odradek_harness::process::Running;
 use serde_json::{Value, json};
 
 use super::rig::Rig;
 use crate::{layout::Layout, tiering::Digest};
+
+/// Five requests are in flight, and each would wait for the relay for at least a quarter of a
+/// second. These records would then need more than twice [`SATURATION_LIMIT`].
+const SINGLE_RECORDS: u32 = 3000;
+const SATURATION_LIMIT: Duration = Duration::from_secs(70);
 
 /// Takes the replicas of a random topic away from a broker, and gives them back.
 pub(super) fn move_replicas(rig: &mut Rig<'_>, id: i32) -> anyhow::Result<()> {
@@ -59,5 +70,26 @@ pub(super) fn undo_deletion(rig: &mut Rig<'_>) -> anyhow::Result<()> {
     let after = Some(Digest::of(load, &rig.cluster, topic)?);
     ensure!(before == after, "the restore has {after:?} for {before:?}");
     rig.run_tool(&format!("topics --delete --topic {topic}"))?;
+    Ok(())
+}
+
+/// Sends a request for each record to a relayed topic. The broker must notice it, and replicate
+/// the records directly.
+pub(super) fn saturate_relay(rig: &mut Rig<'_>) -> anyhow::Result<()> {
+    const TOPIC: &str = "saturated";
+    let load = &rig.programs.load;
+    load.create(&rig.cluster, TOPIC, 1, &["replication.path=bucket"])?;
+    let bytes = SINGLE_RECORDS * 100;
+    let words = format!("produce --topic {TOPIC} --size 100 --batch-bytes 1 --bytes {bytes}");
+    let mut command = load.command(&rig.cluster, &words);
+    let mut producer = Running::start(TOPIC, command.stdout(Stdio::null()))?;
+    rig.until("the saturated producer has ended", |_, begin| {
+        SATURATION_LIMIT < begin.elapsed() || !matches!(producer.exit_status(), Ok(None))
+    })?;
+    ensure!(
+        producer.has_succeeded()?,
+        "stall: a saturated producer has not ended after {SATURATION_LIMIT:?}"
+    );
+    rig.run_tool(&format!("topics --delete --topic {TOPIC}"))?;
     Ok(())
 }

@@ -49,6 +49,9 @@ func consume(client *kgo.Client) {
 	go func() {
 		must(io.Copy(io.Discard, os.Stdin))
 		cancel()
+		// Without a broker, Close would wait for ever.
+		time.Sleep(time.Minute)
+		os.Exit(0)
 	}()
 	output := bufio.NewWriter(os.Stdout)
 	for ctx.Err() == nil {

@@ -29,6 +29,7 @@ pub(super) struct Question {
 #[derive(Debug)]
 pub(super) struct Consumed {
     pub(super) next_offset: i64,
+    pub(super) log_start_offset: i64,
     pub(super) last_stable_offset: i64,
     pub(super) records: Vec<(i64, Id)>,
 }
@@ -50,6 +51,7 @@ pub(super) fn check(
     );
     let mut consumed = Consumed {
         next_offset: question.offset,
+        log_start_offset: answer.log_start_offset,
         last_stable_offset: answer.last_stable_offset,
         records: Vec::new(),
     };
@@ -123,15 +125,16 @@ mod tests {
         index: 0,
     };
 
+    const RECORD: Record = Record {
+        partition: PARTITION,
+        key: 0,
+        timestamp_ms: 0,
+    };
+
     /// A transaction has the records 0 to 2, and record 0 is acknowledged at offset 0.
     fn ledger_with(outcome: Outcome) -> Ledger {
         let mut ledger = Ledger::default();
-        let record = Record {
-            partition: PARTITION,
-            key: 0,
-            timestamp_ms: 0,
-        };
-        ledger.begin("test", true, outcome, &[record; 3]);
+        ledger.begin("test", true, outcome, &[RECORD; 3]);
         ledger.acknowledge(0, 0).unwrap();
         ledger
     }
@@ -184,6 +187,21 @@ mod tests {
             let found = problem(&mut ledger_with(outcome), records, is_aborted);
             assert!(found.contains(expected), "{expected}: {found}");
         }
+    }
+
+    #[test]
+    fn only_a_replica_with_a_later_record_must_know_of_a_deletion() {
+        let mut ledger = ledger_with(Outcome::Committed);
+        let consumer = ledger.add_consumer();
+        assert_eq!(ledger.consumed_before(PARTITION, 9), None);
+        ledger.deliver(consumer, 0);
+        assert_eq!(ledger.consumed_before(PARTITION, 9), Some(1));
+        ledger.confirm_deletion(PARTITION, 1);
+        let (_, later) = ledger.begin("test", true, Outcome::NoTransaction, &[RECORD]);
+        ledger.acknowledge(later, 3).unwrap();
+        assert!(ledger.check_deletion(PARTITION, 0, 3).is_ok());
+        assert!(ledger.check_deletion(PARTITION, 1, 4).is_ok());
+        assert!(ledger.check_deletion(PARTITION, 0, 4).is_err());
     }
 
     #[test]

@@ -12,8 +12,8 @@ use odradek_protocol::acl::{ALLOW, EVERY_OPERATION, LITERAL, ResourceType};
 
 use super::{
     answers::Question,
-    readers::Source,
     run::{Patience, Run, own_config},
+    source::{Replicas, Source},
     topics::{Partition, Topic},
 };
 
@@ -42,7 +42,7 @@ pub(super) fn visit(run: &Run) -> anyhow::Result<()> {
             .with("ssl.keystore.type", "PEM")
             .with("ssl.keystore.location", format!("{folder}/client.pem"));
         let config = ClientConfig::from_properties(properties)?;
-        sources.push(Source::new(config, false));
+        sources.push(Source::new(config, Replicas::Leaders));
     }
     let mut is_granted = false;
     while !run.is_stopped() {

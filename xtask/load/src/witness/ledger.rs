@@ -66,9 +66,10 @@ pub(super) struct Log {
     pub(super) end: i64,
     /// The offset of each key's last confirmed record.
     pub(super) newest: BTreeMap<u8, i64>,
-    /// The highest offset in a request of DeleteRecords, and in a confirmed one.
+    /// The highest offset in a request of DeleteRecords.
     pub(super) deleting_before: i64,
-    pub(super) deleted_before: i64,
+    /// The offset of the last confirmed DeleteRecords, and the first record that was sent after it.
+    deleted_before: (i64, Id),
 }
 
 /// The confirmed records that a consumer has not got yet, with the time of each confirmation.
@@ -85,7 +86,9 @@ pub(super) struct Ledger {
 }
 
 pub(super) fn value(id: Id) -> String {
-    format!("{id:.<VALUE_BYTES$}")
+    let number = id.to_string();
+    let padding = ".".repeat(VALUE_BYTES - number.len());
+    number + &padding
 }
 
 impl Ledger {
@@ -179,10 +182,10 @@ impl Ledger {
     /// Enters that a broker has returned this value, and returns the record's id.
     pub(super) fn read(&mut self, at: Partition, offset: i64, bytes: &[u8]) -> anyhow::Result<Id> {
         let text = String::from_utf8_lossy(bytes);
-        let id = text.trim_end_matches('.').parse().ok();
+        let id = text.split('.').next().and_then(|it| it.parse().ok());
         let was_sent = |&id: &Id| {
             let entry = self.entries.get(id);
-            bytes.len() == VALUE_BYTES && entry.is_some_and(|it| it.record.partition == at)
+            text == value(id) && entry.is_some_and(|it| it.record.partition == at)
         };
         let id = id.filter(was_sent);
         let id = id.with_context(|| format!("nobody has sent {text:?} to {at}"))?;
@@ -239,6 +242,49 @@ impl Ledger {
             Some(id) => bail!("{} is deleted before its time", self.describe(id)),
             None => Ok(()),
         }
+    }
+
+    /// An offset up to `records_max` after the start, before which no consumer needs a record.
+    pub(super) fn consumed_before(&self, at: Partition, records_max: usize) -> Option<i64> {
+        let log = self.logs.get(&at)?;
+        let is_consumed = |id: Id| {
+            let consumers = self.entries[id].delivered.count_ones() as usize;
+            consumers == self.owed.len() || self.write_of(id).outcome == Outcome::Aborted
+        };
+        let first = log.records.range(log.start..).take(records_max);
+        let (last, _) = first.take_while(|(_, id)| is_consumed(**id)).last()?;
+        Some(last + 1)
+    }
+
+    /// Enters a request of DeleteRecords. Returns its offset, which is never below an earlier one.
+    pub(super) fn begin_deletion(&mut self, at: Partition, before: i64) -> i64 {
+        let log = self.log(at);
+        log.deleting_before = log.deleting_before.max(before);
+        log.deleting_before
+    }
+
+    /// Enters that DeleteRecords is confirmed.
+    pub(super) fn confirm_deletion(&mut self, at: Partition, before: i64) {
+        self.log(at).deleted_before = (before, self.entries.len());
+    }
+
+    /// Fails if a replica returns a deleted record, although it has a record that was sent after
+    /// the deletion. A replica without such a record may be cut off, and know nothing of it.
+    pub(super) fn check_deletion(
+        &mut self,
+        at: Partition,
+        offset: i64,
+        high_watermark: i64,
+    ) -> anyhow::Result<()> {
+        let log = self.log(at);
+        let (before, first_later) = log.deleted_before;
+        let last = log.records.range(..high_watermark).next_back();
+        let must_know = last.is_some_and(|(_, id)| first_later <= *id);
+        ensure!(
+            before <= offset || !must_know,
+            "the records before {before} were deleted"
+        );
+        Ok(())
     }
 
     /// Enters a high watermark.

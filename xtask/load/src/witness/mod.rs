@@ -3,14 +3,15 @@
 //! - [`topics`]: what the clients write to.
 //! - [`ledger`]: all that is known of each record; [`answers`]: the check of a fetch. No I/O.
 //! - [`producers`], [`consumers`]: unmodified clients. [`libraries`] and [`child`] drive them.
-//! - [`readers`]: single fetches from every broker, and scans of whole logs.
+//! - [`readers`], [`scans`]: fetches at random offsets, and of whole logs. [`source`] sends them.
 //! - [`guest`]: a client that an ACL admits and refuses in turn.
 //!
 //! Each line of input gets the status as its answer, at once. The caller has all deadlines. A line
 //! may also be a command:
 //!
 //! - `expect-loss`: the brokers may lose unsynced records, until the next `scan`.
-//! - `scan`: reads what is new in every log. The status lists the records that are lost.
+//! - `scan`: reads what is new in every log, and deletes a few old records. The status lists the
+//!   records that are lost.
 //! - `finish`: stops the producers, and reads every log from its start, also on the standby.
 
 mod answers;
@@ -23,6 +24,8 @@ mod libraries;
 mod producers;
 mod readers;
 mod run;
+mod scans;
+mod source;
 mod topics;
 
 use std::{
@@ -55,19 +58,19 @@ pub(crate) fn run(broker: &str, arguments: Arguments) -> anyhow::Result<Value> {
     run.runtime.block_on(prepare(&run))?;
     consumers::start(&run);
     producers::start(&run);
-    readers::start(&run);
+    readers::start(&run)?;
     if run.arguments.acls {
         run.spawn("the guest", |run, _| guest::visit(run));
     }
     let lost = Arc::new(Mutex::new(Vec::new()));
-    let scans = start_scanner(&run, Arc::clone(&lost));
+    let scanner = start_scanner(&run, Arc::clone(&lost));
     for line in std::io::stdin().lock().lines() {
         match line?.as_str() {
             "" => {}
             "expect-loss" => run.ledger().expect_loss(),
             command @ ("scan" | "finish") => {
                 run.begin_call(SCAN, Patience::Patient);
-                scans.send(command == "finish")?;
+                scanner.send(command == "finish")?;
             }
             other => bail!("there is no command {other:?}"),
         }
@@ -80,22 +83,26 @@ pub(crate) fn run(broker: &str, arguments: Arguments) -> anyhow::Result<Value> {
 
 /// Each message starts a scan, and says whether it is the last one.
 fn start_scanner(run: &Arc<Run>, lost: Arc<Mutex<Vec<(i32, i64)>>>) -> mpsc::Sender<bool> {
-    let (scans, inbox) = mpsc::channel();
+    let (scanner, inbox) = mpsc::channel();
     run.spawn(SCAN, move |run, _| {
         let mut scanned = BTreeMap::new();
         for is_last in inbox {
             if is_last {
                 run.stop();
                 scanned.clear();
-                readers::scan_standby(run)?;
+                scans::scan_standby(run)?;
             }
-            let found = readers::scan_all(run, &mut scanned)?;
+            readers::read_deleted(run)?;
+            let found = scans::scan_all(run, &mut scanned)?;
+            if !is_last {
+                readers::delete_consumed(run)?;
+            }
             *lost.lock().expect("no holder panics") = found;
             run.end_call(SCAN);
         }
         Ok(())
     });
-    scans
+    scanner
 }
 
 /// Creates the topics, and lets the share group begin at their starts.

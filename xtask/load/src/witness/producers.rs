@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+
 use super::{
     child::Language::{Go, Java},
     ledger::{self, Outcome, Record, WriteId},
@@ -17,8 +19,8 @@ use super::{
 const DAY_MS: i64 = 86_400_000;
 const KEYS: u8 = 200;
 
-/// Each needs a request of its own. At the latency of the relay they would take a minute.
-const SINGLE_RECORDS: usize = 1500;
+/// Each needs a request of its own, so they saturate the relay.
+const SINGLE_RECORDS: usize = 1000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Habit {
@@ -28,7 +30,7 @@ enum Habit {
     Bulk,
     /// Its timestamps are a day old.
     Replay,
-    /// Many records at once for [`Topic::Relayed`].
+    /// Many records at once for one partition of [`Topic::Relayed`].
     Bursts,
     /// It writes only to [`Topic::Unsynced`].
     Unsynced,
@@ -87,7 +89,9 @@ pub(super) fn start(run: &Arc<Run>) {
 impl Profile {
     fn patience(self) -> Patience {
         match self {
-            Self(_, _, Mode::Transactional, _) | Self(.., Habit::Bulk) => Patience::Patient,
+            Self(_, _, Mode::Transactional, _) | Self(.., Habit::Bulk | Habit::Bursts) => {
+                Patience::Patient
+            }
             _ => Patience::Light,
         }
     }
@@ -115,6 +119,10 @@ impl Profile {
                 Habit::Bursts => SINGLE_RECORDS as f64,
                 _ => f64::from(random.u8(1..20)),
             };
+            let mut partitions = partitions;
+            if habit == Habit::Bursts {
+                partitions = std::slice::from_ref(&partitions[random.usize(..partitions.len())]);
+            }
             let record = |_| {
                 let partition = partitions[random.usize(..partitions.len())];
                 // Retention would at once delete an old record at the start of a log.
@@ -128,7 +136,7 @@ impl Profile {
             let records: Vec<_> = (0..=count as usize).map(record).collect();
             match self.write(run, &mut *producer, &records, &mut random)? {
                 Ok(()) => run.end_call(name),
-                Err(error) if mode == Mode::Transactional => {
+                Err(error) if self.may_fail_with(&error) => {
                     if habit != Habit::Failing {
                         eprintln!("{name} restarts: {error:#}");
                     }
@@ -139,12 +147,22 @@ impl Profile {
             }
             drop(turn);
             sleep(Duration::from_millis(match (habit, mode) {
-                (Habit::Bursts, _) => random.u64(5000..20_000),
+                (Habit::Bursts, _) => random.u64(15_000..40_000),
                 // The next transaction often begins while the markers are on their way.
                 (_, Mode::Transactional) if random.bool() => 0,
                 _ => random.u64(50..400),
             }));
         }
+    }
+
+    /// A transaction may time out. But a gap in the sequence means that the log has lost a batch.
+    fn may_fail_with(self, error: &anyhow::Error) -> bool {
+        let Self(_, _, mode, habit) = self;
+        let code = error
+            .downcast_ref()
+            .and_then(KafkaError::rdkafka_error_code);
+        let has_gap = code == Some(RDKafkaErrorCode::OutOfOrderSequenceNumber);
+        mode == Mode::Transactional && (habit == Habit::Unsynced || !has_gap)
     }
 
     fn reopen(self, run: &Arc<Run>) -> Box<dyn Producer> {
