@@ -47,6 +47,7 @@ const BUCKET: &[&str] = &[
     "tier.backup.interval.ms=2000",
     "tier.backup.fold.ms=20000",
     "tier.backup.retention.ms=60000",
+    "tier.restore.hold.ms=30000",
     "tier.upload.pause.intervals=0",
     "replication.bucket.min.bytes=0",
 ];
