@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use odradek_metadata::{
     MetadataImage, PartitionImage,
     features::DURABILITY,
-    loss::{Loss, LossChange, Step},
+    loss::{Cause, Loss, LossChange, Step},
 };
 use odradek_replication::ReplicaState;
 use tokio::time::sleep;
@@ -135,6 +135,10 @@ fn is_reported(replicas: &Replicas, change: &LossChange) {
     replica.update(ReplicaState::loss_is_reported);
     if change.step != Step::Withdraw {
         tracing::warn!(partition = %replica.identity(), "{}", change.loss);
+        // Metadata that has gone back in time has forgotten the last uploads.
+        if let Some(offsets) = replica.tier().forgotten() {
+            replica.has_lost(Cause::Corruption, offsets);
+        }
     }
 }
 

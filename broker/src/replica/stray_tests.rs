@@ -135,3 +135,23 @@ async fn the_only_copy_of_a_moved_replica_stays_until_its_topic_is_deleted() {
     // The files wait for their delay.
     until(|| broker.replicas().deletions.first_due_ms().is_some()).await;
 }
+
+#[tokio::test]
+async fn a_moved_replica_is_deleted_unless_the_metadata_may_have_forgotten_it() {
+    for (epochs_later, is_kept) in [(1, false), (10_001, true)] {
+        let mut broker = TestBroker::new().await;
+        broker.create("t", 1, &[]).await;
+        append(&broker, "x").await;
+        let mut moved = broker.partition_record("t", 0);
+        moved.replicas = vec![2];
+        moved.isr = vec![2];
+        moved.leader = 2;
+        moved.leader_epoch += epochs_later;
+        let image = Arc::clone(&broker.image);
+        for _ in 0..2 {
+            broker = start_after(broker, &image, vec![moved.clone().into()], "").await;
+            let has_stray = broker.directories().iter().any(|it| it.ends_with("-stray"));
+            assert_eq!(has_stray, is_kept);
+        }
+    }
+}

@@ -11,6 +11,7 @@
 //! - [`authorization`]: authorizes operations by ACLs
 //! - [`completeness`]: up to when a backup is complete
 //! - [`duty`]: whether a broker is cordoned, drained or leaving
+//! - [`epoch_skip`]: leader epochs after a restore or a recovery of the quorum
 //! - [`features`]: which records all brokers of a cluster can read
 //! - [`forwarded`]: a client's request on its way to the controller
 //! - [`log_start`]: the records that a leader has deleted
@@ -29,6 +30,7 @@ pub mod completeness;
 pub mod decide;
 pub mod delta;
 pub mod duty;
+pub mod epoch_skip;
 pub mod features;
 pub mod forwarded;
 pub mod image;

@@ -11,10 +11,10 @@
 
 use std::collections::BTreeSet;
 
-use odradek_metadata::{MetadataImage, loss::Loss};
+use odradek_metadata::{MetadataImage, epoch_skip::may_have_forgotten};
 use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_storage::{
-    checkpoint::{PartitionMetadata, read_epochs},
+    checkpoint::{EpochEntry, PartitionMetadata, read_epochs},
     leader_epoch,
     log_dir::{LogDir, LogDirError, PartitionDir},
     retention::PendingDeletion,
@@ -167,7 +167,7 @@ pub(in crate::replica) fn put_away(
 /// Whether other brokers have every committed record of the stray in the directory `name`. The
 /// topic id must match, another broker must lead, and all other replicas must be in sync. A leader
 /// from which only this replica copies may be corrupt, so it is not enough. A stray from before a
-/// loss of records may have those records.
+/// loss of records, or from before a recovery of the quorum, may have records that no replica has.
 pub(super) fn is_spare(
     log_dir: &LogDir,
     name: &str,
@@ -185,18 +185,20 @@ pub(super) fn is_spare(
     let Some(partition) = topic.and_then(|it| it.partition(index)) else {
         return false;
     };
-    let is_older_than = |loss: &Loss| {
-        let epochs = read_epochs(disk, &path.join(leader_epoch::FILE_NAME)).unwrap_or_default();
-        epochs
-            .last()
-            .is_some_and(|it| it.epoch.0 < loss.leader_epoch)
+    let Ok(epochs) = read_epochs(disk, &path.join(leader_epoch::FILE_NAME)) else {
+        return false;
+    };
+    let may_have_more = |last: &EpochEntry| {
+        let loss = partition.last_lost_end();
+        loss.is_some_and(|it| last.epoch.0 < it.leader_epoch)
+            || may_have_forgotten(partition.leader_epoch, last.epoch)
     };
     let mut others = partition.replicas.iter().filter(|id| **id != me);
     partition.leader.is_some_and(|leader| leader != me)
         && !partition.is_recovering
         && (1 < partition.isr.len() || !partition.replicas.contains(&me))
         && others.all(|id| partition.isr.contains(id))
-        && !partition.last_lost_end().is_some_and(is_older_than)
+        && !epochs.last().is_some_and(may_have_more)
 }
 
 /// Why the log directory could not be compared with the metadata.

@@ -67,6 +67,13 @@ impl PartitionTier<'_> {
         (self.partition.log_start()..self.partition.local_start().0).contains(&offset)
     }
 
+    /// The evicted offsets above the last object that the metadata knows. Consumers skip them.
+    pub(crate) fn forgotten(self) -> Option<std::ops::Range<i64>> {
+        let pointer = self.pointer().filter(|it| it.owns_log_start())?;
+        let offsets = pointer.end.max(self.partition.log_start())..self.partition.local_start().0;
+        (!offsets.is_empty()).then_some(offsets)
+    }
+
     /// Finds records of the history in memory, or asks for their download. Watchers are notified
     /// when a download ends.
     pub(crate) fn read_history(self, request: &ReadRequest) -> Cold {

@@ -10,6 +10,7 @@ use super::{
     placement::{self, PARTITIONS_PER_REQUEST_MAX, Placer},
 };
 use crate::{
+    epoch_skip,
     image::{MetadataImage, PartitionImage, TopicImage},
     mirror::TopicState,
     records::Record,
@@ -118,10 +119,13 @@ pub(super) fn grow(
         let existing = topic.partitions.iter().map(|it| it.replicas.clone());
         placer.place(&existing.collect::<Vec<_>>(), added, replicas as i16, racks)?
     };
+    let first_epoch = epoch_skip::first_epoch_in(topic);
     Ok((present..)
         .zip(&placed)
         .map(|(partition, brokers)| {
-            placement::first_state(image, topic.id, partition, brokers, racks).into()
+            let mut first = placement::first_state(image, topic.id, partition, brokers, racks);
+            first.leader_epoch = first_epoch.0;
+            first.into()
         })
         .collect())
 }

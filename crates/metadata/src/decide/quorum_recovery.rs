@@ -6,11 +6,12 @@
 
 use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 
-use super::{producer_ids::SKIPPED_BY_RESTORE, tier::restore::EPOCHS_SKIPPED};
+use super::producer_ids::SKIPPED_BY_RESTORE;
 use crate::{
+    epoch_skip::EPOCHS_SKIPPED,
     features::{DURABILITY, RECOVERY},
     image::{MetadataImage, PartitionImage, Recovery, partition_record, registration_record},
-    loss::{self, Loss},
+    loss::{self, Cause, Loss},
     records::{ControllerRecord, ProducerIdsRecord, Record, RegisterBrokerRecord},
 };
 
@@ -68,19 +69,24 @@ fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
         ..partition.clone()
     };
     // Without a comparison, the last eligible replicas are the best that there is.
-    if level < RECOVERY || partition.replicas.len() == 1 {
-        return next;
+    let is_compared = RECOVERY <= level && 1 < partition.replicas.len();
+    if is_compared {
+        next.elr.clear();
+        next.recovery = Recovery {
+            last_known_elr: last_complete(partition),
+            overruled: partition.recovery().overruled.clone(),
+            ..Recovery::default()
+        }
+        .boxed();
     }
-    next.elr.clear();
-    next.recovery = Recovery {
-        last_known_elr: last_complete(partition),
-        overruled: partition.recovery().overruled.clone(),
-        ..Recovery::default()
-    }
-    .boxed();
-    // Not even a synced replica proves anything, because it may have left the ISR since.
+    // Not even a synced replica proves anything: it may have left the ISR or the partition since.
     if DURABILITY <= level {
         next.losses.push(Loss {
+            cause: if is_compared {
+                Cause::PowerLoss
+            } else {
+                Cause::UncleanElection
+            },
             leader_epoch: next.leader_epoch.next().0,
             ..Loss::default()
         });
@@ -91,8 +97,15 @@ fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::decide::sample_cluster::{Cluster, log};
+    use crate::{
+        decide::{
+            create_partitions::{Growth, create_partitions},
+            sample_cluster::{Cluster, log},
+        },
+        epoch_skip::may_have_forgotten,
+    };
 
     #[test]
     fn no_number_is_used_twice_and_the_most_complete_of_all_logs_leads() {
@@ -121,6 +134,35 @@ mod tests {
         assert!(EPOCHS_SKIPPED < cluster.partition(0).leader_epoch.0);
         assert!(!cluster.partition(0).losses.is_empty());
         assert_eq!(cluster.state(1).0, Some(1));
-        assert_eq!(cluster.partition(1).losses, []);
+        // The only replica may have moved to another broker, which then has the records.
+        assert_eq!(cluster.partition(1).losses[0].cause, Cause::UncleanElection);
+    }
+
+    #[test]
+    fn a_partition_that_is_added_again_does_not_continue_the_forgotten_one() {
+        let mut cluster = Cluster::new(1, &[&[1]]);
+        let first_epoch = |cluster: &Cluster| {
+            let growth = Growth {
+                topic: cluster.image.topics.iter().next().unwrap().name.to_string(),
+                partitions: 2,
+                assignments: None,
+            };
+            match &create_partitions(&cluster.image, &[growth])
+                .remove(0)
+                .unwrap()[..]
+            {
+                [Record::Partition(added)] => LeaderEpoch(added.leader_epoch),
+                records => panic!("{records:?}"),
+            }
+        };
+        let forgotten = first_epoch(&cluster);
+        assert_eq!(forgotten, LeaderEpoch(0));
+        cluster.commit(recover_quorum(&cluster.image));
+        cluster.restart(1);
+        cluster.unfence(1);
+        assert!(may_have_forgotten(first_epoch(&cluster), forgotten));
+        let current = cluster.partition(0).leader_epoch;
+        assert!(may_have_forgotten(current, LeaderEpoch(100)));
+        assert!(!may_have_forgotten(current.next(), current));
     }
 }

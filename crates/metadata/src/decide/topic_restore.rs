@@ -14,10 +14,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::tier::{
-    configs, holds,
-    restore::{Cut, EPOCHS_SKIPPED},
-};
+use super::tier::{configs, holds, restore::Cut};
 use crate::{
     decide::{
         Refusal,
@@ -25,6 +22,7 @@ use crate::{
         create_topics::{NewTopic, TopicRules, create_topics},
         zone_configs,
     },
+    epoch_skip::EPOCHS_SKIPPED,
     features::{METADATA_VERSION, RESTORE_POINTS},
     image::{ConfigMap, MetadataImage, Phase, TopicImage},
     origin::Origin,

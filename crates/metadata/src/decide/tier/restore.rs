@@ -22,14 +22,12 @@ use crate::{
         placement::{Placer, first_state},
         producer_ids,
     },
+    epoch_skip::EPOCHS_SKIPPED,
     features::{self, METADATA_VERSION},
     image::{ConfigResource, MetadataImage, Phase, ResourceKind, TopicImage, config_record},
     records::{FeatureLevelRecord, PartitionRecord, ProducerIdsRecord, Record, TopicRecord},
     tier_records::{BucketRecord, Progress, Restore, RestoredEnd},
 };
-
-/// Clients may have seen later leader epochs than the checkpoint has.
-pub(in crate::decide) const EPOCHS_SKIPPED: i32 = 10_000;
 
 /// An entry is complete when it has this many partitions.
 const PARTITIONS_PER_ENTRY: usize = 5_000;
