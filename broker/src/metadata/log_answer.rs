@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use odradek_protocol::{
-    ErrorCode,
+    BrokerId, ErrorCode,
     messages::metadata_log::{MetadataLogRequest, MetadataLogResponse},
 };
 use odradek_quorum::{Committed, Quorum};
@@ -19,6 +19,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// entries. `voter` is `None` if this broker does not vote. Cancellation safe.
 pub(crate) async fn answer(
     voter: Option<&Quorum>,
+    reader: BrokerId,
     request: &MetadataLogRequest,
 ) -> MetadataLogResponse {
     let Some(voter) = voter else {
@@ -39,6 +40,7 @@ pub(crate) async fn answer(
         };
     }
     let from = request.start_index.max(0).cast_unsigned();
+    voter.check_witness(reader.0, from).await;
     let wait = Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into());
     match timeout(wait, voter.committed().read(from, bytes_max)).await {
         Ok(Ok(Committed::Entries { entries, .. })) => MetadataLogResponse {
@@ -54,7 +56,9 @@ pub(crate) async fn answer(
             None => refused(ErrorCode::SnapshotNotFound),
         },
         // Other controllers may have newer entries, so the reader must not wait here.
-        Err(_) if !voter.view().is_in_touch(SILENCE_MAX) => refused(ErrorCode::NotLeaderOrFollower),
+        Err(_) if !voter.view().is_in_touch(SILENCE_MAX) || voter.committed().end() < from => {
+            refused(ErrorCode::NotLeaderOrFollower)
+        }
         Err(_) => known(voter),
         Ok(Err(_)) => refused(ErrorCode::NotLeaderOrFollower),
     }

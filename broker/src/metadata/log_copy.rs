@@ -115,6 +115,16 @@ impl LogCopy {
         }
     }
 
+    /// A request that only asks whether the controller has the entries before `end`. `None` if this
+    /// copy has them.
+    pub(super) fn request_at(&self, end: u64) -> Option<MetadataLogRequest> {
+        (self.next < end).then(|| MetadataLogRequest {
+            start_index: end.cast_signed(),
+            max_bytes: 1,
+            ..self.request(0)
+        })
+    }
+
     /// Applies an answer.
     pub(super) fn take(&mut self, answer: MetadataLogResponse) -> Result<(), CopyError> {
         match answer.error_code {

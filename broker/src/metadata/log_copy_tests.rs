@@ -9,7 +9,7 @@ use odradek_metadata::{
     MetadataImage,
     records::{self, ConfigRecord},
 };
-use odradek_protocol::messages::metadata_log::MetadataLogResponse;
+use odradek_protocol::{BrokerId, messages::metadata_log::MetadataLogResponse};
 use odradek_quorum::{Committed, NoPeers, Quorum, QuorumConfig, ReplicaKey};
 use uuid::Uuid;
 
@@ -82,7 +82,7 @@ impl Voter {
     }
 
     async fn answer(&self, request: &MetadataLogRequest) -> MetadataLogResponse {
-        log_answer::answer(Some(&self.quorum), request).await
+        log_answer::answer(Some(&self.quorum), BrokerId(2), request).await
     }
 
     fn image(&self) -> MetadataImage {
@@ -177,13 +177,38 @@ async fn answers_that_do_not_fit_change_nothing() {
     copy.take(answer.clone()).unwrap();
     let before = images.borrow().clone();
     assert!(matches!(copy.take(answer), Err(CopyError::OutOfOrder)));
-    let refusal = log_answer::answer(None, &copy.request(0)).await;
+    let refusal = log_answer::answer(None, BrokerId(2), &copy.request(0)).await;
     let refused = copy.take(refusal);
     assert!(matches!(
         refused,
         Err(CopyError::Refused(ErrorCode::NotLeaderOrFollower))
     ));
     assert_eq!(*images.borrow(), before);
+}
+
+#[tokio::test]
+async fn a_controller_stops_when_a_broker_has_read_entries_that_it_lacks() {
+    let errors = ErrorCheck::begin();
+    let voter = Voter::start();
+    voter.change(0..5).await;
+    let (mut running, _) = copy();
+    catch_up(&mut running, &voter, 1000).await;
+    let restarted = copy().0.request_at(running.next).unwrap();
+    assert_eq!(voter.answer(&restarted).await.error_code, ErrorCode::None);
+    assert_eq!(voter.quorum.health().failure(), None);
+
+    for request in [running.request(0), restarted] {
+        let restored = Voter::start();
+        restored.change(0..4).await;
+        let answer = restored.answer(&request).await;
+        assert_eq!(answer.error_code, ErrorCode::NotLeaderOrFollower);
+        let lines = errors.take_unexpected().concat();
+        assert!(
+            lines.contains("broker 2 has seen newer metadata"),
+            "{lines}"
+        );
+        until(|| restored.quorum.view().active_epoch().is_none()).await;
+    }
 }
 
 /// `odradek-quorum` starts the voter's thread. Without that crate's feature `error-check`, no test

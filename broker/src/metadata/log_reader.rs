@@ -11,7 +11,7 @@
 use std::{convert::Infallible, mem, time::Duration};
 
 use odradek_connection::{Address, CallError};
-use odradek_protocol::messages::peer_hello;
+use odradek_protocol::{ErrorCode, messages::peer_hello};
 use odradek_quorum::QuorumHealth;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -50,6 +50,8 @@ pub(super) struct LogReader {
     /// The voters that were asked in vain since the last answer, or the last configured address.
     misses: usize,
     copy: LogCopy,
+    /// The end of the entries that an earlier process has read.
+    read_before: u64,
     /// Set to failed when the metadata cannot be read any more.
     health: QuorumHealth,
     pause: Duration,
@@ -74,6 +76,7 @@ impl LogReader {
         dialler: Dialler,
         known: KnownVoters,
         copy: LogCopy,
+        read_before: u64,
         health: QuorumHealth,
     ) -> Self {
         Self {
@@ -81,6 +84,7 @@ impl LogReader {
             known,
             misses: 0,
             copy,
+            read_before,
             health,
             pause: PAUSE_MIN,
             complaints: LogLimiter::default(),
@@ -161,6 +165,13 @@ impl LogReader {
             .setup_timeout
             .clamp(ANSWER_TIME_MIN, ANSWER_TIME_MAX);
         let time_max = silence + Duration::from_millis(WAIT_MS.unsigned_abs().into());
+        if let Some(request) = self.copy.request_at(self.read_before) {
+            // A controller with older metadata refuses, and so learns that it was restored.
+            let answer = peer.connection.call_within(&request, time_max).await?;
+            if answer.error_code != ErrorCode::None {
+                return Err(CopyError::Refused(answer.error_code).into());
+            }
+        }
         let mut is_new = true;
         loop {
             let request = self.copy.request(WAIT_MS);

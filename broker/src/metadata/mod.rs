@@ -23,7 +23,8 @@
 //! - [`remote`]: requests to a controller on another broker; [`duty_change`]: changes a broker's
 //!   duty through the local or remote controller.
 //! - [`log_reader`]: reads the metadata log on a broker that does not vote; [`log_copy`] applies
-//!   it, and [`log_answer`] serves it on a controller. [`known_voters`] stores where to read it.
+//!   it, and [`log_answer`] serves it on a controller. [`known_voters`] stores where to read it,
+//!   and [`read_position`] how far it was read.
 //!
 //! Two threads run this: `controller` decides, and `quorum` commits. They do no disk work; other
 //! threads do it for them. A broker that does not vote has the thread `metadata` instead. So load
@@ -50,6 +51,7 @@ mod mirrors;
 mod producer_ids;
 pub(crate) mod publisher;
 mod queue;
+pub(crate) mod read_position;
 pub(crate) mod registration;
 mod remote;
 pub(crate) mod request;
@@ -83,6 +85,7 @@ use known_voters::KnownVoters;
 use log_copy::LogCopy;
 use log_reader::LogReader;
 use publisher::Publisher;
+use read_position::ReadPosition;
 pub(crate) use request::ChangeError;
 use topic_policy::PolicyGuard;
 use voters::{InitialVoters, VotersFileError};
@@ -239,12 +242,19 @@ impl Metadata {
         machine: &Machine,
         dialler: Dialler,
         controllers: KnownVoters,
+        position: &ReadPosition,
     ) -> Result<Self, StartError> {
         let (publisher, images) = Publisher::new();
         let (copy, status) = LogCopy::new(publisher);
         let health = QuorumHealth::default();
         let stop = CancellationToken::new();
-        let reader = LogReader::new(dialler.clone(), controllers, copy, health.clone());
+        let reader = LogReader::new(
+            dialler.clone(),
+            controllers,
+            copy,
+            position.end,
+            health.clone(),
+        );
         let thread = machine.threads.start("metadata", reader.run(stop.clone()));
         let thread = thread.map_err(StartError::Thread)?;
         let known = KnownQuorum::Told {

@@ -11,9 +11,10 @@ use odradek_disk::{Disk, exists, write_file_atomically};
 
 const FILE_NAME: &str = "voter";
 
-/// Whether `log`, which is in `directory`, was there before and is missing.
+/// Whether `log`, which is in `directory`, was there before and is missing or empty.
 pub(super) fn is_log_lost(disk: &dyn Disk, directory: &Path, log: &Path) -> io::Result<bool> {
-    Ok(exists(disk, &directory.join(FILE_NAME))? && !exists(disk, log)?)
+    Ok(exists(disk, &directory.join(FILE_NAME))?
+        && (!exists(disk, log)? || disk.list(log)?.is_empty()))
 }
 
 /// Notes durably that there is a metadata log from now on.

@@ -45,8 +45,8 @@ use crate::{
     machine::{Machine, tasks::Tasks},
     metadata::{
         ControllerRules, Founders, Metadata, VoterAddresses, epoch_file, hand_over::Announcer,
-        initial_users, known_voters::KnownVoters, registration, topic_policy::PolicyGuard,
-        voters::InitialVoters,
+        initial_users, known_voters::KnownVoters, read_position::ReadPosition, registration,
+        topic_policy::PolicyGuard, voters::InitialVoters,
     },
     observation::ListenerAddress,
     peer::{
@@ -82,7 +82,7 @@ pub(crate) struct Node {
     /// The voters, if the data folder was formatted for a static quorum.
     static_quorum: Option<StaticQuorum>,
     /// `None` if this node has the controller role.
-    known_voters: Option<KnownVoters>,
+    reader_files: Option<(KnownVoters, ReadPosition)>,
     replicas: Arc<replica::Manager>,
     pub(crate) heartbeats: Arc<Heartbeats>,
     /// The memory of the replica fetchers and the mirrors.
@@ -112,12 +112,13 @@ impl Node {
         let dialler = dialler(config, machine, &dir)?;
         let mut joins_later = false;
         let mut static_quorum = None;
-        let mut known_voters = None;
+        let mut reader_files = None;
         let metadata = if let QuorumRole::Follower(controllers) = &config.quorum {
             let controllers = controllers.iter();
             let controllers = controllers.map(|it| Address::new(it.host.clone(), it.port));
-            let known = known_voters.insert(KnownVoters::read(&dir, controllers.collect()));
-            Metadata::follow(machine, dialler.clone(), known.clone())
+            let known = KnownVoters::read(&dir, controllers.collect());
+            let (known, position) = reader_files.insert((known, ReadPosition::read(&dir)));
+            Metadata::follow(machine, dialler.clone(), known.clone(), position)
         } else {
             let founders = founders(machine, &dir)?;
             if matches!(&founders, Founders::Voters(voters) if voters.is_static()) {
@@ -161,7 +162,7 @@ impl Node {
             dialler,
             joins_later,
             static_quorum,
-            known_voters,
+            reader_files,
             replicas,
             heartbeats: Arc::new(heartbeats),
             fetched_bytes_max: config.memory.replica_fetchers,
@@ -238,10 +239,11 @@ impl Node {
         background
             .tracker
             .spawn(security.follow_files(disk, background.stop.clone()));
-        if let Some(known) = self.known_voters.clone() {
-            let keeping = known.keep(
-                services.metadata.quorum().clone(),
-                Arc::clone(&services.disk),
+        if let Some((known, position)) = self.reader_files.clone() {
+            let quorum = services.metadata.quorum();
+            let keeping = futures_util::future::join(
+                known.keep(quorum.clone(), Arc::clone(&services.disk)),
+                position.keep(quorum.clone(), Arc::clone(&services.disk)),
             );
             background
                 .tracker
@@ -336,12 +338,18 @@ impl Node {
         &self,
         steps: impl Future<Output = Result<(), StartError>>,
     ) -> Result<(), StartError> {
-        tokio::select! {
+        let health = self.services.metadata.health();
+        let started = tokio::select! {
             biased; // The simulation must be repeatable.
             started = steps => started,
-            () = self.services.metadata.health().superseded() => Err(StartError::Superseded),
+            () = health.superseded() => Err(StartError::Superseded),
             reason = self.lasting_disk_failure() => Err(StartError::DiskFailed(reason)),
+        };
+        if started.is_err() && health.is_outdated() {
+            // The admin port shows the reason, and `recover-quorum` can run in this container.
+            std::future::pending::<()>().await;
         }
+        started
     }
 
     /// Returns the reason for a failure of the data folder or the metadata log, at least

@@ -104,7 +104,12 @@ impl QuorumTransport {
             } => io::ErrorKind::AlreadyExists.into(),
             error => {
                 complain(&self.complaints, &error);
-                io::Error::other(error)
+                let kind = if is_refusal(&error) {
+                    io::ErrorKind::PermissionDenied
+                } else {
+                    io::ErrorKind::Other
+                };
+                io::Error::new(kind, error)
             }
         })
     }

@@ -57,6 +57,11 @@ impl CommittedLog {
         }
     }
 
+    /// The index of the first entry that is not known to be committed.
+    pub fn end(&self) -> u64 {
+        self.committed.borrow().map_or(0, |id| id.index + 1)
+    }
+
     /// The committed entries from the index `from` on, up to `bytes_max` of payload but at least
     /// one. Waits until there is one; the caller limits the time. Cancellation safe.
     pub async fn read(&self, from: u64, bytes_max: usize) -> Result<Committed, StoppedError> {

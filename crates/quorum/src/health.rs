@@ -1,15 +1,21 @@
 //! Shows whether this node still follows the metadata log, and if not, why. The part that fails
 //! first sets the reason.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
-use tokio::sync::watch;
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::Instant};
 
 /// Whether this node still follows the log. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct QuorumHealth {
     failure: Arc<OnceLock<String>>,
     is_superseded: watch::Sender<bool>,
+    is_outdated: Arc<OnceLock<()>>,
+    writing_since: Arc<Mutex<Option<Instant>>>,
 }
 
 impl QuorumHealth {
@@ -17,6 +23,27 @@ impl QuorumHealth {
     /// may help.
     pub fn failure(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
+    }
+
+    /// Whether the [failure](Self::failure) is that other nodes have seen newer metadata. A restart
+    /// does not help, and its new entries could hide the difference.
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated.get().is_some()
+    }
+
+    pub(crate) fn outdate(&self, reason: String) {
+        let _ = self.is_outdated.set(());
+        self.fail(reason);
+    }
+
+    /// How long the current write of the log has been waiting for the disk.
+    pub fn disk_wait(&self) -> Duration {
+        let since = *self.writing_since.lock();
+        since.map_or(Duration::ZERO, |it| it.elapsed())
+    }
+
+    pub(crate) fn set_writing(&self, is_writing: bool) {
+        *self.writing_since.lock() = is_writing.then(Instant::now);
     }
 
     /// Notes that the quorum was [recovered](crate::recovery) without this node, whose metadata

@@ -258,6 +258,22 @@ impl QuorumLog {
         self.save_state(*self.state())
     }
 
+    /// Writes the segments again that another program has deleted, such as a job that cleans up
+    /// `*.log` files. It would hit all voters at once, and only the open files have the entries.
+    pub(crate) fn restore_deleted_segments(&mut self) -> Result<(), LogError> {
+        self.check_usable()?;
+        for at in 0..self.segments.len() {
+            if let Some(name) = self.segments[at].copy_if_deleted(&*self.disk, &self.directory)? {
+                self.publish(&name)?;
+                warn!(
+                    name,
+                    "a segment of the metadata log was deleted, and is written again"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Writes a snapshot; durable on return.
     pub fn save_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), LogError> {
         self.check_usable()?;
@@ -459,6 +475,7 @@ impl QuorumLog {
             .map(ScanEnd::At)
             .chain([ScanEnd::Open { durable }]);
         let mut previous: Option<LogId> = None;
+        let mut is_torn = false;
         for segment in &mut self.segments {
             let end = ends.next().expect("one end for each segment");
             if previous.is_some() && segment.header.previous != previous {
@@ -470,15 +487,18 @@ impl QuorumLog {
             }
             let torn = segment.scan(end)?;
             if torn > 0 {
+                is_torn = true;
                 let path = segment.path().display();
                 let entry = segment.next_index();
                 warn!(%path, entry, bytes = torn, "dropped an entry that a crash left unfinished");
             }
             previous = segment.last();
         }
-        if let Some(last) = self.segments.last() {
-            // Entries of a killed process may be only in the page cache. They are used from now on,
-            // so they must be on the disk first.
+        // Entries of a killed process may be only in the page cache. They are used from now on,
+        // so they must be on the disk first. Those that the state file calls committed are.
+        if let Some(last) = self.segments.last()
+            && (durable < last.next_index() || is_torn)
+        {
             last.make_durable()?;
         }
         self.check_first_segment()

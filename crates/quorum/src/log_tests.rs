@@ -322,3 +322,16 @@ fn a_missing_segment_or_state_file_is_named() {
     let error = open(&copy).unwrap_err();
     assert_eq!(error.to_string(), "/d/quorum lacks the file quorum-state");
 }
+
+#[test]
+fn a_segment_that_is_deleted_under_the_open_log_is_written_again() {
+    let disk = disk();
+    let mut log = open(&disk).unwrap();
+    log.append(&entries(1, 0..2)).unwrap();
+    disk.remove_file(&only_segment(&disk)).unwrap();
+    log.append(&entries(1, 2..3)).unwrap();
+    log.restore_deleted_segments().unwrap();
+    log.append(&entries(1, 3..4)).unwrap();
+    drop(log);
+    assert_eq!(open(&disk).unwrap().read(0..4).unwrap(), entries(1, 0..4));
+}

@@ -22,13 +22,14 @@ use tokio::{
     runtime::{Builder, Handle},
     sync::{mpsc, oneshot, watch},
 };
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::{
     admission::Admission,
     blocking::Blocking,
     committed::CommittedLog,
     config::QuorumConfig,
+    generation::INDEXES_SKIPPED,
     health::QuorumHealth,
     membership_change::{self, BootstrapError, Change, ChangeVotersError, Changes},
     memory_log::MemoryLog,
@@ -325,6 +326,35 @@ impl Quorum {
         self.transfer_leadership(Some(to)).await;
     }
 
+    /// Notes that the node `reader` has read the committed entries before the index `end`. A
+    /// confirmed leader has all committed entries, unless its quorum was restored from older
+    /// disks. It would then use ids and epochs a second time, so this voter fails and stops.
+    pub async fn check_witness(&self, reader: i32, end: u64) {
+        let Shared {
+            committed, view, ..
+        } = &*self.shared;
+        let Some(epoch) = view.active_epoch().filter(|_| committed.end() < end) else {
+            return;
+        };
+        let is_confirmed = self.proposer().confirm(epoch).await.is_ok();
+        let missing = end.saturating_sub(committed.end());
+        // Voters that have missed a recovery join the new generation when they hear of it.
+        let is_superseded = INDEXES_SKIPPED / 2 < missing && view.successor().is_some();
+        if !is_confirmed || missing == 0 || is_superseded {
+            return;
+        }
+        let reason = format!(
+            "broker {reader} has seen newer metadata than this controller has. If the controllers \
+             were restored from a snapshot, run `odradek-broker recover-quorum`. If that broker \
+             belongs to a clone of this cluster, stop it, and restart this controller"
+        );
+        if let Some(stop) = self.shared.stop.lock().take() {
+            error!("this voter of the metadata quorum has stopped: {reason}");
+            self.shared.health.outdate(reason);
+            drop(stop);
+        }
+    }
+
     /// Hands over if this voter leads other voters, and closes the log. Blocks until it is closed.
     ///
     /// Pending proposals fail, although they may have been committed.
@@ -437,8 +467,11 @@ impl Running {
             mut stopped,
             _until_end,
         } = self;
+        let mut committed = memory.watch_committed();
+        committed.mark_changed();
         tokio::select! {
             _ = &mut stopped => {}
+            never = crate::writer::save_commits(committed, &writes) => match never {},
             () = supervisor.run() => {
                 // The voter has failed and has reported it. Its files stay open until it is
                 // stopped.

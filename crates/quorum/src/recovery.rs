@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use crate::{
     entry::{Entry, EntryKind, LogId},
     error::{IoContext as _, LogError},
-    generation::{EPOCHS_PER_GENERATION, generation},
+    generation::{EPOCHS_PER_GENERATION, INDEXES_SKIPPED, generation},
     log::{QuorumLog, SEGMENT_BYTES},
     membership::Membership,
     message::{Location, PeerMessage, PeerRequest, PeerResponse},
@@ -32,11 +32,8 @@ use crate::{
     start::{StartError, last_membership},
     state_file::{ReplicaKey, Vote},
     state_machine::{StateMachine, StateMachineError},
-    transport::{Lane, Transport},
+    transport::{Lane, Transport, TransportError},
 };
-
-/// More entries than the survivor can have missed.
-const INDEXES_SKIPPED: u64 = 1 << 32;
 
 /// The metadata log of a voter, as it was when it was read.
 #[derive(Debug)]
@@ -56,8 +53,8 @@ pub struct Survivor {
 /// Why a node must not become the only voter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Objection {
-    /// There is nothing to recover.
-    #[error("this node is the only voter already: start it")]
+    /// The only voter works, or no other node can have seen newer metadata.
+    #[error("this node is the only voter already, and needs no recovery")]
     Alone,
     /// The node has never been part of a quorum, or has a new disk.
     #[error("this node has no metadata: recover the quorum on a controller that has kept its disk")]
@@ -68,6 +65,12 @@ pub enum Objection {
     /// The quorum works as soon as this node runs.
     #[error("this node and the running controllers {0:?} are a majority: start this node instead")]
     HasMajority(Vec<i32>),
+    /// A controller runs, but nothing is known about it.
+    #[error(
+        "a node runs at {0}, and refuses this one: check the cluster id, certificates and \
+         passwords, or stop that node"
+    )]
+    Refuses(String),
     /// Another survivor has lost less.
     #[error("controller {0} has newer metadata: recover the quorum there")]
     Outdated(i32),
@@ -153,19 +156,28 @@ impl Survivor {
             };
             let answer = transport.send(address, Lane::Discovery, request);
             match timeout(LOCATE_TIME_MAX, answer).await {
-                Ok(Ok(PeerResponse::Located(location))) => Some(location),
-                _ => None,
+                Ok(Ok(PeerResponse::Located(location))) => Ok(Some(location)),
+                Ok(Err(TransportError::Unreachable { source, .. }))
+                    if source.kind() == io::ErrorKind::PermissionDenied =>
+                {
+                    Err(Objection::Refuses(String::from_utf8_lossy(address).into()))
+                }
+                _ => Ok(None),
             }
         });
-        let answers: Vec<_> = join_all(asking).await.into_iter().flatten().collect();
-        self.judge(&answers)
+        let answers = join_all(asking).await.into_iter();
+        let answers = answers.filter_map(Result::transpose);
+        self.judge(&answers.collect::<Result<Vec<_>, _>>()?)
     }
 
     fn judge(&self, answers: &[Location]) -> Result<(), Objection> {
         if self.last.is_none() {
             return Err(Objection::NoMetadata);
         }
-        if self.membership.configs == Membership::single(self.me).configs {
+        // A single voter that was restored from a snapshot is its own survivor.
+        let is_alone = self.membership.configs == Membership::single(self.me).configs;
+        let works = |it: &Location| it.key == self.me && it.leader.is_some();
+        if is_alone && answers.iter().any(works) {
             return Err(Objection::Alone);
         }
         let others = || answers.iter().filter(|it| it.key != self.me);
@@ -177,7 +189,7 @@ impl Survivor {
             let present = voters.iter().filter(|it| **it == self.me || has_log(it));
             voters.len() < 2 * present.count()
         });
-        if has_majority {
+        if has_majority && !is_alone {
             let running = self.other_voters().into_iter().filter(has_log);
             return Err(Objection::HasMajority(
                 running.map(|it| it.node_id).collect(),

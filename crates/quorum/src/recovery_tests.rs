@@ -62,7 +62,17 @@ fn a_recovery_is_refused_while_the_quorum_can_do_without() {
         (3, vec![], Ok(())),
         (3, vec![answer(new_disk, None, None)], Ok(())),
         (5, vec![answer(key(2), Some(LAST), None)], Ok(())),
-        (1, vec![], Err(Objection::Alone)),
+        (1, vec![], Ok(())),
+        (
+            1,
+            vec![answer(key(1), Some(LAST), Some(key(1)))],
+            Err(Objection::Alone),
+        ),
+        (
+            1,
+            vec![answer(key(2), newer, None)],
+            Err(Objection::Outdated(2)),
+        ),
         (
             3,
             vec![answer(key(2), newer, Some(key(3)))],

@@ -26,7 +26,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_disk::{Disk, DiskFile, OpenMode};
+use odradek_disk::{Disk, DiskFile, OpenMode, exists};
 
 use crate::{
     entry::{Entry, Frame, FrameError, LogId, claims_durable},
@@ -309,6 +309,22 @@ impl Segment {
         let written = self.file.write_all_at(&mut [IoSlice::new(&bytes)], start);
         written.context("write", &self.path)?;
         self.sync()
+    }
+
+    /// Prepares a copy of the open file, if its name is gone. Returns the name that
+    /// [`new_file::publish`] must give it. Until then no entry may be appended.
+    pub(crate) fn copy_if_deleted(
+        &mut self,
+        disk: &dyn Disk,
+        directory: &Path,
+    ) -> Result<Option<String>, LogError> {
+        if exists(disk, &self.path).context("look for", &self.path)? {
+            return Ok(None);
+        }
+        let bytes = self.file.read_all().context("read", &self.path)?;
+        let name = self.header.file_name();
+        self.file = new_file::prepare(disk, directory, &name, &bytes)?;
+        Ok(Some(name))
     }
 
     /// Makes everything written to this segment durable.

@@ -11,6 +11,7 @@
 
 use std::{
     collections::VecDeque,
+    convert::Infallible,
     io,
     sync::{
         Arc,
@@ -19,7 +20,10 @@ use std::{
     time::Duration,
 };
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::timeout,
+};
 use tracing::{info, warn};
 
 use crate::{
@@ -41,6 +45,12 @@ const GROUP_BYTES_MAX: usize = 4 << 20;
 
 /// The pause before a full disk is tried again.
 const FULL_DISK_PAUSE: Duration = Duration::from_millis(250);
+
+/// The state file gets the last committed entry at most this often.
+const COMMIT_NOTE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Without commits, the files of the log are looked at this often.
+const LOOK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A callback that gets the result when the data is on the disk.
 pub(crate) type Done = Box<dyn FnOnce(Result<(), Arc<LogError>>) + Send>;
@@ -66,6 +76,8 @@ pub(crate) enum Write {
     MakeRoom { bytes: u64, done: Done },
     /// Note that everything up to this entry is committed. Needs no sync.
     Committed { id: LogId },
+    /// The same, and write it to the state file. Also restore deleted segments.
+    SaveCommitted { id: LogId },
     /// Write the last committed entry to the state file, and end.
     Close { closed: oneshot::Sender<()> },
 }
@@ -111,6 +123,7 @@ pub(crate) async fn run(
             return;
         }
         writer.waiting.extend(received.drain(..));
+        health.set_writing(true);
         let worked = blocking.run(move || {
             let progress = writer.work();
             (writer, progress)
@@ -120,6 +133,7 @@ pub(crate) async fn run(
             return;
         };
         writer = returned;
+        health.set_writing(false);
         room.store(writer.log.room(), Ordering::Relaxed);
         match progress {
             Progress::Idle if is_full => {
@@ -141,6 +155,26 @@ pub(crate) async fn run(
             }
         }
     }
+}
+
+/// Saves the last committed entry soon after each commit. The last entries have no successor that
+/// shows that they were on the disk, so a start would take their loss for a torn tail.
+pub(crate) async fn save_commits(
+    mut committed: watch::Receiver<Option<LogId>>,
+    writes: &mpsc::Sender<Write>,
+) -> Infallible {
+    while !matches!(
+        timeout(LOOK_INTERVAL, committed.changed()).await,
+        Ok(Err(_))
+    ) {
+        tokio::time::sleep(COMMIT_NOTE_PAUSE).await;
+        let last = *committed.borrow_and_update();
+        if let Some(id) = last {
+            // Fails only if the writer has ended, which it has reported.
+            let _ = writes.send(Write::SaveCommitted { id }).await;
+        }
+    }
+    std::future::pending().await
 }
 
 impl Writer {
@@ -178,7 +212,17 @@ impl Writer {
                     self.answer([done], made);
                 }
                 Write::Committed { id } => self.log.note_committed(id),
+                Write::SaveCommitted { id } => {
+                    self.log.note_committed(id);
+                    if self.log.failure().is_none() {
+                        self.note(QuorumLog::write_committed);
+                        self.note(QuorumLog::restore_deleted_segments);
+                    }
+                }
                 Write::Close { closed } => {
+                    if self.log.failure().is_none() {
+                        self.note(QuorumLog::restore_deleted_segments);
+                    }
                     self.note(QuorumLog::write_committed);
                     // The caller may be gone.
                     let _ = closed.send(());

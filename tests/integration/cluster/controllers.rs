@@ -15,6 +15,7 @@ use super::{
     clocks::WallClock,
     followers::{admin_of, create_on},
     records::{Load, check_all_are_there},
+    restored_volumes::copy,
 };
 use crate::{
     broker::{
@@ -446,4 +447,54 @@ async fn a_controller_that_restarts_with_a_slow_clock_does_not_make_the_backup_y
         let age_ms = age_of(&status(node)["tier"]).unwrap();
         assert!(least_ms <= age_ms, "{age_ms} ms after {least_ms} ms");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_controller_stops_until_it_is_recovered_and_no_producer_id_returns() {
+    let site = Site::new(0, &[]);
+    let mut controller = site.start(0, "controller", STANDALONE);
+    let mut broker = site.start(1, "broker", &[]);
+    create_on(&broker, "t", &[1]).await;
+    let snapshot = controller.log_dir().with_file_name("snapshot");
+    assert!(controller.stop().success());
+    copy(&controller.log_dir(), &snapshot);
+    controller.start_again();
+    for number in 0..10 {
+        create_on(&broker, &format!("forgotten-{number}"), &[1]).await;
+    }
+    let write = async |broker: &Broker| {
+        let producer = client::producer(broker, &[("enable.idempotence", "true")]);
+        client::send_all(&producer, "t", Some(0), &client::values("v", 1)).await;
+    };
+    write(&broker).await;
+    let position = broker.log_dir().join("metadata-position");
+    fs::remove_file(&position).unwrap();
+    assert!(broker.stop().success());
+    broker.start_again();
+    wait::until("the position is stored", || position.exists().then_some(()));
+
+    for is_running in [true, false] {
+        controller.kill();
+        copy(&snapshot, &controller.log_dir());
+        controller.allow_error("has seen newer metadata");
+        if !is_running {
+            broker.kill();
+            broker.launch_again();
+        }
+        controller.launch_again();
+        wait::until("the controller stops", || {
+            let (code, said) = http::get(controller.admin_port(), "/readyz").unwrap_or_default();
+            (code == 503 && said.contains("broker 1 has seen newer metadata")).then_some(())
+        });
+    }
+    controller.kill();
+    let file = controller.log_dir().with_file_name("server.properties");
+    let mut recover = Command::new(broker::binary());
+    recover.args(["recover-quorum", "--execute", "--config"]);
+    let recovered = broker::run(recover.arg(file));
+    assert!(recovered.status.success(), "{recovered:?}");
+    controller.start_again();
+    broker.wait_until_ready();
+    write(&broker).await;
+    assert_eq!(read_to_end(&broker, "t", 0, &[]).len(), 2);
 }

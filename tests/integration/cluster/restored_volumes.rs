@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Copies a folder, and replaces the target.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     if to.exists() {
         fs::remove_dir_all(to).unwrap();
     }

@@ -135,6 +135,9 @@ async fn recover_on(
 
     let image = replay(&survivor).map_err(RecoveryError::Replay)?;
     let lost = survivor.other_voters().into_iter();
+    if lost.len() == 0 && image.brokers.keys().all(|id| *id == config.node_id) {
+        return Err(Objection::Alone.into());
+    }
     let plan = Plan {
         image: &image,
         survivor: config.node_id,

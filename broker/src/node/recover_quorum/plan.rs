@@ -62,8 +62,9 @@ impl Plan<'_> {
         let age = SignedDuration::from_secs((self.now_ms - self.modified_ms).max(0) / 1000);
         writeln!(
             f,
-            "Its metadata was last changed at {time}, {age:#} ago. Later changes of topics, \
-             configs, users, ACLs and reassignments are lost."
+            "Its metadata log was last written at {time}, {age:#} ago. After a crash or a restore \
+             of this node, its last change may be older. Later changes of topics, configs, users, \
+             ACLs and reassignments are lost."
         )
     }
 
