@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, SWITCH_COUNT };
+enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, HUNG_DISK, SWITCH_COUNT };
 
 static const char all_off[SWITCH_COUNT];
 static const volatile char *is_on = all_off;
@@ -77,6 +77,9 @@ ssize_t pread64(int file, void *to, size_t size, off64_t at) {
 }
 
 static int sync_slowly(int (*next)(int), int file) {
+  while (is_on[HUNG_DISK]) {
+    sleep_until(after(10000));
+  }
   char link[32], path[PATH_MAX] = "";
   snprintf(link, sizeof link, "/proc/self/fd/%d", file);
   if (is_on[FAILING_SYNCS] && readlink(link, path, sizeof path - 1) > 0 && !strstr(path, "__quorum")) {

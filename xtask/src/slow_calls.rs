@@ -28,6 +28,8 @@ pub(crate) enum Switch {
     FailingSyncs,
     /// A write to the log or to standard output waits, as for a full pipe.
     StuckLog,
+    /// All syncs wait.
+    HungDisk,
 }
 
 pub(crate) struct SlowCalls {

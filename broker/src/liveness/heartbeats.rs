@@ -268,6 +268,7 @@ impl Heartbeats {
         let me = me.ok_or_else(|| BeatError::other("this process is not registered any more"))?;
         let clock = self.replicas.clock();
         times::note(clock, me.id, &image, &[]);
+        let has_bad_disk = self.health.offline().is_some() || self.replicas.hung_disk.is_hung();
         let beat = Heartbeat {
             broker: me.id,
             broker_epoch: me.broker_epoch,
@@ -275,9 +276,7 @@ impl Heartbeats {
             busy: self.replicas.busy(BUSY_PARTITIONS_MAX),
             reachability: self.reachability.report(),
             wants: match wants {
-                Wish::Serve if self.health.offline().is_some() && !is_needed(&image, me.id) => {
-                    Wish::BeFenced
-                }
+                Wish::Serve if has_bad_disk && !is_needed(&image, me.id) => Wish::BeFenced,
                 wants => wants,
             },
         };

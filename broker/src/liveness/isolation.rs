@@ -5,6 +5,9 @@
 //! are overdue. If most of them answer, the fault is its own.
 //!
 //! A controller-only node that cannot probe suspects itself only if all brokers are silent.
+//!
+//! Raft also commits without the leader's disk. So a controller whose disk hangs must resign by
+//! itself, before the next one can fence it.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -16,7 +19,7 @@ use odradek_protocol::{
 };
 use odradek_quorum::Member;
 use parking_lot::Mutex;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::{
     probe::{ProbeResult, probe},
@@ -140,6 +143,29 @@ impl Isolation {
                         }
                     }
                 }
+            }
+        }
+    }
+
+    /// Resigns when the metadata log has waited a session timeout for the disk, if the other voters
+    /// are a majority. Runs on the active controller until it is dropped.
+    pub(super) async fn resign_if_disk_hangs(&self) {
+        loop {
+            sleep(self.session_timeout / 6).await;
+            let waited = self.metadata.health().disk_wait();
+            if waited < self.session_timeout {
+                continue;
+            }
+            let voters = self.voters();
+            let me = self.metadata.quorum().me();
+            let others = || voters.iter().filter(|it| it.key != me && self.answers(it));
+            let successor = others().max_by_key(|it| it.log_end);
+            if let Some((voter, successor)) = self.metadata.voter().zip(successor)
+                && voters.len() < 2 * others().count()
+            {
+                let seconds = waited.as_secs();
+                tracing::warn!("the controller resigns: its disk has not answered for {seconds} s");
+                return voter.resign(successor.key).await;
             }
         }
     }

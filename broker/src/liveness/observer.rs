@@ -459,6 +459,7 @@ impl Observer {
             self.fence_the_dead(probes),
             self.isolation
                 .probe_overdue(&self.sessions, &self.dialler, &self.listener),
+            self.isolation.resign_if_disk_hangs(),
             self.leaders.replace_unreachable(),
             self.leaders.restore_preferred(is_applied),
         );

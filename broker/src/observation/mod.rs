@@ -207,9 +207,11 @@ impl Observed {
             let reason = self.quorum.failure()?;
             Some(format!("the metadata log has failed: {reason}"))
         };
+        let is_hung = self.services.replicas.hung_disk.is_hung();
         let of_cluster = || self.exclusion().map(str::to_owned);
         of_logs
             .or_else(of_metadata)
+            .or_else(|| is_hung.then(|| "the disk does not answer".to_owned()))
             .or_else(of_cluster)
             .or_else(|| self.closed_listener())
     }
@@ -239,7 +241,9 @@ impl Observed {
             ..
         } = &*self.services;
         if !config.is_controller_only() {
-            return self.heartbeats.exclusion();
+            let is_stale = self.services.staleness.is_stale();
+            let stale = "fenced: waiting for new metadata, in which a controller unfences it";
+            return self.heartbeats.exclusion().or(is_stale.then_some(stale));
         }
         let is_registered = OwnRegistration::new(metadata, identity).is_in(&metadata.image());
         (!is_registered).then_some("fenced: catching up with the metadata quorum")

@@ -18,6 +18,8 @@
 //! - [`unrecovered`]: the logs whose recovery the next start must continue.
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
+//! - [`relay_drain`]: waits for the followers of relayed partitions.
+//! - [`hung_disk`]: whether the disk answers.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //! - [`loss_reports`]: tells the controller which committed records are gone.
 //!
@@ -36,6 +38,7 @@ mod deletions;
 mod fault_tests;
 mod flow;
 mod gauges;
+mod hung_disk;
 #[cfg(test)]
 mod leadership_tests;
 mod log_dirs;

@@ -35,6 +35,7 @@ use super::{
     compaction_debt::CompactionDebt,
     deletions::Deletions,
     flow::{Flow, writeback::Writeback},
+    hung_disk::HungDisk,
     log_dirs::Logs,
     lost_leaders::LostLeaders,
     partition::{
@@ -77,6 +78,7 @@ pub(crate) struct Replicas {
     pub(super) unrecovered: Mutex<UnrecoveredLogs>,
     pub(super) compaction_debt: CompactionDebt,
     pub(crate) lost_leaders: LostLeaders,
+    pub(crate) hung_disk: Arc<HungDisk>,
     /// The number of registered brokers.
     pub(super) brokers: Mutex<usize>,
     /// The epoch of this broker's registration; -1 before the first one.
@@ -154,6 +156,7 @@ impl Replicas {
             unrecovered: Mutex::default(),
             compaction_debt: CompactionDebt::default(),
             lost_leaders: LostLeaders::default(),
+            hung_disk: Arc::default(),
             brokers: Mutex::new(1),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),

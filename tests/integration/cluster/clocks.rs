@@ -2,17 +2,14 @@
 //!
 //! A small library replaces `clock_gettime` in the broker's process.
 
-use std::{fs, os::unix::fs::symlink, process::Command};
+use std::{fs, os::unix::fs::symlink};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_harness::{
-    broker::{self, Broker},
-    wait,
-};
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
 use tempfile::TempDir;
 
-use super::{Cluster, NODES, followers::admin_of};
+use super::{Cluster, NODES, followers::admin_of, preload};
 use crate::{
     broker::admin_port::{metric, status},
     librdkafka::client::topic_id,
@@ -48,15 +45,8 @@ impl WallClock {
     /// Starts `broker` again, with a clock that is ahead by `error_s` seconds.
     pub(super) fn install(broker: &mut Broker, error_s: i64) -> Self {
         let clock = Self(TempDir::new().unwrap());
-        let [source, library, link] =
-            ["clock.c", "clock.so", "error"].map(|it| clock.0.path().join(it));
-        fs::write(&source, LIBRARY).unwrap();
-        let mut compile = Command::new("cc");
-        compile
-            .args(["-shared", "-fPIC", "-o"])
-            .args([&library, &source]);
-        let compiled = broker::run(&mut compile);
-        assert!(compiled.status.success(), "{compiled:?}");
+        let link = clock.0.path().join("error");
+        let library = preload::compile(LIBRARY, clock.0.path());
         clock.set_error(error_s);
         broker.stop();
         broker.set_variable("LD_PRELOAD", library.as_os_str());

@@ -5,6 +5,7 @@
 //! - [`failover`]: how clients find the next leader, and when the old one leads again.
 //! - [`degraded`]: the responses to clients and operators while replicas are missing.
 //! - [`disks`]: replicas that are damaged, deleted or without space.
+//! - [`hung_disks`]: disks that stop answering, made by [`preload`].
 //! - [`file_sweep`]: each kind of damage to each kind of file.
 //! - [`power_loss`]: all replicas lose what they have not synced.
 //! - [`damaged_coordinators`]: a changed bit in the log of a coordinator.
@@ -53,6 +54,7 @@ mod file_sweep;
 mod followers;
 mod grey_failures;
 mod host_names;
+mod hung_disks;
 mod last_copies;
 mod listeners;
 mod liveness;
@@ -67,6 +69,7 @@ mod outage_reports;
 mod overload;
 mod pinning;
 mod power_loss;
+mod preload;
 mod protected;
 mod proxy;
 mod queues;

@@ -80,6 +80,7 @@ impl Injector {
             Fault::SlowDns | Fault::FailingDns => break_dns(rig, fault, id),
             Fault::SlowDisk => storage::slow_disk(rig, id),
             Fault::FullDisk => storage::full_disk(rig, id),
+            Fault::HungDisk => storage::hang_disk(rig, id, ISR_SHRINK_DELAY),
             Fault::FailingSyncs => storage::fail_syncs(rig, features, id),
             Fault::PowerCut => storage::cut_power(rig, features),
             Fault::StuckLog => {
@@ -122,7 +123,7 @@ fn target(rig: &mut Rig<'_>, fault: Fault) -> anyhow::Result<i32> {
     let controller = layout.controller.context("there is no controller")?;
     let any = BROKERS[rig.random.usize(..BROKERS.len())];
     let (id, is_fatal) = match fault {
-        Fault::BlockedController => (controller, false),
+        Fault::BlockedController | Fault::HungDisk => (controller, false),
         Fault::KillController | Fault::SlowDns | Fault::FailingDns => (controller, true),
         Fault::KillLeader | Fault::Kill | Fault::StoreOutage => (layout.busiest_leader()?, true),
         Fault::WipeDisk | Fault::FailingSyncs => (any, true),

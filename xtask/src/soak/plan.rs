@@ -107,6 +107,8 @@ pub(super) enum Fault {
     SlowDisk,
     /// Another program takes all free space of one disk.
     FullDisk,
+    /// The disk of the active controller answers no sync, while a topic is created.
+    HungDisk,
     /// The fsyncs of one broker or of all brokers fail for 3 s.
     FailingSyncs,
     /// All brokers lose power, at once or a second apart.
@@ -192,7 +194,7 @@ impl Fault {
 
     /// Whether a broker logs an ERROR for it, because a person must look at the disk.
     pub(super) const fn causes_errors(self) -> bool {
-        matches!(self, Self::FullDisk | Self::FailingSyncs)
+        matches!(self, Self::FullDisk | Self::HungDisk | Self::FailingSyncs)
     }
 }
 

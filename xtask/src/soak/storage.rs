@@ -19,6 +19,7 @@ const SLOW_TIME: Duration = Duration::from_secs(35);
 
 const UNSYNCED: &str = "unsynced";
 const HEAVY: &str = "heavy";
+const NEW: &str = "new";
 
 /// An entry of `/v1/lost-records`.
 #[derive(Debug, Deserialize)]
@@ -65,6 +66,24 @@ pub(super) fn full_disk(rig: &mut Rig<'_>, id: i32) -> anyhow::Result<()> {
     let _ballast = disk(rig, id)?.fill()?;
     rig.watch(rig.plan.hold)?;
     rig.await_progress()
+}
+
+/// An append that has begun cannot be answered, so its client may wait for `excused`.
+pub(super) fn hang_disk(rig: &mut Rig<'_>, id: i32, excused: Duration) -> anyhow::Result<()> {
+    rig.monitor.excuse(excused);
+    rig.machines.set(&[id], Switch::HungDisk, true)?;
+    let words = format!("topics --create --topic {NEW} --partitions 3");
+    let mut create = rig.tool(&rig.cluster, &words);
+    let creating = Running::start(NEW, create.stdout(Stdio::null()).stderr(Stdio::null()))?;
+    rig.until("the broker is not ready", |rig, _| {
+        let said = rig.cluster.get(id, "/readyz");
+        said.is_ok_and(|it| it.trim() != "ready")
+    })?;
+    rig.await_progress()?;
+    rig.machines.set(&[id], Switch::HungDisk, false)?;
+    drop(creating);
+    rig.run_tool(&format!("topics --delete --if-exists --topic {NEW}"))?;
+    Ok(())
 }
 
 pub(super) fn fail_syncs(

@@ -44,7 +44,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "checkpoints",
             "catalog deletions",
             "partition",
-            "log_dirs compaction_debt cold_cache flow lost_leaders",
+            "log_dirs compaction_debt cold_cache flow hung_disk lost_leaders",
         ],
     ),
     (

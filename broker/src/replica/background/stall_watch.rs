@@ -2,7 +2,8 @@
 //!
 //! A disk can hang without an error, for example when its network fails. A follower on such a disk
 //! lags, so its leader removes it from the in-sync set. A leader resigns if its writes make no
-//! progress for the same time (`replica.lag.time.max.ms`).
+//! progress for the same time (`replica.lag.time.max.ms`). The broker then also asks to be fenced,
+//! so that it gets no new partitions to lead.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::replica::replicas::Replicas;
 
 /// The number of checks in `replica.lag.time.max.ms`. Two checks in a row must find a stall,
 /// because a pause of this process looks like a stall in the first check.
-const LOOKS: u32 = 4;
+const LOOKS: u32 = 10;
 
 /// Checks the disk until `shutdown`.
 pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
@@ -41,8 +42,10 @@ async fn watch(replicas: &Arc<Replicas>) {
             flushed_at = now;
         }
         let is_late = |since: Instant| lag_max < now.duration_since(since.max(flushed_at));
-        let mut since = partitions.iter().filter_map(|it| it.stuck_since());
+        let appends = partitions.iter().filter_map(|it| it.stuck_since());
+        let mut since = appends.chain(replicas.hung_disk.stuck_since());
         stalls = if since.any(is_late) { stalls + 1 } else { 0 };
+        replicas.hung_disk.set(2 <= stalls);
         if stalls == 2 {
             tracing::error!(
                 "the disk has not answered for {} s: in-sync replicas on other brokers take over",
