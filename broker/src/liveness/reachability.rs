@@ -1,14 +1,20 @@
 //! Finds the leaders that this broker cannot connect to, although the controller hears them.
 //!
 //! After a failed fetch, the leader is probed until it answers, also when it no longer leads. So
-//! its partitions return only after the fault has ended.
+//! its partitions return only after the fault has ended. A broker that has restarted is probed in
+//! the same way, before its partitions return.
 //!
 //! Overloaded network threads fail probes too, on either side. So this runs on those threads, and
 //! measures their delay.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::join_all;
+use odradek_metadata::MetadataImage;
 use odradek_protocol::{BrokerId, messages::peer_hello::PROBE};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -46,6 +52,8 @@ pub(crate) struct Reachability {
     replicas: Arc<Replicas>,
     /// The failed probes in a row, by broker and broker epoch.
     failures: Mutex<BTreeMap<(BrokerId, u64), u32>>,
+    /// The epoch in which each broker has answered a probe, or needed none.
+    reached: Mutex<BTreeMap<BrokerId, u64>>,
     load: Load,
 }
 
@@ -80,6 +88,7 @@ impl Reachability {
             metadata,
             replicas,
             failures: Mutex::default(),
+            reached: Mutex::default(),
             load: Load::default(),
         }
     }
@@ -112,14 +121,39 @@ impl Reachability {
         tokio::join!(self.load.measure(), probing);
     }
 
+    /// The preferred leaders of this broker's partitions that it has not reached since their start.
+    /// Such a broker may have a new address that DNS does not know yet, and must not lead then.
+    fn untried(&self, image: &MetadataImage, me: BrokerId) -> BTreeSet<BrokerId> {
+        let mut reached = self.reached.lock();
+        let new = image.brokers.values().filter(|it| {
+            it.id != me && it.is_active() && reached.get(&it.id) != Some(&it.broker_epoch)
+        });
+        let new: Vec<_> = new.collect();
+        if new.is_empty() {
+            return BTreeSet::new();
+        }
+        let partitions = image.topics.iter().flat_map(|it| &it.partitions);
+        let own = partitions.filter(|it| it.replicas.contains(&me));
+        let preferred: BTreeSet<_> = own.filter_map(|it| it.replicas.first().copied()).collect();
+        let (due, unneeded): (Vec<_>, Vec<_>) =
+            new.into_iter().partition(|it| preferred.contains(&it.id));
+        reached.extend(unneeded.iter().map(|it| (it.id, it.broker_epoch)));
+        due.iter().map(|it| it.id).collect()
+    }
+
     async fn probe(&self, dialler: &Dialler, listener: &str) {
         let image = &self.metadata.image();
         let leaders = &self.replicas.lost_leaders;
-        let probes = leaders.lost().into_iter().map(|(id, _)| async move {
+        let lost = leaders.lost().into_iter().map(|(id, _)| id);
+        let due: BTreeSet<_> = lost
+            .chain(self.untried(image, dialler.me.node_id))
+            .collect();
+        let probes = due.into_iter().map(|id| async move {
             let broker = image.brokers.get(&id).filter(|it| it.is_active())?;
             let address = directory::address_of(broker, listener)?;
             let Err(error) = dialler.dial(Some(id), &address, PROBE, INTERVAL).await else {
                 leaders.find(id, Instant::now());
+                self.reached.lock().insert(id, broker.broker_epoch);
                 return None;
             };
             let key = (id, broker.broker_epoch);
