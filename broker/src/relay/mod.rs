@@ -35,10 +35,7 @@ use odradek_replication::relay::Bypass;
 use odradek_tier::{relay::garbage::Garbage, store::Store};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
-use tokio::{
-    sync::mpsc,
-    time::{Instant, sleep},
-};
+use tokio::{sync::mpsc, time::Instant};
 
 use self::{download::Downloader, report::Report};
 use crate::{
@@ -55,9 +52,6 @@ const SWEEP_INTERVAL_WAITS: u32 = 30;
 
 /// The time from the end of the wait for a planned election until the old leader learns its result.
 const ELECTION_TIME: Duration = Duration::from_secs(1);
-
-/// How often a leader that is about to be replaced checks whether its ISR has caught up.
-const DRAIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -162,22 +156,8 @@ impl Relay {
         self.drain().await;
     }
 
-    /// Waits, with a timeout, until the ISR of each relayed partition has the records appended so
-    /// far.
     async fn drain(&self) {
-        let online = self.replicas.online().into_iter();
-        let relayed = online.filter(|it| it.relay().is_relayed());
-        let mut lagging: Vec<_> = relayed.map(|it| (it.view().log_end_offset(), it)).collect();
-        for (_, partition) in &lagging {
-            partition.relay().wake_followers();
-        }
-        let until = Instant::now() + NOTICE_TIME_MAX;
-        while !lagging.is_empty() && Instant::now() < until {
-            sleep(DRAIN_INTERVAL).await;
-            lagging.retain(|(end, partition)| {
-                partition.state(|it| it.leading().is_some_and(|it| !it.isr_has_reached(*end)))
-            });
-        }
+        self.replicas.drain_relay(self.replicas.online()).await;
     }
 
     /// The totals since the start, and the present problems.

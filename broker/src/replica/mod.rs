@@ -50,6 +50,7 @@ mod offline_tests;
 mod partition;
 #[cfg(test)]
 mod probed_disk;
+mod relay_drain;
 mod replicas;
 mod replication;
 #[cfg(test)]

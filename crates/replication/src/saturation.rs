@@ -4,8 +4,14 @@
 //! the next request, always after the same short *gap*: the round trip of the network. One answer
 //! is then delayed as a *probe*. A producer that keeps up collects more records meanwhile, and
 //! makes up for the delay. A *saturated* one cannot.
+//!
+//! A request has at most one batch of each partition. So a *steady* partition, which is in every
+//! request, must make up for the delay by itself: other partitions can hide a hot key.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
@@ -24,6 +30,13 @@ const PROBE: Duration = Duration::from_millis(500);
 /// A producer that is silent for this long after a probe has had no records.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 
+/// A producer that sends fewer bytes a second cannot fill its buffer within one wait for the relay.
+/// Its rate also varies too much by chance.
+const FULL_BUFFER_RATE_MIN: f64 = 50_000.0;
+
+/// Smaller batches differ too much by chance. Java's default `batch.size` is 16 KiB.
+const FULL_BATCH_BYTES_MIN: usize = 8 << 10;
+
 /// The time without a probe after a passed one, while the producer stays below its shown window.
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
@@ -31,11 +44,14 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 const PROBE_DOUBLINGS_MAX: u32 = 3;
 const DIRECT_DOUBLINGS_MAX: u32 = 4;
 
+/// The bytes of each partition in one or more requests. The key identifies the partition.
+pub type Batches = BTreeMap<u64, usize>;
+
 /// The Produce requests of one connection.
 #[derive(Debug, Default)]
 pub struct Saturation {
-    /// The bytes of each request that has no answer yet.
-    in_flight: VecDeque<usize>,
+    /// The requests that have no answer yet.
+    in_flight: VecDeque<Batches>,
     /// When each answer left that has released no request yet.
     answers: VecDeque<Instant>,
     requested_at: Option<Instant>,
@@ -53,6 +69,8 @@ pub struct Saturation {
 struct Observation {
     began: Instant,
     bytes: usize,
+    /// The partitions that were in all requests; `None` before the first one.
+    steady: Option<Batches>,
     requests: u32,
     shortest_gap: Option<Duration>,
     /// The requests that no answer has released, or only after a longer gap.
@@ -70,11 +88,18 @@ struct Probe {
     requests_left: usize,
     /// Their bytes.
     window: usize,
+    /// The bytes of the steady partitions among them.
+    steady_window: Batches,
     /// Whether the producer sends only the requests that answers release.
     waits: bool,
     /// The bytes a second before the probe, if the requests were hasty. A full buffer moves to the
     /// connection that waits, so its window grows, but its rate falls.
     rate: Option<f64>,
+}
+
+/// Adds a request to `steady`, and drops the partitions that the request lacks.
+fn add_steady(steady: &mut Batches, request: &Batches) {
+    steady.retain(|key, sum| request.get(key).map(|bytes| *sum += bytes).is_some());
 }
 
 const fn is_clearly_more(bytes: usize, than: usize) -> bool {
@@ -103,6 +128,7 @@ impl Saturation {
         self.observation.get_or_insert(Observation {
             began,
             bytes: 0,
+            steady: None,
             requests: 0,
             shortest_gap: None,
             late_requests: 0,
@@ -118,9 +144,14 @@ impl Saturation {
 
     fn probe_after(&self, seen: &Observation, ended: Instant, now: Instant) -> Option<Probe> {
         let rate = seen.bytes as f64 / (ended - seen.began).as_secs_f64();
-        let is_hasty = seen.bytes <= 4 * seen.hasty_bytes;
+        let is_hasty = seen.bytes <= 4 * seen.hasty_bytes && FULL_BUFFER_RATE_MIN <= rate;
         let is_at_limit = 4 * seen.late_requests <= seen.requests || is_hasty;
-        let window = self.in_flight.iter().sum();
+        let window = self.in_flight.iter().flat_map(Batches::values).sum();
+        let steady = seen.steady.iter().flat_map(Batches::keys);
+        let mut steady_window = steady.map(|key| (*key, 0)).collect();
+        for request in &self.in_flight {
+            add_steady(&mut steady_window, request);
+        }
         let passed = self.passed.filter(|it| now < it.1);
         let has_passed = passed.is_some_and(|it| is_clearly_more(it.0, window));
         let waits = Some(seen.began) <= self.relayed_at && self.direct_until(now).is_none();
@@ -128,6 +159,7 @@ impl Saturation {
             leaves_at: now + PROBE,
             requests_left: self.in_flight.len(),
             window,
+            steady_window,
             waits: true,
             rate: is_hasty.then_some(rate),
         })
@@ -135,11 +167,11 @@ impl Saturation {
 
     /// A request has arrived. Returns whether it proves the saturation. The connection's partitions
     /// then go directly for `pause`, or for longer if they have done so recently.
-    pub fn requested(&mut self, bytes: usize, pause: Duration, now: Instant) -> bool {
+    pub fn requested(&mut self, batches: &Batches, pause: Duration, now: Instant) -> bool {
         let previous = self.requested_at.replace(now);
         let is_hasty =
             !self.in_flight.is_empty() && previous.is_some_and(|it| now < it + TOLERANCE);
-        self.in_flight.push_back(bytes);
+        self.in_flight.push_back(batches.clone());
         let answer = self.answers.pop_front();
         let gap = answer.and_then(|it| now.checked_duration_since(it));
         let gap = gap.filter(|it| *it <= GAP_MAX);
@@ -149,7 +181,7 @@ impl Saturation {
         let Some(seen) = &mut self.observation else {
             return false;
         };
-        seen.add(bytes, gap, is_hasty);
+        seen.add(batches, gap, is_hasty);
         let Some(probe) = &mut seen.probe else {
             return false;
         };
@@ -165,7 +197,15 @@ impl Saturation {
         }
         let lost_seconds = |rate| (now - seen.began).as_secs_f64() - seen.bytes as f64 / rate;
         let rate = probe.rate.filter(|_| now < probe.leaves_at + PAUSE_MIN);
-        let is_saturated = probe.waits && !is_clearly_more(seen.bytes, probe.window)
+        let has_full_partition = seen.steady.iter().flatten().any(|(key, bytes)| {
+            let before = probe.steady_window.get(key);
+            before.is_some_and(|it| {
+                FULL_BATCH_BYTES_MIN * seen.requests as usize <= *it
+                    && !is_clearly_more(*bytes, *it)
+            })
+        });
+        let has_grown = is_clearly_more(seen.bytes, probe.window) && !has_full_partition;
+        let is_saturated = probe.waits && !has_grown
             || rate.is_some_and(|it| PROBE.as_secs_f64() / 2.0 < lost_seconds(it));
         let shown = if probe.waits {
             seen.bytes
@@ -194,7 +234,12 @@ impl Saturation {
 
 impl Observation {
     /// `gap` is `None` if no answer has released the request.
-    fn add(&mut self, bytes: usize, gap: Option<Duration>, is_hasty: bool) {
+    fn add(&mut self, batches: &Batches, gap: Option<Duration>, is_hasty: bool) {
+        match &mut self.steady {
+            Some(steady) => add_steady(steady, batches),
+            None => self.steady = Some(batches.clone()),
+        }
+        let bytes: usize = batches.values().sum();
         let is_usual = |gap: Duration| gap.abs_diff(self.shortest_gap.unwrap_or(gap)) <= TOLERANCE;
         self.bytes += bytes;
         self.requests += 1;

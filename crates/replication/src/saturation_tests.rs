@@ -48,7 +48,7 @@ fn verdicts(producer: Producer, transfer_ms: u64, phase_ms: u64, is_relayed: boo
             next_request_ms = ms + producer.period_ms;
             let bytes = producer.batch_bytes.min(ms + 1 - sent_bytes);
             sent_bytes += bytes;
-            let is_found = saturation.requested(bytes as usize, Duration::from_mins(1), now);
+            let is_found = saturation.requested(&one(bytes as usize), Duration::from_mins(1), now);
             found.extend(is_found.then_some(ms / 1000));
             if is_relayed && saturation.direct_until(now).is_none() {
                 saturation.relayed(now);
@@ -173,7 +173,11 @@ fn share_a_buffer(batches_max: usize, seed: u64) -> (u64, usize) {
                 continue;
             }
             let bytes = mem::take(&mut it.open_bytes);
-            saturated += usize::from(it.saturation.requested(bytes, Duration::from_mins(1), now));
+            saturated += usize::from(it.saturation.requested(
+                &[(ms, bytes)].into(),
+                Duration::from_mins(1),
+                now,
+            ));
             let mut commit_ms = ms + 10;
             if it.saturation.direct_until(now).is_none() {
                 it.saturation.relayed(now);
@@ -212,7 +216,7 @@ fn is_trickle_saturated(period_ms: u64, seed: u64) -> bool {
         }
         saturation.relayed(at(ms));
         commits.push_back(ms.next_multiple_of(250) + 200 + random(seed, ms) % 80);
-        saturation.requested(180, Duration::from_mins(1), at(ms))
+        saturation.requested(&one(180), Duration::from_mins(1), at(ms))
     })
 }
 
@@ -253,7 +257,7 @@ fn linger(transfer_ms_max: u64, seed: u64) -> (usize, usize) {
         let has_stragglers = 50 < bytes && random(seed, ms).is_multiple_of(3);
         due_ms = ms + if has_stragglers { 4 } else { 104 };
         saturation.relayed(now);
-        let is_found = saturation.requested(bytes as usize, Duration::ZERO, now);
+        let is_found = saturation.requested(&one(bytes as usize), Duration::ZERO, now);
         saturations += usize::from(is_found);
         let upload_ms = ms.next_multiple_of(250);
         commits.push_back(upload_ms + 200 + random(seed, upload_ms) % (transfer_ms_max - 199));
@@ -271,6 +275,59 @@ fn a_lingering_producer_at_its_limit_of_requests_keeps_the_relay() {
         let is_rare = probes.iter().sum::<usize>() <= 10;
         assert!(is_rare || 260 < transfer_ms_max, "{probes:?}");
     }
+}
+
+/// Whether a Java producer with keys and `linger.ms=100` is found saturated within 10 s. It writes
+/// a record of 1 kB each millisecond to 30 partitions, and `hot` of 100 records have the same key.
+fn has_hot_key(hot: u64, seed: u64) -> bool {
+    let began = Instant::now();
+    let mut saturation = Saturation::default();
+    let mut waiting = BTreeMap::<u64, usize>::new();
+    let mut commits = VecDeque::new();
+    let mut held_until = None;
+    let mut sent_ms = 0;
+    (0..10_000).any(|ms| {
+        let now = began + Duration::from_millis(ms);
+        let is_hot = random(seed + 99, ms) % 100 < hot;
+        let partition = if is_hot { 0 } else { random(seed, ms) % 30 };
+        *waiting.entry(partition).or_default() += 1000;
+        if held_until.is_none() && commits.pop_front_if(|it| *it <= ms).is_some() {
+            held_until = Some(ms + saturation.answering(now).as_millis() as u64);
+        }
+        held_until.take_if(|it| *it <= ms);
+        let is_ready = sent_ms + 100 <= ms || waiting.values().any(|it| 16_000 <= *it);
+        if !is_ready || commits.len() + usize::from(held_until.is_some()) == 5 {
+            return false;
+        }
+        sent_ms = ms;
+        let request: Batches = waiting
+            .iter()
+            .map(|(key, it)| (*key, 16_000.min(*it)))
+            .collect();
+        waiting.retain(|key, bytes| {
+            *bytes -= request[key];
+            0 < *bytes
+        });
+        saturation.relayed(now);
+        commits.push_back(ms.next_multiple_of(250) + 300);
+        saturation.requested(&request, Duration::from_mins(1), now)
+    })
+}
+
+#[test]
+fn growing_batches_of_other_partitions_do_not_hide_a_hot_key() {
+    for seed in 0..10 {
+        assert_eq!(
+            [0, 22].map(|it| has_hot_key(it, seed)),
+            [false, true],
+            "{seed}"
+        );
+    }
+}
+
+/// A request with one partition.
+fn one(bytes: usize) -> Batches {
+    [(0, bytes)].into()
 }
 
 fn random(seed: u64, number: u64) -> u64 {

@@ -39,7 +39,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "manager",
             "apply background gauges loss_reports",
             "replication",
-            "cuts unrecovered",
+            "cuts relay_drain unrecovered",
             "replicas",
             "checkpoints",
             "catalog deletions",

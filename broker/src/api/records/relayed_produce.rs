@@ -1,9 +1,13 @@
 //! Sends the partitions of a [saturated](odradek_replication::saturation) connection directly.
 
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use odradek_protocol::{messages::produce::ProduceRequest, quota::QuotaKind};
+use odradek_replication::saturation::Batches;
 use tokio::time::Instant;
 
 use crate::{api::context::RequestContext, replica::Partition};
@@ -23,18 +27,29 @@ pub(super) fn note_request(ctx: &RequestContext, request: &ProduceRequest) {
     };
     let relay = &ctx.services.relay;
     let now = Instant::now();
-    let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
-    let mut batches = partitions.filter_map(|it| it.records.as_ref());
-    let bytes = batches.clone().map(Bytes::len).sum();
+    let batches = batches_of(request);
     let mut saturation = saturation.lock();
-    if saturation.requested(bytes, 2 * ctx.services.config.relay.pause(), now)
+    if saturation.requested(&batches, 2 * ctx.services.config.relay.pause(), now)
         && let Some(until) = saturation.direct_until(now)
     {
-        let is_small = batches.all(|it| it.len() < SMALL_BATCH_BYTES);
+        let is_small = batches.values().all(|it| *it < SMALL_BATCH_BYTES);
         let setting = if is_small { "linger.ms" } else { "batch.size" };
         let client_id = ctx.client_id.as_deref().unwrap_or_default();
         relay.report.note_saturated(client_id, setting, until);
     }
+}
+
+fn batches_of(request: &ProduceRequest) -> Batches {
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let mut batches = Batches::new();
+    for topic in &request.topic_data {
+        let of_topic = hasher.hash_one((&topic.name, topic.topic_id));
+        for partition in &topic.partition_data {
+            let key = of_topic.wrapping_add_signed(partition.index.into());
+            batches.insert(key, partition.records.as_ref().map_or(0, Bytes::len));
+        }
+    }
+    batches
 }
 
 /// Call this before a batch with `acks=all` is enqueued.

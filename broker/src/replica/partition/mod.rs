@@ -227,6 +227,7 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     is_relayed: AtomicBool,
+    was_ever_relayed: AtomicBool,
     /// See [`PartitionRelay::direct_for`](relaying::PartitionRelay::direct_for).
     direct_until_ms: AtomicI64,
     recent: Recent,
@@ -282,6 +283,7 @@ impl Partition {
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
             is_relayed: AtomicBool::new(false),
+            was_ever_relayed: AtomicBool::new(false),
             direct_until_ms: AtomicI64::new(i64::MIN),
             recent: Recent::default(),
             rereads: Mutex::default(),

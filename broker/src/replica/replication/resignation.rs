@@ -62,6 +62,11 @@ async fn carry_all(
     if resigning.is_empty() {
         return;
     }
+    let open = resigning.iter();
+    let open = open.filter_map(|it| replicas.replica_by_id(it.topic_id, it.index).ok());
+    replicas
+        .drain_relay(open.filter(|it| it.is_leader()).collect())
+        .await;
     let topics = topics
         .into_iter()
         .map(|(topic_id, partitions)| TopicRequest {
