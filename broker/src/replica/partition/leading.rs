@@ -58,7 +58,7 @@ impl Partition {
         if brokers.is_empty() {
             return None;
         }
-        self.state(|it| it.leading()?.nearest(brokers, offset))
+        self.state(|it| it.nearest(brokers, offset))
     }
 
     /// The lowest local start of all live replicas; `None` while this replica does not lead.

@@ -69,9 +69,11 @@ impl ReplicaState {
             (Role::Mirroring(..), Purpose::DeleteRecords) => return Err(Unserved::Mirroring),
             (Role::Leader(leader) | Role::Mirroring(leader, _), _) => leader,
             (Role::Restoring(_), _) => return Err(Unserved::Restoring),
-            // A follower learns of a deletion only from its leader.
+            // A follower learns of a deletion only from its leader. Outside of the ISR it may never
+            // get another record, so a consumer at its end must go back to the leader.
             (Role::Follower { .. } | Role::Disputing, Purpose::NearestFetch(offset))
-                if self.committed_start.offset <= offset =>
+                if self.committed_start.offset <= offset
+                    && (self.is_electable || offset < self.high_watermark) =>
             {
                 return Ok(self.leader_epoch);
             }

@@ -4,7 +4,7 @@
 //! begins, and its followers take the start over.
 
 use odradek_metadata::log_start::LogStart;
-use odradek_protocol::LeaderEpoch;
+use odradek_protocol::{BrokerId, LeaderEpoch};
 
 use super::{ReplicaState, Role, permits::LogStartPermit};
 use crate::{Purpose, assignment::CommittedStart, log::LogFacts};
@@ -40,6 +40,13 @@ impl ReplicaState {
             self.missing_start = 0..0;
         }
         self.permit_log_start(start)
+    }
+
+    /// The follower among `brokers` to which this leader sends a consumer. Followers serve nothing
+    /// below the committed start, not even the records that a later leader has written there.
+    pub fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
+        let nearest = self.leading()?.nearest(brokers, offset);
+        nearest.filter(|_| self.committed_start.offset <= offset)
     }
 
     /// The start that this leader has committed itself, or 0.

@@ -576,6 +576,7 @@ fn no_replica_serves_records_below_the_committed_start() {
                 offset,
                 leader_epoch: 0,
             },
+            is_electable: true,
             ..led_by(leader)
         })
     };
@@ -590,5 +591,18 @@ fn no_replica_serves_records_below_the_committed_start() {
         }
         assert_eq!(leader.inherit_start(&Log).offset(), inherited);
         assert_eq!(leader.high_watermark(), inherited);
+    }
+}
+
+#[test]
+fn a_follower_outside_of_the_isr_sends_a_consumer_at_its_end_away() {
+    for is_electable in [true, false] {
+        let follower = replica(&Assignment {
+            is_electable,
+            ..led_by(2)
+        });
+        let end = follower.high_watermark();
+        let served = [end - 1, end].map(|it| follower.serves(Purpose::NearestFetch(it)).is_ok());
+        assert_eq!(served, [true, is_electable]);
     }
 }
