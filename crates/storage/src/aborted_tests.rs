@@ -410,3 +410,28 @@ fn a_search_by_blocks_finds_every_overlap_also_after_entries_are_removed() {
     aborted.keep_only(&(1200..3000));
     check(&aborted);
 }
+
+#[test]
+fn a_hole_that_is_written_off_gets_its_abort_markers_back() {
+    let place = LogFixture::new(LogConfig::default());
+    let mut log = place.open();
+    write(&mut log, 1, 0);
+    log.roll(NOW_MS).unwrap();
+    write(&mut log, 1, 1);
+    end(&mut log, 1, Outcome::Abort);
+    write(&mut log, 2, 0);
+    log.roll(NOW_MS).unwrap();
+    write(&mut log, 1, 2);
+    end(&mut log, 1, Outcome::Commit);
+    log.close_clean(NOW_MS).unwrap();
+    std::fs::remove_file(place.file("00000000000000000001.log")).unwrap();
+
+    let mut log = place.open();
+    assert!(log.write_off_hole(&(1..4), NOW_MS).unwrap());
+    assert_eq!(aborted(&log, 0..6), [(0, 2)]);
+    assert_eq!(log.view().find_damage(&(0..6)).unwrap(), None);
+    let bytes = crate::test_support::bytes_of(&slice_of(log.view(), 2..3));
+    let batch = odradek_protocol::records::RecordBatch::parse(&bytes).unwrap();
+    let marker = crate::replay::transaction_marker(&batch).unwrap();
+    assert_eq!((marker.producer_id, marker.outcome), (1, Outcome::Abort));
+}

@@ -5,12 +5,19 @@
 
 use std::{ops::Range, sync::Arc};
 
-use odradek_protocol::{Offset, records::RecordBatch};
+use odradek_protocol::{
+    Offset,
+    records::{
+        BatchBuilder, BatchHeader, RecordBatch,
+        control::{EndTransactionMarker, Outcome},
+    },
+};
 
 use crate::{
     cleaner::{output::Output, swap::finish_swap},
     damage::empty_header,
     error::{IoError, LogError, ReadError},
+    index::transaction::AbortedTransaction,
     log::Log,
     positions::BatchStart,
     read::LogView,
@@ -33,7 +40,8 @@ impl LogView {
 
 impl Log {
     /// Fills a part of a hole durably with a segment of batches without records, so that readers
-    /// and compaction can pass it. Returns `false` unless all `offsets` are in one hole.
+    /// and compaction can pass it. Its abort markers are written again.
+    /// Returns `false` unless all `offsets` are in one hole.
     pub fn write_off_hole(&mut self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, LogError> {
         self.check_writable()?;
         // A flush takes all segments before a synced one for synced.
@@ -56,17 +64,22 @@ impl Log {
         // No segment can span more offsets. The rest stays a hole.
         let filled_to = offsets.end.min(offsets.start + i64::from(i32::MAX));
         let mut offset = offsets.start;
+        let aborted = view.aborted_transactions(&(offset..filled_to));
         while offset < filled_to {
             // Followers learn from the batches where each leader epoch begins.
             let epoch = view.epoch_at(offset);
             let epoch_end = epoch.and_then(|it| view.end_offset_for_epoch(it));
             let next = epoch_end.map_or(filled_to, |it| it.end_offset.clamp(offset + 1, filled_to));
-            let delta = (next - offset - 1) as i32;
             let epoch = epoch.map_or(-1, |it| it.0);
-            let header = empty_header(offset, delta, epoch, timestamp, &[]);
-            let batch = RecordBatch::parse(&header.encode().to_vec().into());
-            output.push(&batch.expect("the header is a whole batch"), &self.config)?;
-            offset = next;
+            let batch = match aborted.iter().find(|it| offset <= it.last_offset) {
+                Some(it) if it.last_offset == offset => abort_marker(it, epoch, timestamp),
+                later => {
+                    let next = later.map_or(next, |it| it.last_offset.min(next));
+                    empty_batch(&(offset..next), epoch, timestamp)
+                }
+            };
+            output.push(&batch, &self.config)?;
+            offset = batch.header().next_offset();
         }
         output.finish(state, end)?;
         output.segment().change_suffix(CLEANED_SUFFIX, "")?;
@@ -101,6 +114,29 @@ impl Log {
         }
         Ok(())
     }
+}
+
+fn empty_batch(offsets: &Range<i64>, epoch: i32, timestamp: i64) -> RecordBatch {
+    let delta = (offsets.end - offsets.start - 1) as i32;
+    let header = empty_header(offsets.start, delta, epoch, timestamp, &[]);
+    RecordBatch::parse(&header.encode().to_vec().into()).expect("the header is a whole batch")
+}
+
+/// Without its marker, consumers would take the producer's next transaction for aborted too. They
+/// look at no epoch in it.
+fn abort_marker(aborted: &AbortedTransaction, epoch: i32, timestamp: i64) -> RecordBatch {
+    let marker = EndTransactionMarker {
+        outcome: Outcome::Abort,
+        coordinator_epoch: 0,
+    };
+    let batch = BatchBuilder::end_transaction(aborted.producer_id, 0, marker, timestamp).build();
+    let header = BatchHeader {
+        base_offset: aborted.last_offset,
+        partition_leader_epoch: epoch,
+        ..*batch.header()
+    };
+    let bytes = [&header.encode()[..], batch.body()].concat();
+    RecordBatch::parse(&bytes.into()).expect("only the header has changed")
 }
 
 #[cfg(test)]
