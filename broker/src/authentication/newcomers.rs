@@ -13,8 +13,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{sync::Semaphore, time::Instant};
 use tokio_util::sync::CancellationToken;
+
+/// The TLS handshakes that may compute before the requests of connected clients get a turn.
+const HANDSHAKES_AT_ONCE: usize = 4;
 
 /// The connections that share one limit.
 #[derive(Debug)]
@@ -22,6 +25,8 @@ pub(crate) struct Newcomers {
     count_max: usize,
     time_max: Duration,
     waiting: Mutex<Waiting>,
+    /// A permit for each step of a TLS handshake. A signature takes about a millisecond.
+    pub(crate) handshake_turns: Semaphore,
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +55,7 @@ impl Newcomers {
             count_max,
             time_max,
             waiting: Mutex::default(),
+            handshake_turns: Semaphore::new(HANDSHAKES_AT_ONCE),
         })
     }
 

@@ -192,7 +192,7 @@ impl Gate {
         let session = session.map_err(|error| NotAdmitted::Handshake(io::Error::other(error)))?;
         let transport = Transport::encrypted(socket, session);
         let chain = tokio::select! {
-            shaken = transport.shake_hands() => {
+            shaken = transport.shake_hands(&newcomers.handshake_turns) => {
                 shaken.map_err(|error| NotAdmitted::of_handshake(error, &tls.mapping_rules))?
             }
             () = place.lost() => return Err(NotAdmitted::Late),

@@ -86,12 +86,19 @@ impl Transport {
 
     /// Runs the TLS handshake, and returns the client's certificates, its own first. Does nothing
     /// without TLS.
-    pub(crate) async fn shake_hands(&self) -> io::Result<Vec<CertificateDer<'static>>> {
+    pub(crate) async fn shake_hands(
+        &self,
+        turns: &tokio::sync::Semaphore,
+    ) -> io::Result<Vec<CertificateDer<'static>>> {
         let Some(tls) = &self.tls else {
             return Ok(Vec::new());
         };
         loop {
+            let turn = turns.acquire().await;
+            // All tasks that are ready run first, so a crowd of new clients cannot stall them.
+            tokio::task::yield_now().await;
             let step = tls.lock().shake_hands(&self.socket);
+            drop(turn);
             match step {
                 Ok(Step::Done(chain)) => return Ok(chain),
                 Ok(Step::Write) => self.socket.writable().await?,
