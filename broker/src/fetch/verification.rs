@@ -76,6 +76,7 @@ pub(super) fn report(partition: &Arc<Partition>, offset: i64, error: &ReadError)
         ReadError::Io(it) if it.source.kind() == ErrorKind::NotFound => {
             partition.scrub().repair_later(offset);
         }
+        ReadError::Io(it) if it.is_bad_block() => partition.scrub().met_bad_block(offset),
         ReadError::Io(_) => {}
     }
     // In a replicated partition, the examination reports whether a person must act.

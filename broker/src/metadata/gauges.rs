@@ -5,8 +5,9 @@ use odradek_metadata::decide::internal_topics;
 use super::MetadataHandle;
 use crate::diagnostics::gauge::Gauge;
 
-/// Reads all gauges now.
-pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 11] {
+/// Reads all gauges now. `unopened` counts the partitions that this broker should lead, but cannot
+/// open. The controller does not know of them.
+pub(crate) fn gauges(metadata: &MetadataHandle, unopened: usize) -> [Gauge; 11] {
     let is_active = metadata.is_active_controller();
     let image = metadata.image();
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
@@ -26,8 +27,8 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 11] {
         },
         Gauge {
             name: "kafka_controller_kafkacontroller_offlinepartitionscount",
-            help: "Partitions of the cluster without a leader; 0 on all but the active controller",
-            value: if is_active { offline.count() as u64 } else { 0 },
+            help: "Partitions without a leader; sum it over all nodes",
+            value: (if is_active { offline.count() } else { 0 } + unopened) as u64,
         },
         Gauge {
             name: "kafka_controller_kafkacontroller_activebrokercount",

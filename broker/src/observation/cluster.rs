@@ -10,7 +10,7 @@ use odradek_admin_api::cluster::PartitionCounts;
 use odradek_admin_api::cluster::Trouble;
 use odradek_admin_api::cluster::TroubledPartition;
 use odradek_metadata::{BrokerImage, MetadataImage, PartitionImage, TopicImage};
-use odradek_protocol::BrokerId;
+use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_quorum::QuorumStatus;
 
 use super::{elections, losses};
@@ -18,15 +18,24 @@ use super::{elections, losses};
 /// The most partitions that are listed. The counts include all.
 const TROUBLED_MAX: usize = 100;
 
+/// The partitions that this broker should lead, but cannot open, with the reasons. The metadata
+/// names a leader for them, because no other replica may take over.
+pub(super) type Unopened = BTreeMap<TopicPartition, String>;
+
 /// `min_in_sync` gives `min.insync.replicas` of a topic.
 pub(super) fn status(
     image: &MetadataImage,
     quorum: &QuorumStatus,
+    unopened: &Unopened,
     min_in_sync: impl Fn(&TopicImage) -> usize,
 ) -> ClusterStatus {
     let mut leaders = BTreeMap::<BrokerId, usize>::new();
     let mut partitions = PartitionCounts::default();
     let mut troubled = Vec::new();
+    let failure_of = |topic: &TopicImage, index| {
+        let unopened = Some(unopened).filter(|it| !it.is_empty())?;
+        unopened.get(&TopicPartition::new(&*topic.name, index))
+    };
     for topic in image.topics.iter() {
         let min_in_sync = min_in_sync(topic);
         for (index, partition) in (0..).zip(topic.partitions.iter()) {
@@ -34,7 +43,8 @@ pub(super) fn status(
             if let Some(leader) = partition.leader {
                 *leaders.entry(leader).or_default() += 1;
             }
-            let Some(trouble) = trouble(partition, min_in_sync) else {
+            let failure = failure_of(topic, index).map(|_| Trouble::Offline);
+            let Some(trouble) = failure.or_else(|| trouble(partition, min_in_sync)) else {
                 continue;
             };
             *match trouble {
@@ -53,10 +63,17 @@ pub(super) fn status(
             topic: topic.name.to_string(),
             partition: index,
             trouble,
-            leader: partition.leader.map(|id| id.0),
+            leader: partition
+                .leader
+                .filter(|_| trouble != Trouble::Offline)
+                .map(|id| id.0),
             replicas: BrokerId::list_to_wire(&partition.replicas),
             in_sync: BrokerId::list_to_wire(&partition.isr),
-            reasons: reasons(image, partition),
+            reasons: failure_of(topic, index)
+                .into_iter()
+                .cloned()
+                .chain(reasons(image, partition))
+                .collect(),
             election: elections::pending(image, partition),
         });
     let brokers = image.brokers.values().map(|broker| BrokerSummary {

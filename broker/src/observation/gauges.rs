@@ -30,8 +30,9 @@ impl Collector for Gauges {
             help: "1 while this node is in touch with an active controller",
             value: u64::from(is_current),
         };
+        let unopened = self.0.unopened().len();
         replica::gauges(&services.replicas)
-            .chain(metadata::gauges::gauges(&services.metadata))
+            .chain(metadata::gauges::gauges(&services.metadata, unopened))
             .filter(|it| is_current || 0 < it.value || !NEED_CONTROLLER.contains(&it.name))
             .chain([current])
             .chain(services.fetch_sessions.gauges())

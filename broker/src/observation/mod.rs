@@ -257,9 +257,23 @@ impl Observed {
         quorum
             .leader
             .take_if(|_| self.services.staleness.lacks_quorum());
-        cluster::status(&image, &quorum, |topic| {
+        cluster::status(&image, &quorum, &self.unopened(), |topic| {
             defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
         })
+    }
+
+    fn unopened(&self) -> cluster::Unopened {
+        let me = self.services.config.node_id;
+        let image = self.services.metadata.image();
+        let offline = self.services.replicas.offline().into_iter();
+        let led = offline.filter(|(it, _)| {
+            let known = image
+                .topic(&it.topic)
+                .and_then(|topic| topic.partition(it.partition));
+            known.is_some_and(|it| it.leader == Some(me))
+        });
+        let why = |reason: &str| format!("broker {me} cannot open its log: {}", self.shown(reason));
+        led.map(|(name, it)| (name, why(&it.reason))).collect()
     }
 
     pub(crate) fn restart_safety(&self, brokers: Vec<i32>) -> RestartSafety {

@@ -4,7 +4,7 @@
 //! and does the background work until the broker stops. [`Manager::stop`] closes all logs. Requests
 //! do not use the manager: they find partitions in [`Replicas`].
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_config::Config;
 use odradek_metadata::MetadataImage;
@@ -349,17 +349,19 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
     // log would hide that loss. So the checkpoint entries of the lost log stay, and keep the
     // replica offline.
     let mut missing = missing_logs(dir)?;
+    let end = |name| stored.get(name).map_or(0, |it| it.high_watermark);
+    let mut ends: BTreeMap<_, _> = missing.iter().map(|it| (it.clone(), end(it))).collect();
     if !matches!(
         dir.previous_stop(),
         PreviousStop::Clean | PreviousStop::ProcessDied
     ) {
+        ends.retain(|_, end| 0 < *end);
+        *replicas.missing_logs.lock() = Some(ends).filter(|it| !it.is_empty());
         // A power loss can remove a folder that was never flushed. Nobody can restore such a
         // folder, so its partition gets a new log.
         missing.retain(|name| stored.get(name).is_some_and(|it| 0 < it.recovery_point));
     } else if looked_incomplete {
-        let end = |name| stored.get(name).map_or(0, |it| it.high_watermark);
-        let ends = missing.iter().map(|it| (it.clone(), end(it)));
-        *replicas.missing_logs.lock() = Some(ends.collect());
+        *replicas.missing_logs.lock() = Some(ends);
     }
 
     missing.retain(|name| {

@@ -4,6 +4,7 @@
 
 use std::{io::ErrorKind, path::Path, sync::Arc};
 
+use odradek_disk::{Disk as _, OpenMode};
 use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::PartitionRecord;
 use odradek_protocol::TopicPartition;
@@ -347,4 +348,27 @@ async fn after_a_failed_sync_a_follower_trusts_only_the_records_that_were_synced
         (replica.sound_end(), replica.view().log_end_offset()),
         (1, 1)
     );
+}
+
+#[tokio::test]
+async fn the_only_replica_opens_without_its_end_only_if_its_topic_allows_a_loss() {
+    logged_errors::allow("partition is offline");
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    for value in ["x", "y"] {
+        append(&broker, "t", 0, value).await;
+    }
+    let broker = broker.restart().await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    let file = broker.disk.memory.open(segment, OpenMode::Write).unwrap();
+    file.set_len(file.len().unwrap() - 1).unwrap();
+    let mut broker = broker.crash().await;
+    assert_eq!(broker.replicas().offline_of("t"), [0]);
+
+    let key = "unclean.leader.election.enable";
+    broker.configure("t", key, "true").await;
+    let broker = broker.restart().await;
+    let partition = broker.partition("t", 0);
+    assert_eq!(partition.view().log_end_offset(), 1);
+    assert!(partition.state(odradek_replication::ReplicaState::has_lost_end));
 }

@@ -71,7 +71,7 @@ pub(crate) struct Replicas {
     pub(super) has_unusable: Notify,
     /// Whether a log with tiered records may have been set aside.
     pub(super) has_tiered_strays: AtomicBool,
-    /// If folders were missing at a start without a reboot: the high watermarks of those logs that
+    /// If folders were missing at the start: the high watermarks of those logs that
     /// are not replaced yet.
     pub(super) missing_logs: Mutex<Option<BTreeMap<TopicPartition, i64>>>,
     /// See [`unrecovered`](super::unrecovered).

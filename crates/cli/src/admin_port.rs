@@ -157,6 +157,34 @@ impl AdminPorts {
         self.ask(&Method::GET, path).await
     }
 
+    /// Reads a document from each broker that answers. Fails if none does.
+    pub(crate) async fn get_from_each<T: DeserializeOwned>(
+        self,
+        path: &str,
+    ) -> Result<Vec<T>, Problem> {
+        let asking = self.ports.into_iter().map(|port| {
+            let mut one = Self {
+                cluster_id: self.cluster_id.clone(),
+                token: self.token.clone(),
+                ports: vec![port],
+            };
+            async move { one.get(path).await }
+        });
+        let mut documents = Vec::new();
+        let mut reasons = Vec::new();
+        for answer in futures_util::future::join_all(asking).await {
+            match answer {
+                Ok(document) => documents.extend(document),
+                Err(Problem::Unreachable(reason)) => reasons.push(reason),
+                Err(problem) => return Err(problem),
+            }
+        }
+        if documents.is_empty() && !reasons.is_empty() {
+            return Err(Problem::Unreachable(reasons.join("\n")));
+        }
+        Ok(documents)
+    }
+
     /// Requests a change and returns the document in the response; `None` if the path is not found.
     pub(crate) async fn post<T: DeserializeOwned>(
         &mut self,

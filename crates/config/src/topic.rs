@@ -397,14 +397,19 @@ impl TopicDefaults {
     /// The election rules that apply if neither the topic nor the cluster configures them.
     pub fn election_rules(&self) -> ElectionRules {
         let of_none = ConfigMap::new();
-        let merged = Merged {
-            defaults: self,
-            overrides: &of_none,
-        };
         ElectionRules {
             min_insync_replicas: self.min_insync_replicas(&of_none),
-            allow_unclean: merged.text("unclean.leader.election.enable") == "true",
+            allow_unclean: self.allows_unclean(&of_none),
         }
+    }
+
+    /// `unclean.leader.election.enable` of a topic with these overrides.
+    pub fn allows_unclean(&self, overrides: &ConfigMap) -> bool {
+        let merged = Merged {
+            defaults: self,
+            overrides,
+        };
+        merged.text("unclean.leader.election.enable") == "true"
     }
 
     /// The number of in-sync replicas that acks=all needs in a topic with these overrides.

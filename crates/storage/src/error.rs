@@ -46,6 +46,11 @@ impl IoError {
         is_no_space(&self.source)
     }
 
+    /// See [`is_bad_block`].
+    pub fn is_bad_block(&self) -> bool {
+        is_bad_block(&self.source)
+    }
+
     /// Whether the process, or the system, has no descriptor left to open the file with.
     pub(crate) fn is_out_of_descriptors(&self) -> bool {
         is_out_of_descriptors(&self.source)
@@ -56,6 +61,12 @@ impl IoError {
 pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
     let errno = Errno::from_io_error(error);
     matches!(errno, Some(Errno::MFILE | Errno::NFILE))
+}
+
+/// Whether the disk cannot return a block: a bad sector, or a wrong checksum in btrfs or ZFS. Other
+/// errors, such as too many open files, say nothing about the data.
+pub fn is_bad_block(error: &io::Error) -> bool {
+    Errno::from_io_error(error) == Some(Errno::IO)
 }
 
 /// Whether the disk, or the quota on it, is full.
@@ -168,6 +179,11 @@ impl ReadError {
     pub const fn is_damage(&self) -> bool {
         matches!(self, Self::Corrupt { .. } | Self::Missing { .. })
     }
+
+    /// Whether another replica must take over and repair: also after a [bad block](is_bad_block).
+    pub fn needs_repair(&self) -> bool {
+        self.is_damage() || matches!(self, Self::Io(it) if it.is_bad_block())
+    }
 }
 
 /// Why a change other than an append failed: roll, flush, truncate, retention, delete, close.
@@ -213,6 +229,11 @@ impl LogError {
 }
 
 impl CheckpointError {
+    /// See [`is_bad_block`].
+    pub fn is_bad_block(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if is_bad_block(source))
+    }
+
     /// Whether the disk, or the quota on it, is full.
     pub fn is_no_space(&self) -> bool {
         matches!(self, Self::Io { source, .. } if is_no_space(source))

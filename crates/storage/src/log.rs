@@ -61,6 +61,22 @@ impl Log {
         context: &LogContext,
         options: &OpenOptions,
     ) -> Result<(Self, Recovery), OpenError> {
+        Self::restore_bits_and_open(context, options, Tolerance::CorruptBatches)
+    }
+
+    /// Like [`salvage`](Self::salvage), but fails if any damage remains.
+    pub fn mend(
+        context: &LogContext,
+        options: &OpenOptions,
+    ) -> Result<(Self, Recovery), OpenError> {
+        Self::restore_bits_and_open(context, options, Tolerance::None)
+    }
+
+    fn restore_bits_and_open(
+        context: &LogContext,
+        options: &OpenOptions,
+        afterwards: Tolerance,
+    ) -> Result<(Self, Recovery), OpenError> {
         let mut tolerance = Tolerance::None;
         let mut examined = Vec::new();
         loop {
@@ -68,7 +84,7 @@ impl Log {
                 Err(OpenError::Corrupt { path, .. }) if !examined.contains(&path) => {
                     recovery::restore_bits(context, options, &path)?;
                     examined.push(path);
-                    tolerance = Tolerance::CorruptBatches;
+                    tolerance = afterwards;
                 }
                 opened => return opened,
             }

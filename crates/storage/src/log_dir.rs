@@ -164,8 +164,9 @@ pub enum LogDirError {
 
 impl LogDirError {
     /// Whether the content of a checkpoint file is damaged.
-    pub const fn is_malformed(&self) -> bool {
-        matches!(self, Self::Checkpoint(CheckpointError::Malformed { .. }))
+    pub fn is_malformed(&self) -> bool {
+        matches!(self, Self::Checkpoint(it)
+            if matches!(it, CheckpointError::Malformed { .. }) || it.is_bad_block())
     }
 
     /// Whether the disk, or the quota on it, is full.

@@ -21,6 +21,7 @@ use odradek_protocol::{
     },
 };
 use odradek_replication::{Purpose, Unserved};
+use odradek_storage::error::ReadError;
 use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 
 use crate::{
@@ -195,6 +196,9 @@ impl Lookup {
         let view = self.partition.view();
         let history = partition.tier().pointer().and_then(|it| it.history());
         let report = |error| {
+            if matches!(&error, ReadError::Io(it) if it.is_bad_block()) {
+                partition.scrub().met_bad_block(0);
+            }
             tracing::error!(
                 partition = %partition.identity(), error = %ErrorChain(&error),
                 "cannot find an offset by its timestamp"

@@ -38,6 +38,8 @@ pub(super) struct LogToOpen {
     pub(super) assignment: Assignment,
     /// Whether no other replica can lead in its place.
     pub(super) is_irreplaceable: bool,
+    /// Whether it is the only replica, and the topic prefers a loss of records to being offline.
+    pub(super) may_lose_records: bool,
 }
 
 impl LogToOpen {
@@ -91,6 +93,18 @@ impl OpenLogError {
             Self::Open(OpenError::Corrupt { .. }) | Self::Missing => true,
             Self::Metadata(error) | Self::Open(OpenError::LeaderEpochs(error)) => {
                 is_malformed(error)
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether the disk cannot return a block. That may pass, so only a copy from another replica
+    /// should replace the log.
+    pub(super) fn is_bad_block(&self) -> bool {
+        match self {
+            Self::Open(OpenError::Io(error)) => error.is_bad_block(),
+            Self::Metadata(error) | Self::Open(OpenError::LeaderEpochs(error)) => {
+                error.is_bad_block()
             }
             _ => false,
         }
@@ -206,6 +220,13 @@ fn recover(
         }
         Err(OpenError::Corrupt { .. }) if log.is_only_backed_up() => {
             reopen(logs, log, options.clone())
+        }
+        Err(OpenError::Corrupt { .. }) if log.may_lose_records => {
+            let salvaged = Log::salvage(&logs.context, options);
+            Ok(salvaged.or_else(|_| Log::open_short(&logs.context, options.clone()))?)
+        }
+        Err(OpenError::Corrupt { .. }) if log.assignment.others.is_empty() => {
+            Ok(Log::mend(&logs.context, options)?)
         }
         opened => Ok(opened?),
     };

@@ -482,7 +482,10 @@ impl Applier {
                 _ => StoredOffsets::default(),
             }
         };
+        let defaults = &self.replicas.live_config.now().topic_defaults;
+        let allows_unclean = defaults.allows_unclean(&image.configs.of_topic(&topic.name));
         Some(LogToOpen {
+            may_lose_records: allows_unclean && topic.partition(index)?.replicas.len() == 1,
             stored: stored.get(&name).copied().unwrap_or_else(waiting),
             identity: PartitionIdentity {
                 topic: Arc::clone(&topic.name),

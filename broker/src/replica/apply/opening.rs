@@ -58,8 +58,10 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
         Err(error) => {
             let reason = ErrorChain(&error).to_string();
             let PartitionIdentity { topic, index, .. } = &to_open.identity;
+            let is_replaceable = !to_open.is_irreplaceable && !to_open.assignment.others.is_empty();
+            let is_damaged = error.is_damage() || error.is_bad_block() && is_replaceable;
             let before = replicas.catalog.read().slot(topic, *index);
-            if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == error.is_damage()
+            if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == is_damaged
                 && it.needs_space == error.is_no_space())
             {
                 tracing::debug!(partition = %to_open.identity, reason, "log is still offline");
@@ -72,8 +74,8 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
             let partition = OfflinePartition {
                 reason,
                 needs_space: error.is_no_space(),
-                is_damaged: error.is_damage(),
-                may_salvage: error.is_damage() && !to_open.is_irreplaceable,
+                is_damaged,
+                may_salvage: is_damaged && !to_open.is_irreplaceable,
                 is_behind_leader: false,
                 open_in: None,
                 stored: to_open.stored,
@@ -89,30 +91,35 @@ fn previous_stop(replicas: &Replicas, log: &LogToOpen) -> PreviousStop {
 
 /// Tells the replica whether the last stop may have cost it the end of its log.
 fn tell_of_end(replicas: &Replicas, log: &LogToOpen, partition: &Partition, recovery: &Recovery) {
-    if recovery.was_synced || recovery.was_unused && log.stored.high_watermark == 0 {
-        partition.update(ReplicaState::found_synced);
-    }
     let is_alone = log.assignment.others.is_empty();
-    if recovery.has_cut_records {
-        partition.update(ReplicaState::found_cut);
-    }
     let name = log.identity.name();
     let missing = replicas
         .missing_logs
         .lock()
         .as_mut()
         .map(|it| it.remove(&name));
+    let known_end = log
+        .stored
+        .high_watermark
+        .max(missing.flatten().unwrap_or(0));
+    if recovery.was_synced || recovery.was_unused && known_end == 0 {
+        partition.update(ReplicaState::found_synced);
+    }
+    if recovery.has_cut_records {
+        partition.update(ReplicaState::found_cut);
+    }
     match missing.filter(|_| is_alone) {
         // A folder that has lost only `partition.metadata` still has its records.
         Some(Some(end)) if end == 0 || partition.view().log_end_offset() < end => {
             partition.update(|it| it.found_replaced(end, partition.view()));
         }
-        Some(_) if replicas.logs.dir.has_lost_page_cache(&name) => {}
-        Some(_) => partition.update(ReplicaState::found_spared),
-        None if is_alone && partition.view().log_end_offset() < log.stored.recovery_point => {
+        _ if is_alone && partition.view().log_end_offset() < log.stored.recovery_point => {
             partition.update(|it| it.found_replaced(log.stored.recovery_point, partition.view()));
         }
-        None => {}
+        Some(_) if !replicas.logs.dir.has_lost_page_cache(&name) => {
+            partition.update(ReplicaState::found_spared);
+        }
+        _ => {}
     }
 }
 

@@ -238,7 +238,7 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     let reason = ErrorChain(error).to_string();
     // Count first, so that the counter includes every attempt that the admin port shows.
     metrics(replicas).cleaner_failures.inc();
-    let is_damage = matches!(error, CleanError::Read(it) if it.is_damage());
+    let is_damage = matches!(error, CleanError::Read(it) if it.needs_repair());
     let is_repaired = is_damage && partition.scrub().examine_all();
     let failure = partition.cleaning().failed(reason, backoff, now_ms);
     if is_repaired {

@@ -16,7 +16,6 @@ use odradek_protocol::records::RecordBatch;
 use odradek_replication::state::permits::WriteOffPermit;
 use odradek_storage::restored::{Aborted, RestoredSegment};
 use odradek_storage::{error::LogError, scrub::CorruptRange};
-use rustix::io::Errno;
 use tokio::time::Instant;
 
 use super::{Partition, guarded_log::GuardedLog};
@@ -78,6 +77,14 @@ impl PartitionScrub<'_> {
         {
             partition.add_to(&partition.services.to_repair);
         }
+    }
+
+    /// A read at `offset` has met a block that the disk cannot return. It may be in an index, which
+    /// no examination reads, so another replica takes over at once.
+    pub(crate) fn met_bad_block(self, offset: i64) {
+        let partition = self.partition;
+        let offset = offset.max(partition.local_start().0);
+        partition.update(|it| it.reader_found_damage(offset, &partition.view));
     }
 
     /// Checks records that another replica needs for its repair, on a disk thread.
@@ -271,8 +278,7 @@ impl PartitionScrub<'_> {
         let partition = &self.partition.identity;
         let offset = offsets.start;
         self.partition.view.find_damage(offsets).unwrap_or_else(|error| {
-            // Other errors, such as too many open files, say nothing about the records.
-            let is_damage = Errno::from_io_error(&error.source) == Some(Errno::IO);
+            let is_damage = error.is_bad_block();
             let error = ErrorChain(&error);
             if is_damage {
                 tracing::error!(%partition, offset, %error, "unreadable records count as damaged");

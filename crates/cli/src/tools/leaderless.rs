@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use odradek_admin_api::cluster::ClusterStatus;
+use odradek_admin_api::cluster::{ClusterStatus, TroubledPartition};
 
 use crate::{
     Outcome,
@@ -15,7 +15,9 @@ const ADVICE: &str = "\
 A partition gets a leader by itself when the brokers that it waits for are back.
 To accept the loss of the first running choice instead:
   kafka-leader-election.sh --election-type unclean --topic TOPIC --partition NUMBER
-For another choice, first make that broker the first replica (kafka-reassign-partitions.sh).";
+For another choice, first make that broker the first replica (kafka-reassign-partitions.sh).
+To open what is left of a corrupt only replica, set unclean.leader.election.enable=true for its
+topic, and restart its broker.";
 
 /// Shows why partitions have no leader, and what each choice of a leader would lose.
 #[derive(Debug, clap::Parser)]
@@ -46,9 +48,24 @@ pub(crate) async fn run(options: Options) -> Outcome {
 }
 
 async fn ask(options: &Options) -> Result<ClusterStatus, Problem> {
-    let mut ports = options.admin.ports("odradek-leaderless").await?;
-    let cluster = ports.get("/v1/cluster").await?;
-    cluster.ok_or_else(|| Problem::Refused("The brokers do not describe their cluster.".to_owned()))
+    let ports = options.admin.ports("odradek-leaderless").await?;
+    let mut views = ports.get_from_each::<ClusterStatus>("/v1/cluster").await?;
+    views.sort_by_key(|it| (it.metadata_index, it.controller.is_some()));
+    let refusal = || Problem::Refused("The brokers do not describe their cluster.".to_owned());
+    let mut cluster = views.pop().ok_or_else(refusal)?;
+    // Only a leader itself knows that it cannot open its log. No election is pending then.
+    let others = views.into_iter().flat_map(|it| it.troubled_partitions);
+    for unopened in others.filter(|it| it.leader.is_none() && it.election.is_none()) {
+        let listed = &mut cluster.troubled_partitions;
+        let is_same = |it: &TroubledPartition| {
+            (&it.topic, it.partition, it.leader) == (&unopened.topic, unopened.partition, None)
+        };
+        if !listed.iter().any(is_same) {
+            cluster.partitions.offline += 1;
+            listed.push(unopened);
+        }
+    }
+    Ok(cluster)
 }
 
 fn report(cluster: &ClusterStatus) -> String {

@@ -19,7 +19,6 @@ use std::{
 
 use odradek_metadata::MetadataImage;
 use odradek_storage::{error::ReadError, index_audit::IndexAudit, read::LogView};
-use rustix::io::Errno;
 use tokio::{
     sync::{Mutex, watch},
     time::{Instant, sleep},
@@ -192,8 +191,7 @@ impl Scrub<'_> {
                 }
                 return Some(step.next_offset);
             }
-            // Other errors, such as too many open files, say nothing about the records.
-            Err(ReadError::Io(error)) if Errno::from_io_error(&error.source) == Some(Errno::IO) => {
+            Err(ReadError::Io(error)) if error.is_bad_block() => {
                 partition.scrub().repair_later(offset);
             }
             Err(_) if partition.is_deleted() => {}

@@ -28,7 +28,6 @@ use odradek_storage::{
     error::{LogError, ReadError},
     scrub::{CorruptRange, Finding},
 };
-use rustix::io::Errno;
 use tokio::{
     sync::Semaphore,
     time::{Instant, sleep},
@@ -231,7 +230,8 @@ impl Repair<'_> {
 
     fn report(&mut self, problem: String, may_be_deleted: bool) {
         const REMEDY: &str = "no reachable replica can repair that: start or remove the other \
-                              replicas' brokers, or give the records up with DeleteRecords";
+                              replicas' brokers, or give the records up with DeleteRecords, \
+                              which needs `delete` in cleanup.policy";
         let is_news = self.reported != problem && self.corrupt_from().is_none();
         if !is_news || self.began.elapsed() < REPORT_AFTER || self.partition.is_deleted() {
             return;
@@ -255,8 +255,7 @@ impl Repair<'_> {
         let mut tried = None;
         loop {
             let diagnose = move |partition: &Partition| match partition.view().diagnose(offset) {
-                // Other errors, such as too many open files, say nothing about the records.
-                Err(ReadError::Io(it)) if Errno::from_io_error(&it.source) == Some(Errno::IO) => {
+                Err(ReadError::Io(it)) if it.is_bad_block() => {
                     Ok(Some(Finding::Unreadable(offset)))
                 }
                 found => Ok(found?),
