@@ -6,7 +6,7 @@
 //! - [`DiskPool::run`] is for work that a client's request caused, such as a lookup in an index or
 //!   a cold read. At most *threads - 1* such jobs are queued or running; further callers wait as
 //!   futures, in the order in which they came, and cost no thread. So however many clients read
-//!   old data, one thread is always left for appends.
+//!   old data, one thread is always left for appends, and for one job that only reads memory.
 //!
 //! All other work has threads that clients cannot occupy:
 //!
@@ -30,13 +30,13 @@ use std::{
     num::NonZeroUsize,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     thread::JoinHandle,
 };
 
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use super::job_queue::{JobLost, catch_panic};
@@ -92,6 +92,11 @@ pub(crate) struct DiskPool {
     cleaning: Arc<JobQueue>,
     /// One permit for each request's job that may be queued or running.
     request_permits: Arc<Semaphore>,
+    /// The jobs that wait for such a permit, and the number that have got one.
+    requests_waiting: AtomicUsize,
+    requests_started: AtomicU64,
+    /// One more, for a job that only reads memory.
+    cached_permit: Arc<Semaphore>,
     source: Threads,
     threads: Mutex<Vec<JoinHandle<()>>>,
     /// The fetcher threads in the order of their next use. `None` before a thread is started.
@@ -109,6 +114,9 @@ impl DiskPool {
             flushes_max: AtomicUsize::new(1),
             cleaning: Arc::default(),
             request_permits: Arc::new(Semaphore::new(threads.get().saturating_sub(1).max(1))),
+            requests_waiting: AtomicUsize::new(0),
+            requests_started: AtomicU64::new(0),
+            cached_permit: Arc::new(Semaphore::new(1)),
             source,
             threads: Mutex::default(),
             fetchers: Mutex::new((0..threads.get()).map(|number| (number, None)).collect()),
@@ -186,8 +194,17 @@ impl DiskPool {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        let permits = Arc::clone(&self.request_permits);
-        let permit = permits.acquire_owned().await.map_err(|_| JobLost)?;
+        self.run_request(false, job).await
+    }
+
+    /// Like [`run`](Self::run). A job whose data `is_cached` does not block, so it may pass the
+    /// jobs that wait for the disk, and use the thread that is left for appends.
+    pub(crate) async fn run_request<T, F>(&self, is_cached: bool, job: F) -> Result<T, JobLost>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        let permit = self.permit(is_cached).await.ok_or(JobLost)?;
         let done = Self::submit_to(&self.jobs, move || {
             let result = job();
             drop(permit);
@@ -278,12 +295,19 @@ impl DiskPool {
         self.jobs.started()
     }
 
+    /// The jobs of [`run`](Self::run) that wait for their turn, and those that have had it.
+    pub(crate) fn requests(&self) -> (usize, u64) {
+        let waiting = self.requests_waiting.load(Ordering::Relaxed);
+        (waiting, self.requests_started.load(Ordering::Relaxed))
+    }
+
     /// The values for `/metrics`.
     pub(crate) fn gauges(&self) -> [Gauge; 1] {
         [Gauge {
             name: "odradek_disk_jobs_queued",
             help: "Jobs that wait for a thread of the disk pool",
             value: (self.queued()
+                + self.requests().0
                 + self.queued_as(Work::Replication)
                 + self.queued_as(Work::Priority)) as u64,
         }]
@@ -300,6 +324,25 @@ impl DiskPool {
         }
         for queue in &self.reserved {
             queue.join_extra();
+        }
+    }
+
+    async fn permit(&self, is_cached: bool) -> Option<OwnedSemaphorePermit> {
+        struct Waiting<'a>(&'a AtomicUsize);
+        impl Drop for Waiting<'_> {
+            fn drop(&mut self) {
+                self.0.fetch_sub(1, Ordering::Relaxed);
+            }
+        }
+        self.requests_waiting.fetch_add(1, Ordering::Relaxed);
+        let _waiting = Waiting(&self.requests_waiting);
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            permit = Arc::clone(&self.request_permits).acquire_owned() => {
+                self.requests_started.fetch_add(1, Ordering::Relaxed);
+                permit.ok()
+            }
+            permit = Arc::clone(&self.cached_permit).acquire_owned(), if is_cached => permit.ok(),
         }
     }
 

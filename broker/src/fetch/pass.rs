@@ -24,6 +24,10 @@ use crate::disk::pool::DiskPool;
 /// than a failover, so that a new leader's high watermark is hardly older for it.
 pub(crate) const HIGH_WATERMARK_LINGER: Duration = Duration::from_millis(20);
 
+/// After this time at a busy disk, a fetch answers with the records that it has. With many
+/// partitions it would otherwise outlast its client's timeout, and begin again for ever.
+const DISK_TIME_MAX: Duration = Duration::from_secs(2);
+
 /// Checks the client's right to a topic. The error goes into the response.
 pub(crate) type MayRead<'a> = &'a (dyn Fn(&TopicKey) -> Result<(), ErrorCode> + Sync);
 
@@ -79,6 +83,7 @@ impl<'a> Pass<'a> {
         pool: &DiskPool,
     ) {
         self.session.interest.take_into(&mut self.scratch.unread);
+        let mut first_wait = None;
         while let Some(&token) = self.scratch.unread.front() {
             let candidate = self.session.subscription.lock().candidate(token, resolve);
             if let Some(mut candidate) = candidate {
@@ -90,9 +95,17 @@ impl<'a> Pass<'a> {
                 let reading =
                     match lookup::read(&candidate, limits.reader, limits.nearest, room, pool) {
                         Read::Done(reading) => reading,
-                        Read::Waits(rest) => rest.await,
+                        Read::Waits(rest) => {
+                            first_wait.get_or_insert_with(Instant::now);
+                            rest.await
+                        }
                     };
                 self.note(PartitionRead { candidate, reading });
+                if 0 < self.bytes && first_wait.is_some_and(|it| DISK_TIME_MAX < it.elapsed()) {
+                    // The response counts as full.
+                    self.limits.bytes_max = self.bytes;
+                    self.limits.bytes_min = 0;
+                }
             }
             self.scratch.unread.pop_front();
             // A fetch of thousands of partitions must not starve other tasks.

@@ -18,10 +18,9 @@ pub(super) async fn sound_part(
     }
     let offset = slice.first_offset;
     let may_have_gaps = partition.is_compacted_at(offset);
-    match pool
-        .read(false, move || slice.verified(may_have_gaps))
-        .await
-    {
+    let is_cached = slice.hot;
+    let verify = move || slice.verified(may_have_gaps);
+    match pool.run_request(is_cached, verify).await {
         Ok(Ok(slice)) => Ok(slice),
         Ok(Err(error)) => {
             partition.scrub().examine(offset);

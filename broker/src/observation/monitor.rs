@@ -70,10 +70,13 @@ pub(crate) fn watchdog(
     let disk = Arc::clone(&services.disk);
     let readiness = Arc::clone(readiness);
     watchdog.watch(DISK_THREADS, move || match readiness.stage() {
-        Stage::Ready => QueueSample {
-            waiting: disk.queued() as u64,
-            served: disk.started(),
-        },
+        Stage::Ready => {
+            // Appends may go on while all reads hang.
+            let reads = Some(disk.requests()).filter(|(waiting, _)| 0 < *waiting);
+            let (waiting, served) = reads.unwrap_or_else(|| (disk.queued(), disk.started()));
+            let waiting = waiting as u64;
+            QueueSample { waiting, served }
+        }
         // The recovery of one log may take minutes, and no request waits for it.
         Stage::Starting(_) | Stage::Stopping => QueueSample::default(),
     });

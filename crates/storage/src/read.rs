@@ -229,6 +229,7 @@ impl LogView {
             Found::Unknown if log_end_offset.min(request.upper_offset) <= request.offset => {
                 Located::Empty
             }
+            Found::Unknown if request.max_bytes == 0 && !request.at_least_one => Located::Empty,
             Found::Unknown => Located::NeedsDisk,
         }
     }

@@ -80,6 +80,12 @@ pub(in crate::api) async fn handle(
         }
         topics.push((topic.name, lookups));
     }
+    let lookups = topics.iter().flat_map(|(_, lookups)| lookups);
+    let mut lookups = lookups.filter_map(|(_, it)| it.as_ref().ok());
+    let is_in_memory = !lookups.any(|it| {
+        use TimestampQuery::{AtOrAfter, MaxTimestamp};
+        matches!(it.query, Query::Log(AtOrAfter(_) | MaxTimestamp))
+    });
     let find_all = move || {
         let lookups = topics.iter_mut().flat_map(|(_, lookups)| lookups);
         lookups
@@ -88,7 +94,8 @@ pub(in crate::api) async fn handle(
         topics
     };
     // The pool loses a job only when the broker stops, and then no client gets the response.
-    let topics = ctx.services.disk.run(find_all).await.unwrap_or_default();
+    let finding = ctx.services.disk.run_request(is_in_memory, find_all);
+    let topics = finding.await.unwrap_or_default();
     let time_max = u64::try_from(request.timeout_ms).ok().filter(|it| 0 < *it);
     let time_max = time_max.map_or(SEARCH_TIME_MAX, Duration::from_millis);
     let answer = |(name, lookups)| answer(&ctx.services.tier, name, lookups, time_max);
