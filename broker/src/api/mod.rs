@@ -88,6 +88,13 @@ pub(crate) struct EncodedResponse {
     pub(crate) ranges: Vec<LogSlice>,
 }
 
+impl EncodedResponse {
+    /// The memory that the response occupies until it is sent.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.frame.bytes.len() + size_of_val(&self.ranges[..])
+    }
+}
+
 /// An error that no response can report. The broker closes the connection instead.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CloseConnection {

@@ -10,6 +10,8 @@
 //! | `responses` | the response is sent | its reader |
 //! | `read_ahead`, `send_buffers` | | anything: who gets none does without, and never waits |
 //!
+//! Once a response is built, its request keeps only as much as that response occupies.
+//!
 //! **Invariant:** no holder waits for something that needs its own budget or an earlier one in the
 //! table, except for a fetch, which ends its wait early. So a Produce request holds nothing while
 //! it waits for its followers, and a JoinGroup request nothing while it waits for other members.

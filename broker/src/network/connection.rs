@@ -252,6 +252,7 @@ impl Connection {
                 return Ok(());
             }
             let may_start = |kind| self.pipeline.may_start(kind, budgets);
+            self.reader.waits_for_disk = self.info.waits_for_disk.load(Ordering::Relaxed);
             let frame = self.reader.take_frame(resources, may_start)?;
             let has_waiting = &self.info.has_waiting_request;
             has_waiting.store(self.reader.is_behind(), Ordering::Relaxed);
@@ -290,14 +291,16 @@ impl Connection {
             }
             let metrics = &self.network.services.metrics;
             metrics.request(api_key).answered(began.elapsed());
+            if let Some(mut reservation) = reservation {
+                // The work is done. A slow reader must not keep its memory.
+                reservation.shrink_to(response.as_ref().map_or(0, EncodedResponse::memory_bytes));
+                self.writer.hold(reservation);
+            }
             if let Some(response) = response {
                 for error in &response.frame.errors {
                     metrics.error(api_key, *error);
                 }
                 self.writer.queue(response)?;
-            }
-            if let Some(reservation) = reservation {
-                self.writer.hold(reservation);
             }
             next = self.pipeline.next_if_ready();
         }

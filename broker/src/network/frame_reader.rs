@@ -94,6 +94,9 @@ pub(crate) enum Input {
 /// Collects the frames of one connection.
 #[derive(Default)]
 pub(crate) struct FrameReader {
+    /// Whether the connection's records wait for their turn at a slow disk. They keep their memory
+    /// for that time, so they must leave room for the topics that do not wait.
+    pub(crate) waits_for_disk: bool,
     /// A temporary limit on the request size, in addition to the usual one.
     bytes_max: Option<usize>,
     ahead: Option<ReadAhead>,
@@ -229,7 +232,9 @@ impl FrameReader {
         let Some(need) = resources.budgets.need(kind, len) else {
             return Ok(self.begin_body(len, None, resources));
         };
-        let rated = if len <= head.len() {
+        let rated = if self.waits_for_disk && kind == Kind::Produce {
+            Priority::Slow
+        } else if len <= head.len() {
             Priority::Small
         } else {
             self.rating.priority(len)

@@ -201,6 +201,17 @@ impl Pool {
 }
 
 impl Reservation {
+    /// Returns all that is above `bytes` to the budget.
+    pub(crate) fn shrink_to(&mut self, bytes: usize) {
+        let freed = self.bytes.saturating_sub(bytes);
+        self.bytes -= freed;
+        self.budget.used_bytes.fetch_sub(freed, Ordering::Relaxed);
+        if let Some(permit) = &mut self.permit {
+            let kept = self.bytes.div_ceil(PERMIT_BYTES);
+            drop(permit.split(permit.num_permits().saturating_sub(kept)));
+        }
+    }
+
     /// Whether others wait for this memory. Its holder must then keep up a
     /// [minimum speed](super::pace).
     pub(crate) fn is_wanted(&self) -> bool {
@@ -272,6 +283,19 @@ mod tests {
         drop(held);
         assert_eq!(exhaust(&budget, MIB, Small).len(), 16);
         assert_eq!(budget.used_bytes(), 0);
+    }
+
+    #[test]
+    fn a_reservation_that_shrinks_makes_room() {
+        let budget = MemoryBudget::new(16 * MIB);
+        let mut held = exhaust(&budget, 2 * MIB, Slow);
+        for bytes in [3 * MIB, MIB / 2] {
+            held[0].shrink_to(bytes);
+        }
+        assert_eq!(budget.used_bytes(), 6 * MIB + MIB / 2);
+        assert_eq!(exhaust(&budget, MIB / 2, Slow).len(), 3);
+        drop(held);
+        assert_eq!(exhaust(&budget, MIB, Slow).len(), 8);
     }
 
     #[test]

@@ -286,6 +286,8 @@ pub(crate) struct ConnectionInfo {
     /// Whether a request is queued behind the requests in flight. Only the connection writes this
     /// flag.
     pub(crate) has_waiting_request: AtomicBool,
+    /// Whether a topic of the last Produce request was waiting for its turn at a slow disk.
+    pub(crate) waits_for_disk: AtomicBool,
     /// Ends the wait of the connection's fetch, because other requests need its memory.
     pub(crate) end_poll: Notify,
     /// How long the client has to wait because of a quota.
@@ -326,6 +328,7 @@ impl ConnectionInfo {
             sequence_gaps: SequenceGaps::default(),
             saturation: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),
+            waits_for_disk: AtomicBool::new(false),
             end_poll: Notify::new(),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),

@@ -58,7 +58,7 @@ const ZSTD_FROM: i16 = 7;
 
 /// Enqueues the records and returns the future of the response.
 ///
-/// The future may be dropped. Enqueued records are still appended.
+/// The future may be dropped. Enqueued records are still appended, unless they wait for a slow disk.
 pub(in crate::api) fn start(
     ctx: RequestContext,
     request: ProduceRequest,
@@ -218,9 +218,13 @@ fn enqueue_all(
 ) -> Vec<StartedTopic> {
     let topics = request.topic_data.into_iter();
     let mut drains = Drains::default();
-    topics
+    let topics: Vec<_> = topics
         .map(|topic| StartedTopic::start(ctx, topic, acks, admissions, &mut drains))
-        .collect()
+        .collect();
+    let waits = topics.iter().any(StartedTopic::waits_for_disk);
+    let flag = &ctx.connection.waits_for_disk;
+    flag.store(waits, std::sync::atomic::Ordering::Relaxed);
+    topics
 }
 
 /// One topic of a request in flight.
@@ -308,6 +312,14 @@ impl StartedTopic {
             name,
             topic_id,
         }
+    }
+
+    fn waits_for_disk(&self) -> bool {
+        let first = self
+            .partitions
+            .iter()
+            .find_map(|it| it.enqueued.as_ref().ok());
+        first.is_some_and(|it| it.partition.topic_waits_for_disk())
     }
 
     async fn finish(
@@ -416,9 +428,14 @@ impl Enqueued {
         acks: Result<RequiredAcks, ErrorCode>,
         deadline: Instant,
     ) -> Result<Appended, Refusal> {
+        let in_log = if acks != Ok(RequiredAcks::None) && self.partition.topic_waits_for_disk() {
+            let waiting = timeout_at(deadline, self.reply);
+            waiting.await.map_err(|_| ErrorCode::RequestTimedOut)?
+        } else {
+            self.reply.await
+        };
         // The sender is dropped only if the broker stops or the append panicked. This error makes
         // the client look for the new leader.
-        let in_log = self.reply.await;
         let in_log = in_log.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         let in_log = in_log.map_err(Refusal::from).map_err(|refusal| {
             // The coordinator has ended the last transaction, but this log lacks the marker. So

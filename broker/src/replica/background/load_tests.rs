@@ -237,3 +237,21 @@ async fn the_disk_empties_its_cache_as_the_bytes_come() {
     assert!(broker.disk.cache_flushes() <= 3);
     assert_eq!(broker.disk.segment_syncs(), 0);
 }
+
+#[tokio::test]
+async fn a_slow_disk_does_not_work_for_a_client_that_has_given_up() {
+    let mut broker = started("log.recovery.flush.bytes=100", 1).await;
+    broker.create("quiet", 1, &[]).await;
+    append(&broker, 0, &"x".repeat(200)).await;
+    let [busy, quiet] = ["t", "quiet"].map(|topic| broker.partition(topic, 0));
+    let abandoned = enqueue(&busy, records(&["abandoned"]));
+    until(|| busy.topic_waits_for_disk()).await;
+    assert!(!quiet.topic_waits_for_disk());
+    drop(abandoned);
+    let unanswered = AppendRequest::new(records(&["acks=0"]));
+    drop(busy.enqueue_append(unanswered, RequiredAcks::None));
+    let last = enqueue(&busy, records(&["last"]));
+
+    let _running = broker.run();
+    assert_eq!(last.await.unwrap().unwrap().appended.base_offset, 2);
+}

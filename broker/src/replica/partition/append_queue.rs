@@ -85,6 +85,8 @@ pub(super) struct PendingAppend {
     /// The leader epoch that accepted the append.
     pub(super) epoch: LeaderEpoch,
     pub(super) reply: oneshot::Sender<AppendResult>,
+    /// False for `acks=0`, whose client may leave at once.
+    pub(super) needs_answer: bool,
 }
 
 /// See the module's documentation.
@@ -148,6 +150,13 @@ impl AppendQueue {
         for append in refused {
             append.answer(Err(AppendError::NotLeader));
         }
+    }
+
+    /// Drops the appends whose request has timed out, or whose connection is closed. Their clients
+    /// send them again, so a slow disk would end up writing only what nobody waits for.
+    pub(super) fn drop_abandoned(&self) {
+        let pending = &mut self.state.lock().pending;
+        pending.retain(|it| !(it.needs_answer && it.reply.is_closed()));
     }
 
     /// The bytes that [`take_group`](Self::take_group) would take now.
@@ -244,6 +253,7 @@ mod tests {
         let records = Bytes::from(vec![0; bytes]);
         (
             PendingAppend {
+                needs_answer: true,
                 request: AppendRequest::new(records),
                 epoch: LeaderEpoch(0),
                 reply,

@@ -487,7 +487,7 @@ impl Partition {
         acks: RequiredAcks,
         drains: &mut Drains,
     ) -> AppendReply {
-        self.enqueue(request, self.accept(acks), drains)
+        self.enqueue(request, acks, self.accept(acks), drains)
     }
 
     /// Enqueues records only if this replica leads in `epoch`.
@@ -502,7 +502,7 @@ impl Partition {
             let is_meant = present == epoch;
             is_meant.then_some(epoch).ok_or(AppendError::NotLeader)
         });
-        self.enqueue(request, accepted, &mut Drains::default())
+        self.enqueue(request, acks, accepted, &mut Drains::default())
     }
 
     /// Accepts an append, and returns its leader epoch.
@@ -521,6 +521,7 @@ impl Partition {
     fn enqueue(
         self: &Arc<Self>,
         request: AppendRequest,
+        acks: RequiredAcks,
         accepted: Result<LeaderEpoch, AppendError>,
         drains: &mut Drains,
     ) -> AppendReply {
@@ -537,6 +538,7 @@ impl Partition {
                     request,
                     epoch,
                     reply,
+                    needs_answer: acks != RequiredAcks::None,
                 };
                 if self.queue_of(class).push(append) {
                     drains.add(self, class);

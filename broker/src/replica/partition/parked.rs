@@ -1,11 +1,14 @@
 //! The drains whose appends wait for their [turn](crate::replica::flow) at the disk.
 //!
 //! A parked drain holds no thread. Its queue grows until the memory limit for requests slows down
-//! the clients.
+//! the clients. They get only a part of that memory, so that other topics need not wait for it.
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Weak, atomic::Ordering},
+    sync::{
+        Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -27,6 +30,8 @@ type TopicDrains = VecDeque<(Turn, Weak<Partition>)>;
 #[derive(Debug, Default)]
 pub(crate) struct ParkedDrains {
     by_topic: Mutex<BTreeMap<Uuid, TopicDrains>>,
+    /// Whether `by_topic` has an entry. On a fast disk, no producer then needs the lock.
+    has_any: AtomicBool,
     topic_added: Notify,
 }
 
@@ -46,7 +51,8 @@ impl ParkedDrains {
     fn schedule_due(&self, flow: &Flow) -> Option<Duration> {
         let mut due = Drains::default();
         let mut shortest = None;
-        self.by_topic.lock().retain(|_, drains| {
+        let mut by_topic = self.by_topic.lock();
+        by_topic.retain(|_, drains| {
             while let Some((turn, partition)) = drains.front() {
                 if let Some(pause) = flow.pause(*turn) {
                     shortest = Some(pause.min(shortest.unwrap_or(pause)));
@@ -59,6 +65,8 @@ impl ParkedDrains {
             }
             false
         });
+        self.has_any.store(shortest.is_some(), Ordering::Relaxed);
+        drop(by_topic);
         shortest
     }
 
@@ -70,11 +78,19 @@ impl ParkedDrains {
 }
 
 impl Partition {
+    /// Whether appends to this partition's topic are waiting for their turn.
+    pub(crate) fn topic_waits_for_disk(&self) -> bool {
+        let parked = &self.services.parked;
+        parked.has_any.load(Ordering::Relaxed)
+            && parked.by_topic.lock().contains_key(&self.identity.topic_id)
+    }
+
     /// The bytes that the drain of clients may append now. With `None` the drain is parked, and
     /// must end until it is scheduled again.
     pub(super) fn take_turn(&self) -> Option<usize> {
         let reserved = self.reserved_bytes.swap(0, Ordering::AcqRel);
         if 0 < reserved {
+            self.queue.drop_abandoned();
             return Some(reserved);
         }
         let flow = &self.services.flow;
@@ -93,6 +109,7 @@ impl Partition {
         self.reserved_bytes.store(bytes, Ordering::Release);
         let drains = by_topic.entry(self.identity.topic_id).or_default();
         if drains.is_empty() {
+            parked.has_any.store(true, Ordering::Relaxed);
             parked.topic_added.notify_one();
         }
         drains.push_back((turn, Weak::clone(&self.this)));

@@ -65,7 +65,14 @@ pub(super) type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
 impl Drains {
     /// Takes over the duty to drain `partition`.
     pub(super) fn add(&mut self, partition: &Arc<Partition>, class: Class) {
-        if partition.append_may_wait() || partition.awaits_first_records() {
+        if class == Class::Client && partition.awaits_first_records() {
+            // The first append syncs several times. A new topic would occupy all clients' threads.
+            let partitions = smallvec![Arc::clone(partition)];
+            let pool = &partition.services.pool;
+            pool.spawn_as(Work::Flush, move || {
+                schedule(drain_round(partitions, class), class)
+            });
+        } else if partition.append_may_wait() || partition.awaits_first_records() {
             // No other partition should wait with it.
             partition.schedule_drain(class);
         } else if class == Class::Client {
@@ -100,58 +107,64 @@ fn schedule_in_parts(partitions: &[Arc<Partition>], size: usize, class: Class) {
     }
 }
 
-/// Appends one group to each partition, round after round, until the queues are empty or another
-/// job needs the thread. If a round takes long, its partitions are split into jobs of the size that
-/// the disk has managed in time: on a slow disk, one for each partition.
+/// Runs round after round, until the queues are empty or another job needs the thread.
 fn drain(mut partitions: Partitions, class: Class) {
+    let queued = |it: &Partition| match class {
+        Class::Client => it.services.pool.queued(),
+        Class::Priority => it.services.pool.queued_as(Work::Priority),
+    };
     loop {
-        let began = Instant::now();
-        let mut written = SmallVec::<[_; 4]>::with_capacity(partitions.len());
-        let mut waiting = mem::take(&mut partitions).into_iter();
-        let mut is_late = false;
-        while !is_late && let Some(partition) = waiting.next() {
-            let high_watermark = partition.high_watermark();
-            let answers = partition.drain_once(class);
-            written.extend(answers.map(|it| (partition, high_watermark, it)));
-            is_late = SERIAL_TIME_MAX <= began.elapsed();
-        }
-        let in_time = written.len().saturating_sub(1).max(1);
-        schedule_in_parts(waiting.as_slice(), in_time, class);
-        let mut awaits_journal = None;
-        for (partition, high_watermark, answers) in written {
-            // A fetch that follows the acknowledgement must find the records.
-            if partition.high_watermark() == high_watermark {
-                partition.watchers.notify_of_uncommitted();
-            } else {
-                partition.watchers.notify();
-            }
-            if partition.state(ReplicaState::awaits_sync) {
-                partition.wait_for_journal(answers);
-                awaits_journal = Some(Arc::clone(&partition));
-            } else {
-                for (reply, result) in answers {
-                    // The client may be gone. Its records stay in the log.
-                    let _ = reply.send(result);
-                }
-            }
-            if !partition.queue_of(class).is_done() {
-                partitions.push(partition);
-            }
-        }
-        if let Some(partition) = awaits_journal {
-            partition.services.sync_journal();
-        }
-        if is_late && in_time < partitions.len() {
-            return schedule_in_parts(&partitions, in_time, class);
-        }
-        let queued = |it: &Partition| match class {
-            Class::Client => it.services.pool.queued(),
-            Class::Priority => it.services.pool.queued_as(Work::Priority),
-        };
+        partitions = drain_round(partitions, class);
         if partitions.first().is_none_or(|it| 0 < queued(it)) {
             return schedule(partitions, class);
         }
     }
+}
+
+/// Appends one group to each partition, and returns those that the caller must go on with. If that
+/// takes long, the partitions are split into jobs of the size that the disk has managed in time: on
+/// a slow disk, one for each partition.
+fn drain_round(mut partitions: Partitions, class: Class) -> Partitions {
+    let began = Instant::now();
+    let mut written = SmallVec::<[_; 4]>::with_capacity(partitions.len());
+    let mut waiting = mem::take(&mut partitions).into_iter();
+    let mut is_late = false;
+    while !is_late && let Some(partition) = waiting.next() {
+        let high_watermark = partition.high_watermark();
+        let answers = partition.drain_once(class);
+        written.extend(answers.map(|it| (partition, high_watermark, it)));
+        is_late = SERIAL_TIME_MAX <= began.elapsed();
+    }
+    let in_time = written.len().saturating_sub(1).max(1);
+    schedule_in_parts(waiting.as_slice(), in_time, class);
+    let mut awaits_journal = None;
+    for (partition, high_watermark, answers) in written {
+        // A fetch that follows the acknowledgement must find the records.
+        if partition.high_watermark() == high_watermark {
+            partition.watchers.notify_of_uncommitted();
+        } else {
+            partition.watchers.notify();
+        }
+        if partition.state(ReplicaState::awaits_sync) {
+            partition.wait_for_journal(answers);
+            awaits_journal = Some(Arc::clone(&partition));
+        } else {
+            for (reply, result) in answers {
+                // The client may be gone. Its records stay in the log.
+                let _ = reply.send(result);
+            }
+        }
+        if !partition.queue_of(class).is_done() {
+            partitions.push(partition);
+        }
+    }
+    if let Some(partition) = awaits_journal {
+        partition.services.sync_journal();
+    }
+    if is_late && in_time < partitions.len() {
+        schedule_in_parts(&mem::take(&mut partitions), in_time, class);
+    }
+    partitions
 }
 
 impl Partition {
