@@ -61,8 +61,6 @@ const ROWS: &[(&[&str], &[Need])] = &[
     (&["audit.file."], &[Need::AuditFile]),
     (&["audit."], &[Need::Key("audit.output")]),
     (&["client.rack.subnets", "replica.selector.class"], &[RACK]),
-    (&["leader.imbalance.check.interval.seconds"],
-        &[Need::Value("auto.leader.rebalance.enable", "true")]),
     (&["log.cleaner.enable"], &[]),
     (&["log.cleaner."], &[Need::Value("log.cleaner.enable", "true")]),
     (&["log.journal.bytes"], &[Need::Level(METADATA_VERSION, DURABILITY)]),
