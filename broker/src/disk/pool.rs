@@ -57,7 +57,7 @@ pub(crate) enum Work {
     Checkpoint,
     /// Flushing and closing logs.
     Flush,
-    /// Opening, truncating and deleting logs, and retention.
+    /// Opening, truncating and deleting logs, retention, and the first append to a log.
     Upkeep,
 }
 

@@ -69,8 +69,8 @@ impl Drains {
             // The first append syncs several times. A new topic would occupy all clients' threads.
             let partitions = smallvec![Arc::clone(partition)];
             let pool = &partition.services.pool;
-            pool.spawn_as(Work::Flush, move || {
-                schedule(drain_round(partitions, class), class)
+            pool.spawn_as(Work::Upkeep, move || {
+                schedule(drain_round(partitions, class), class);
             });
         } else if partition.append_may_wait() || partition.awaits_first_records() {
             // No other partition should wait with it.
