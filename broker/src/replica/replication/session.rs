@@ -38,6 +38,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// number of errors in a row.
 const FAILURES_OF_ELECTION: u32 = 6;
 
+/// How often the log starts of all partitions are compared with those that the leader was told.
+const START_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
 /// Topic id and partition index.
 pub(super) type Key = (Uuid, i32);
 
@@ -73,6 +76,8 @@ pub(super) struct FetchSession {
     released: BTreeSet<Uuid>,
     /// How often a response has changed a log.
     changes: u64,
+    /// When [`Self::note_new_starts`] last looked at the partitions.
+    starts_checked_at: Option<Instant>,
     /// See [`Self::awaited_ticket`].
     awaited: Option<Ticket>,
 }
@@ -250,6 +255,22 @@ impl FetchSession {
         self.awaited
     }
 
+    /// Retention moves the log start of a quiet partition too. The leader must learn that, or it
+    /// would send consumers in this rack here for records that are gone.
+    fn note_new_starts(&mut self, now: Instant) {
+        if self
+            .starts_checked_at
+            .is_some_and(|it| now < it + START_CHECK_INTERVAL)
+        {
+            return;
+        }
+        self.starts_checked_at = Some(now);
+        let moved = self.followed.iter().filter(|(key, it)| {
+            it.partition.view().local_start().0 != it.told.0 && !self.paused.contains_key(*key)
+        });
+        self.changed.extend(moved.map(|(key, _)| *key));
+    }
+
     /// Builds the next request, with the current log ends.
     pub(super) fn request(&mut self, now: Instant, partition_bytes_max: i32) -> FetchRequest {
         let due = self.paused.iter().filter(|(_, retry_at)| **retry_at <= now);
@@ -258,6 +279,7 @@ impl FetchSession {
             self.paused.remove(&key);
             self.changed.insert(key);
         }
+        self.note_new_starts(now);
         let mut topics: Vec<FetchTopic> = Vec::new();
         self.awaited = None;
         for key in std::mem::take(&mut self.changed) {
@@ -411,6 +433,26 @@ mod tests {
         broker.elect("t", 1, 1, &[1]);
         session.give_up_outdated();
         assert!(session.get(key(1)).is_none() && session.get(key(0)).is_some());
+    }
+
+    #[tokio::test]
+    async fn a_quiet_partition_is_named_again_when_its_log_start_has_moved() {
+        let mut broker = TestBroker::new().await;
+        broker.create("t", 1, &[]).await;
+        let partition = broker.partition("t", 0);
+        broker.elect("t", 0, 2, &[2]);
+        let key = (partition.identity().topic_id, 0);
+        let mut session = FetchSession::default();
+        session.follow(Arc::clone(&partition), partition.following().unwrap());
+        let now = Instant::now();
+        let named = |session: &mut FetchSession, checks| {
+            said(session, now + checks * START_CHECK_INTERVAL).2
+        };
+        assert_eq!(named(&mut session, 0), [0]);
+        assert_eq!(named(&mut session, 1), [0; 0]);
+        session.followed.get_mut(&key).unwrap().told.0 = -1;
+        assert_eq!(named(&mut session, 2), [0]);
+        assert_eq!(named(&mut session, 3), [0; 0]);
     }
 
     #[tokio::test]
