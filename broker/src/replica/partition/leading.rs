@@ -79,6 +79,19 @@ impl Partition {
         below.unwrap_or(i64::MAX).min(for_mirrors)
     }
 
+    /// Keeps all tombstones and markers until the result is dropped. A whole copy for the backup
+    /// starts again at each purge, so a large one would never end.
+    pub(crate) fn hold_purges(&self) -> impl Drop + '_ {
+        struct Held<'a>(&'a Partition);
+        impl Drop for Held<'_> {
+            fn drop(&mut self) {
+                self.0.purge_hold.lock().whole_copies -= 1;
+            }
+        }
+        self.purge_hold.lock().whole_copies += 1;
+        Held(self)
+    }
+
     /// The mirror of another cluster gets the records from `offset` on.
     pub(crate) fn mirror_reads(&self, offset: i64) {
         let retention = Duration::from_millis(self.config().delete_retention_ms);

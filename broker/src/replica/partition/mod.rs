@@ -8,7 +8,7 @@
 //! - [`leading`]: the leader's view of its followers; [`following`]: appends and truncations that
 //!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
-//!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters.
+//!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters, and for the backup.
 //! - [`relaying`], [`outbox`]: the records that reach other racks through the bucket.
 //! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
 //! - [`read_bounds`]: the records that consumers may get; [`recent`]: those that need no check.

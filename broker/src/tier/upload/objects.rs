@@ -72,6 +72,7 @@ pub(super) async fn append(
         // The topic was tiered meanwhile, so its objects may have the only copy.
         return Err(TierError::Outdated);
     }
+    let _held = is_new.then(|| led.partition.hold_purges());
     // A tiered log is no longer compacted, and has no other source than this one.
     let copied_from = (is_new || pointer.owns_log_start()).then(|| view.purge_point());
     let from = if is_new { pointer.start } else { pointer.end };
