@@ -6,6 +6,7 @@
 //! backlog does not starve other partitions.
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
@@ -301,10 +302,9 @@ async fn find_due(
     }
     let planner = Arc::clone(tier);
     let find = move || {
+        let would_rewind = LazyCell::new(|| snapshot::would_rewind_groups(&planner));
         let each = idle.iter().filter_map(|(led, since)| {
-            let log = snapshot::log(&led.partition);
-            let due = snapshot::upload_state(&planner, led, &log, *since)
-                .map(|it| plan::due(led, &log, &it));
+            let due = snapshot::due(&planner, led, *since, || *would_rewind);
             if due.is_err() {
                 planner.note(Work::Uploads, &due);
             }

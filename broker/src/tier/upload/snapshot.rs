@@ -4,12 +4,16 @@
 
 use std::time::Duration;
 
-use odradek_metadata::decide::tier::restore::TRANSACTIONS_TOPIC;
+use odradek_metadata::{completeness::Completeness, decide::tier::restore::TRANSACTIONS_TOPIC};
 use odradek_protocol::Offset;
-use odradek_tier::plan::{
-    change::Change,
-    upload::{self, Log, Tiering, Upkeep, UploadState},
+use odradek_tier::{
+    cut::{OFFSETS_TOPIC, window::REWIND_MS_MAX},
+    plan::{
+        change::Change,
+        upload::{self, Cause, Due, Log, Tiering, Upkeep, UploadState},
+    },
 };
+use tokio::time::Instant;
 
 use crate::{
     replica::Partition,
@@ -63,13 +67,32 @@ pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<Change> 
     late.filter(|_| &**led.partition.topic() != TRANSACTIONS_TOPIC)
 }
 
-/// The facts that may need the disk. Blocks.
-pub(super) fn upload_state(
+/// The upload that is due. `would_rewind` is [`would_rewind_groups`]. Blocks.
+pub(super) fn due(
     tier: &Tier,
     led: &Led,
-    log: &Log,
     since: Since,
-) -> Result<UploadState, TierError> {
+    would_rewind: impl FnOnce() -> bool,
+) -> Result<Option<Due>, TierError> {
+    let log = log(&led.partition);
+    let mut state = upload_state(tier, led, &log, since)?;
+    let is_rewrite = upload::due(led, &log, &state).is_some_and(|it| it.cause == Cause::Rewrite);
+    state.needs_old_commits =
+        is_rewrite && &**led.partition.topic() == OFFSETS_TOPIC && would_rewind();
+    Ok(upload::due(led, &log, &state))
+}
+
+/// Whether a restore would set the groups back to the time of a partition whose backup is late.
+/// This looks at all partitions.
+pub(super) fn would_rewind_groups(tier: &Tier) -> bool {
+    let now_ms = tier.cluster_clock().earliest_ms(Instant::now());
+    let found = Completeness::of(&tier.metadata.image(), now_ms);
+    let is_recent = |complete_ms| now_ms - complete_ms <= REWIND_MS_MAX;
+    !found.lagging.is_empty() && found.complete_ms.is_some_and(is_recent)
+}
+
+/// The facts that may need the disk. Blocks.
+fn upload_state(tier: &Tier, led: &Led, log: &Log, since: Since) -> Result<UploadState, TierError> {
     let pointer = &*led.pointer;
     let image = tier.metadata.image();
     let now_ms = tier.clock.now_ms();
@@ -87,6 +110,7 @@ pub(super) fn upload_state(
         has_lost_objects: losses.wants_repair(led.folder()),
         since_rewrite: since.rewrite,
         fold_after: tier.config.tier.fold_after,
+        needs_old_commits: false,
         tiering: tiering.transpose()?.unwrap_or_default(),
     })
 }

@@ -19,7 +19,7 @@ use crate::{formats::checkpoint::Checkpoint, names::Folder};
 
 /// A partition that is further behind counts as a gap. One forgotten partition must not send all
 /// groups back by weeks.
-const REWIND_MS_MAX: i64 = 3_600_000;
+pub const REWIND_MS_MAX: i64 = 3_600_000;
 
 /// Allows for the time from a write to its upload, besides two intervals, and for drifting clocks.
 const MARGIN_MS: i64 = 30_000;

@@ -201,6 +201,26 @@ fn each_upload_has_its_cause() {
 }
 
 #[test]
+fn a_copy_keeps_compacted_offset_commits_while_a_restore_would_need_them() {
+    let pointer = Pointer {
+        bytes: 1 << 30,
+        ..copy()
+    };
+    let compacted = Log {
+        is_compacted: true,
+        ..log()
+    };
+    let cause = |needs_old_commits| {
+        let state = UploadState {
+            needs_old_commits,
+            ..upload_state()
+        };
+        upload::due(&led(pointer.clone(), Uploads::All), &compacted, &state).map(|it| it.cause)
+    };
+    assert_eq!([cause(false), cause(true)], [Some(Cause::Rewrite), None]);
+}
+
+#[test]
 fn the_local_retention_forces_an_upload_only_after_a_pause_or_on_a_full_disk() {
     for (was_forced, is_disk_full, end) in
         [(false, false, 150), (true, false, 120), (true, true, 150)]

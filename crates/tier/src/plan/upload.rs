@@ -61,6 +61,8 @@ pub struct UploadState {
     pub since_rewrite: Duration,
     /// `tier.backup.fold.ms`.
     pub fold_after: Duration,
+    /// A restore would need the offset commits that compaction has removed from the local log.
+    pub needs_old_commits: bool,
     /// For a tiered partition.
     pub tiering: Tiering,
 }
@@ -223,7 +225,7 @@ pub fn due(led: &Leadership, log: &Log, state: &UploadState) -> Option<Due> {
     }
     let is_large = 2 * log.bytes + REWRITE_SLACK_BYTES < pointer.bytes as u64;
     let is_old = state.fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= state.since_rewrite;
-    let is_stale = is_compacted_since(led, log) && (is_large || is_old);
+    let is_stale = is_compacted_since(led, log) && (is_large || is_old) && !state.needs_old_commits;
     if is_copy && (pointer.backup_end() < log.purged_to || is_stale) {
         return due(stable, Cause::Rewrite);
     }
