@@ -393,3 +393,31 @@ async fn a_reset_is_undone_in_partitions_that_had_no_offset() {
     );
     assert_eq!(rows(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_offsets_of_a_topic_come_back_although_its_records_are_not_backed_up() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[("remote.log.copy.disable", "true")]).await;
+    append(&broker, "t", 0..10);
+    commit_offset(&broker, "t", 7);
+    let time = restore_point(&broker);
+    commit_offset(&broker, "t", 10);
+    tool(
+        &broker,
+        &format!("backup restore-offsets --topic t --group g --time {time}"),
+    );
+    let assert_offset = |offset| {
+        let described = tool(&broker, "consumer-groups --describe --group g");
+        let row = described.lines().find(|it| it.starts_with("g ")).unwrap();
+        assert_eq!(row.split_whitespace().nth(3), Some(offset), "{row}");
+    };
+    assert_offset("7");
+
+    crate::mirror::fetch::delete_records(&broker, "t", 8).await;
+    tool(
+        &broker,
+        &format!("backup restore-offsets --topic t --group g --time {time}"),
+    );
+    assert_offset("8");
+}

@@ -66,7 +66,7 @@ pub(super) fn write_keys(broker: &Broker, topic: &str, words: &str) {
     }
 }
 
-pub(super) async fn delete_records(broker: &Broker, topic: &str, below: i64) {
+pub(crate) async fn delete_records(broker: &Broker, topic: &str, below: i64) {
     let below = [(TopicPartition::new(topic, 0), DeleteBefore::Offset(below))].into();
     let deleted = Box::pin(admin(broker).delete_records(&below)).await;
     assert!(deleted.values().all(Result::is_ok));

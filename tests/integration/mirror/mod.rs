@@ -2,7 +2,7 @@
 
 mod acls;
 mod disguise;
-mod fetch;
+pub(crate) mod fetch;
 mod groups;
 mod imitation;
 mod lived_in;

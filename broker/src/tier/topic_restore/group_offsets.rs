@@ -26,7 +26,7 @@ use odradek_tier::{
 use crate::tier::{Tier, problems::TierError, stored};
 
 /// One page of results: the group offsets in the first non-empty partition of `__consumer_offsets`
-/// from number `cursor` on. Each is capped at the end of its partition's backup.
+/// from number `cursor` on.
 pub(super) async fn page(
     tier: &Tier,
     source: &Source,
@@ -47,11 +47,10 @@ pub(super) async fn page(
         let log = (log.topic_id, log.partition);
         let target = (topic.id, partition);
         let limit = image.tier.restored_limit(log, position, target);
-        let end = image.tier.pointer_or_new(topic.id, partition).backup_end();
         Some(GroupOffset {
             group_id,
             partition,
-            offset: value.offset.min(end).min(limit.unwrap_or(end)),
+            offset: value.offset.min(limit.unwrap_or(i64::MAX)),
             metadata: value.metadata,
         })
     });

@@ -13,7 +13,11 @@ use odradek_protocol::{
     },
 };
 
-use super::{Admin, group_offsets::CommittedOffset, offsets::ByPartition};
+use super::{
+    Admin,
+    group_offsets::CommittedOffset,
+    offsets::{ByPartition, OffsetSpec, list_offsets},
+};
 use crate::{cluster::Target, error::Error};
 
 const NO_OFFSETS: &str =
@@ -237,7 +241,8 @@ impl Admin {
         time_ms: Option<i64>,
         groups: &[String],
     ) -> Result<BTreeMap<String, GroupRestore>, Error> {
-        let found = self.backup_offsets_of(name, time_ms, groups).await?;
+        let mut found = self.backup_offsets_of(name, time_ms, groups).await?;
+        self.raise_to_log_starts(&mut found).await;
         let missing = GroupRestore::Failed(Error::Refused {
             what: name.to_owned(),
             code: ErrorCode::GroupIdNotFound,
@@ -261,6 +266,24 @@ impl Admin {
             results.insert(group, result);
         }
         Ok(results)
+    }
+
+    /// A consumer below the log start would reset its position, by default to the end.
+    async fn raise_to_log_starts(
+        &self,
+        groups: &mut BTreeMap<String, ByPartition<CommittedOffset>>,
+    ) {
+        let partitions = groups.values().flat_map(BTreeMap::keys);
+        let wanted = partitions
+            .map(|it| (it.clone(), OffsetSpec::Earliest))
+            .collect();
+        let starts = list_offsets(&self.cluster, &wanted).await;
+        for (partition, committed) in groups.values_mut().flatten() {
+            let start = starts
+                .get(partition)
+                .and_then(|it| it.as_ref().ok()?.offset);
+            committed.offset = committed.offset.max(start.unwrap_or(0));
+        }
     }
 
     async fn commit_restored(

@@ -27,6 +27,7 @@ pub(super) enum Doubt {
     LongOpen(Folder),
     Compacted(Folder),
     ReadAborted(Folder),
+    Deleted(Folder),
 }
 
 impl Doubt {
@@ -48,6 +49,11 @@ impl Doubt {
                 "compaction of",
                 it,
                 "may have removed the values from before the aborted ones",
+            ),
+            Self::Deleted(it) => (
+                "its offset in",
+                it,
+                "is below the log start, so it skips records that were deleted",
             ),
             Self::ReadAborted(it) => (
                 "it has read records of",
@@ -147,6 +153,8 @@ impl Notes {
         ends: &Ends,
         aborted: &BTreeSet<TransactionId>,
     ) {
+        let mut restored: BTreeMap<_, _> =
+            scan.plain.iter().map(|it| (it.0, it.1.offset)).collect();
         for commit in &scan.commits {
             for (key, offset) in &commit.part.offsets {
                 self.doubt_group(&key.group, self.producers.get(&commit.id.0).copied());
@@ -154,6 +162,8 @@ impl Notes {
                     self.rewound.insert(key.group.clone());
                 } else {
                     self.doubt_group(&key.group, read_aborted(image, ends, key, *offset));
+                    let highest = restored.entry(key).or_default();
+                    *highest = (*highest).max(*offset);
                 }
             }
         }
@@ -162,6 +172,9 @@ impl Notes {
             if (0..=plain.position).contains(&commits_from) {
                 self.rewound.insert(key.group.clone());
             }
+        }
+        for (key, offset) in restored {
+            self.doubt_group(&key.group, below_log_start(image, key, offset));
         }
     }
 
@@ -183,6 +196,19 @@ fn read_aborted(image: &MetadataImage, ends: &Ends, key: &OffsetKey, offset: i64
         .iter()
         .any(|it| it.first < offset);
     has_read.then_some(Doubt::ReadAborted(folder))
+}
+
+/// A deletion of records reaches the backup before the offset commit that allowed it. An `offset`
+/// of 0 may stand for an unknown one.
+fn below_log_start(image: &MetadataImage, key: &OffsetKey, offset: i64) -> Option<Doubt> {
+    let folder = Folder {
+        topic_id: image.topic(&key.topic)?.id,
+        partition: key.partition,
+    };
+    let start = image.tier.pointer(folder.topic_id, folder.partition)?.start;
+    (1..start)
+        .contains(&offset)
+        .then_some(Doubt::Deleted(folder))
 }
 
 /// One sentence for each producer and partition.

@@ -49,6 +49,8 @@ struct History {
     starts: [usize; 3],
     lost: Option<(usize, usize)>,
     is_old_format: bool,
+    /// The log that the group reads, if it is one of these.
+    input: Option<usize>,
     /// The error of one broker's clock.
     clock_ahead_ms: i64,
 }
@@ -60,7 +62,8 @@ impl History {
     }
 
     fn write(&mut self, log: usize, batch: BatchBuilder) {
-        let key = StateKey::offset("job", "in", 0).encode().unwrap();
+        let input = self.input.map_or("in", |it| TOPICS[it]);
+        let key = StateKey::offset("job", input, 0).encode().unwrap();
         let value = OffsetValue {
             offset: self.now_ms,
             ..Default::default()
@@ -276,6 +279,21 @@ fn plain_offset_commits_go_back_to_the_slowest_partition() {
     }
     assert_eq!(history.visible(), [vec![3], vec![], vec![1]]);
     assert!(history.cut().notes[0].starts_with("The group \"job\" loses"));
+}
+
+#[test]
+fn a_group_is_named_if_its_input_was_deleted_beyond_the_restored_offset() {
+    let mut history = History {
+        input: Some(A),
+        ..History::default()
+    };
+    for log in [A, A, OFFSETS, A, A] {
+        history.plain(log);
+    }
+    history.starts[A] = 3;
+    assert!(history.doubts().is_empty());
+    history.starts[A] = 4;
+    assert_eq!(history.doubts(), NAMED[..1]);
 }
 
 #[test]
