@@ -24,6 +24,8 @@ pub(super) struct Question<'a> {
     pub(super) since: Option<i64>,
     pub(super) until: Option<i64>,
     pub(super) kinds: &'a [String],
+    /// Without `kinds`: those that the other options ask for. Without these: changes.
+    pub(super) implied_kinds: &'a [&'a str],
 }
 
 /// All lines that were read.
@@ -44,13 +46,12 @@ impl Question<'_> {
 
     /// A kind that was asked for, and that this value of `audit.events` lacks.
     fn missing_kind(self, recorded: &str) -> Option<String> {
-        let changes = ["change".to_owned()];
-        let wanted = if self.kinds.is_empty() {
-            &changes
-        } else {
-            self.kinds
+        let wanted = match (self.kinds, self.implied_kinds) {
+            ([], []) => vec!["change"],
+            ([], implied) => implied.to_vec(),
+            (kinds, _) => kinds.iter().map(String::as_str).collect(),
         };
-        let mut wanted = wanted.iter().map(|it| it.to_lowercase());
+        let mut wanted = wanted.into_iter().map(str::to_lowercase);
         wanted.find(|it| it != "lifecycle" && !recorded.contains(it))
     }
 }
@@ -130,7 +131,16 @@ impl Coverage {
             let first = runs.values().map(|it| it.first_ms).min().unwrap_or(0);
             let last = runs.values().map(|it| it.last_ms).max().unwrap_or(0);
             let [first, last] = [first, last].map(time);
-            format!("No event of node {node} is missing from {first} to {last}.")
+            let kinds = self.kinds.get(node).and_then(BTreeMap::last_key_value);
+            let kinds = kinds.map(|(_, it)| format!(", of the kinds that it records ({it})"));
+            let kinds = kinds.unwrap_or_default();
+            let newest = runs.values().max_by_key(|it| it.last_ms);
+            let repeats = if newest.is_some_and(|it| it.has_stopped) {
+                ""
+            } else {
+                " Repeats of its last five minutes may not be counted yet."
+            };
+            format!("No event of node {node} is missing from {first} to {last}{kinds}.{repeats}")
         })
     }
 
@@ -243,6 +253,17 @@ mod tests {
             assert_eq!(found.is_empty(), expected.is_empty(), "{found}");
             assert_eq!(gaps(&lines, Some(1000)), "");
         }
+    }
+
+    #[test]
+    fn a_search_for_accesses_needs_that_kind_without_naming_it() {
+        let question = Question {
+            implied_kinds: &["access"],
+            ..Question::default()
+        };
+        let missing = question.missing_kind("login,change,denial");
+        assert_eq!(missing.as_deref(), Some("access"));
+        assert_eq!(question.missing_kind("access"), None);
     }
 
     #[test]

@@ -48,6 +48,29 @@ impl Filter {
             since: self.since,
             until: self.until,
             kinds: &self.kind,
+            implied_kinds: self.implied_kinds(),
+        }
+    }
+
+    /// The kinds that have the events of these options, without `--kind`.
+    fn implied_kinds(&self) -> &'static [&'static str] {
+        let has = |given: &[String], word| !given.is_empty() && is_among(given, word);
+        let accesses = [
+            "Produce",
+            "Fetch",
+            "ShareFetch",
+            "OffsetCommit",
+            "TxnOffsetCommit",
+            "read",
+        ];
+        if has(&self.outcome, "denied") {
+            &["denial"]
+        } else if accesses.into_iter().any(|it| has(&self.operation, it)) {
+            &["access"]
+        } else if has(&self.operation, "Logon") {
+            &["login"]
+        } else {
+            &[]
         }
     }
 
