@@ -19,6 +19,7 @@ use odradek_metadata::{decide::create_topics, forwarded::ForwardedRequest};
 use odradek_protocol::{
     Api, ApiKey, ErrorCode,
     frame::{EncodedFrame, LENGTH_PREFIX_LEN},
+    messages::describe_acls::DescribeAclsRequest,
 };
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -124,6 +125,24 @@ pub(super) async fn forward(ctx: &RequestContext, key: Api, frame: Bytes) -> Out
         controller.wait_for_another(RETRY_AFTER).await;
     };
     Err(CloseConnection::NotForwarded { key, reason })
+}
+
+/// Whether the active controller is known to have an authorizer. It decides about a forwarded
+/// request, because its ACLs are the newest. Without an authorizer it would allow everything.
+pub(super) async fn controller_checks_acls(ctx: &RequestContext) -> bool {
+    let controller = &ctx.services.forwarding;
+    let deadline = Instant::now() + CONTROLLER_WAIT_MAX;
+    while Instant::now() < deadline {
+        if ctx.services.metadata.is_active_controller() {
+            return ctx.services.authorizer.is_some();
+        }
+        // The filter is not valid, so the response has no ACLs.
+        if let Ok(response) = controller.ask(&DescribeAclsRequest::default()).await {
+            return response.error_code != ErrorCode::SecurityDisabled;
+        }
+        controller.wait_for_another(RETRY_AFTER).await;
+    }
+    false
 }
 
 /// The result of one attempt.

@@ -199,8 +199,15 @@ fn route(services: &Arc<Services>, connection: &Arc<ConnectionInfo>, request: &R
     {
         let ctx = context(services, connection, request);
         let asked = configs::own_listeners::alterations(&ctx, request)?;
+        let denied = audited::has_denied_part(&ctx, request)?.then(|| request.clone());
         let request = converted::for_controller(request)?;
         return Ok(Box::pin(async move {
+            if let Some(mut denied) = denied
+                && !forward::controller_checks_acls(&ctx).await
+            {
+                denied.check = context::Check::DenyAll;
+                return start_here(&ctx.services, &ctx.connection, &denied)?.await;
+            }
             for alteration in &asked {
                 if configs::alter_configs::check_listeners(&ctx, alteration)
                     .await

@@ -105,6 +105,32 @@ fn log_in(port: u16, password: &str) -> Wire {
 }
 
 #[test]
+fn a_broker_enforces_its_acls_if_the_controller_has_no_authorizer() {
+    let (file, port) = (AuditFile::new(), port::unused());
+    let plan = Plan::of([(1, port::unused())]);
+    let mut controller = plan.launch_static(1, Setup::default());
+    controller.wait_until_ready();
+    let _broker = with_acls(plan.setup(2), &file, port)
+        .set("process.roles", "broker")
+        .start_on(|log_dir| plan.format(2, "", log_dir, &[]));
+    let sent = send_all(&mut log_in(port, "a"));
+    wait::until("a denial of each request", || {
+        let denials = file.lines("denial");
+        let has_denial = |api| {
+            denials
+                .iter()
+                .any(|it| it.starts_with(&format!("User:alice {api} ")))
+        };
+        sent.iter().all(|it| has_denial(&it.0)).then_some(())
+    });
+    let changes = file.lines("change");
+    assert!(
+        !changes.iter().any(|it| it.starts_with("User:alice")),
+        "{changes:?}"
+    );
+}
+
+#[test]
 fn each_change_is_recorded_once_by_the_broker_that_has_the_client() {
     let files = [AuditFile::new(), AuditFile::new()];
     let ports = [port::unused(), port::unused()];

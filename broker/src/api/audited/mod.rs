@@ -88,6 +88,23 @@ pub(super) fn start(
     }))
 }
 
+/// Whether this broker's ACLs deny any of the request's changes.
+pub(super) fn has_denied_part(
+    ctx: &RequestContext,
+    request: &Request,
+) -> Result<bool, CloseConnection> {
+    let planner = apis::planner(request.api(), request.header.api_version);
+    let Some(planner) = planner.filter(|_| ctx.services.authorizer.is_some()) else {
+        return Ok(false);
+    };
+    let ctx = RequestContext {
+        check: Check::Preview,
+        ..ctx.clone()
+    };
+    let plan = planner(&ctx, request)?;
+    Ok(!plan.targets.iter().all(|it| plan.allowed.contains(&it.key)))
+}
+
 fn begin(ctx: &RequestContext, mut target: Target) -> (Target, Change) {
     let mut event = Event::new(Kind::Change, ctx.actor(), ctx.api.name()).on(
         target.right,
