@@ -2,8 +2,10 @@
 //!
 //! - [`certificates`]: reads certificate files again when they change.
 //! - [`token_keys`]: keeps the public keys of an identity provider up to date.
+//! - [`saved_keys`]: keeps them on disk.
 //! - [`newcomers`]: limits the connections that are not authenticated yet.
 
 pub(crate) mod certificates;
 pub(crate) mod newcomers;
+mod saved_keys;
 pub(crate) mod token_keys;

@@ -4,10 +4,10 @@
 //! without failed logins. The broker starts even if the provider is down.
 //!
 //! **Invariant:** no token is valid before the first fetch succeeds. After a failed fetch the
-//! earlier keys stay in use.
+//! earlier keys stay in use, also those that were [saved](super::saved_keys) before a restart.
 //! **Invariant:** clients cause at most one fetch in [`FETCH_PAUSE`].
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use odradek_config::security::ListenerOAuth;
 use odradek_connection::oauth::{FetchError, read_document};
@@ -21,6 +21,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
+use super::saved_keys::SavedKeys;
 use crate::disk::{DiskPool, pool::JobLost};
 
 /// The shortest time between two fetches. A file is always read this often.
@@ -31,6 +32,9 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// The longest time that a login waits for a fetch. Java's clients wait 10 seconds for a login.
 const WAIT_MAX: Duration = Duration::from_secs(8);
+
+/// The longest time that a slow disk delays new keys.
+const SAVE_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -93,13 +97,20 @@ impl TokenKeys {
     }
 
     /// Fetches the keys periodically, until it is cancelled. `count` shows their number.
-    pub(crate) async fn follow(&self, disk: &DiskPool, count: &Gauge) {
+    pub(crate) async fn follow(
+        &self,
+        listener: &str,
+        directory: &Path,
+        disk: &DiskPool,
+        count: &Gauge,
+    ) {
         let show = || count.set(self.keys.borrow().count() as i64);
         show();
         let url = &self.config.keys;
+        let saved = SavedKeys::new(directory, listener, &url.to_string());
         let mut has_failed = false;
         loop {
-            let fetched = self.fetch(disk).await;
+            let fetched = self.fetch(disk, &saved).await;
             match &fetched {
                 Ok(_) if has_failed => tracing::info!(%url, "fetched the keys for tokens again"),
                 Err(error) if !has_failed => {
@@ -108,9 +119,14 @@ impl TokenKeys {
                 _ => {}
             }
             has_failed = fetched.is_err();
+            let mut newest = fetched.ok();
+            if has_failed && self.keys.borrow().count() == 0 {
+                let saved = saved.clone();
+                newest = disk.run(move || saved.read()).await.ok().flatten();
+            }
             self.keys.send_modify(|keys| {
-                if let Ok(fetched) = fetched {
-                    *keys = Arc::new(fetched);
+                if let Some(newest) = newest {
+                    *keys = Arc::new(newest);
                 }
             });
             show();
@@ -124,14 +140,18 @@ impl TokenKeys {
         }
     }
 
-    async fn fetch(&self, disk: &DiskPool) -> Result<KeySet, NoKeys> {
-        let document = match self.config.keys.file().map(ToOwned::to_owned) {
-            Some(path) => {
-                let read = disk.run(move || read_document(&path)).await?;
-                read.map_err(FetchError::File)?
-            }
-            None => self.config.keys.get().await?,
-        };
-        Ok(KeySet::parse(&document)?)
+    async fn fetch(&self, disk: &DiskPool, saved: &SavedKeys) -> Result<KeySet, NoKeys> {
+        if let Some(path) = self.config.keys.file().map(ToOwned::to_owned) {
+            let read = disk.run(move || read_document(&path)).await?;
+            return Ok(KeySet::parse(&read.map_err(FetchError::File)?)?);
+        }
+        let document = self.config.keys.get().await?;
+        let keys = KeySet::parse(&document)?;
+        let saved = saved.clone();
+        let writing = disk.run(move || saved.write(&document));
+        if let Ok(Ok(Err(error))) = timeout(SAVE_TIME_MAX, writing).await {
+            tracing::warn!("cannot save the keys for tokens: {error}");
+        }
+        Ok(keys)
     }
 }

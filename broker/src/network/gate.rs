@@ -223,7 +223,9 @@ impl Gate {
         let follow = |rules: Arc<SaslRules>| async move {
             token_groups::announce(services, listener, &rules);
             if let Some(keys) = &rules.token_keys {
-                keys.follow(disk, &metrics.token_keys(listener)).await;
+                let directory = &services.config.storage.directory;
+                let count = metrics.token_keys(listener);
+                keys.follow(listener, directory, disk, &count).await;
             }
             metrics.forget_token_keys(listener);
         };

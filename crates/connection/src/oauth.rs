@@ -48,7 +48,8 @@ pub struct Endpoint {
 #[derive(Debug, Clone)]
 enum Target {
     File(PathBuf),
-    Http(Server, Uri),
+    /// With the settings from which the server's TLS configuration is made.
+    Http(Server, Uri, Option<Box<TlsSettings>>),
     /// A token that the application already has.
     Fixed(Secret),
     Signer(Arc<dyn Signer>),
@@ -171,7 +172,7 @@ impl Endpoint {
                 let token = signer.sign().await.map_err(io::Error::other)?;
                 return Ok(token.reveal().to_owned().into());
             }
-            Target::Http(server, uri) => (server, uri),
+            Target::Http(server, uri, tls) => (reloaded(server, tls.as_deref()).await, uri),
         };
         let request = request
             .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
@@ -189,6 +190,20 @@ impl Endpoint {
     }
 }
 
+/// The server with the present content of the TLS files, if they are usable: the provider may have
+/// moved to another CA.
+async fn reloaded(server: &Server, settings: Option<&TlsSettings>) -> Server {
+    let mut server = server.clone();
+    if let (Some((config, _)), Some(settings)) = (&mut server.tls, settings.cloned()) {
+        #[expect(clippy::disallowed_methods, reason = "a client has no disk pool")]
+        let reading = tokio::task::spawn_blocking(move || settings.client());
+        if let Ok(Ok(new)) = reading.await {
+            *config = new;
+        }
+    }
+    server
+}
+
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.url)
@@ -201,19 +216,20 @@ impl Target {
         let authority = uri.authority().filter(|it| !it.as_str().contains('@'));
         let host = authority.ok_or(UrlError::Malformed)?.host();
         let host = host.trim_matches(['[', ']']);
-        let (port, tls) = match uri.scheme_str() {
-            Some("http") => (80, None),
+        let (port, tls, settings) = match uri.scheme_str() {
+            Some("http") => (80, None, None),
             Some("https") => {
                 let settings = TlsSettings::read(|key| jaas?.option(key).map(Secret::reveal));
                 let settings = settings.map_err(|problems| {
                     UrlError::Option(problems.first().map_or("", |problem| problem.key))
                 })?;
-                (443, Some((settings.client()?, host.to_owned())))
+                let tls = (settings.client()?, host.to_owned());
+                (443, Some(tls), Some(Box::new(settings)))
             }
             _ => return Err(UrlError::Malformed),
         };
         let address = Address::new(host, uri.port_u16().unwrap_or(port));
-        Ok(Self::Http(Server { address, tls }, uri))
+        Ok(Self::Http(Server { address, tls }, uri, settings))
     }
 }
 

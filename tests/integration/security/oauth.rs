@@ -184,7 +184,7 @@ async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
     let port = port::unused();
     let url = Arc::clone(&provider).start(&authority);
     let trusting = |it: &Authority| format!("ssl.truststore.location=\"{}\"", it.trusted());
-    let broker = start(port, &format!("{url}/keys"), &trusting(&authority));
+    let mut broker = start(port, &format!("{url}/keys"), &trusting(&authority));
     assert!(log_in(port, &good_token(1)).is_none(), "no keys, no login");
     let has_keys = |count: usize| {
         let metrics = odradek_harness::http::get(broker.admin_port(), "/metrics")
@@ -230,6 +230,16 @@ async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
         !broker.printed().contains("eyJhbGci"),
         "the log has no tokens"
     );
+
+    let path = broker.log_dir().join("oauth-keys-SASL_PLAINTEXT");
+    wait::until("the keys are saved", || {
+        let saved = std::fs::read_to_string(&path).ok()?;
+        saved.ends_with(&key_set(2)).then_some(())
+    });
+    provider.key.store(0, Relaxed);
+    broker.kill();
+    broker.start_again();
+    assert!(log_in(port, &good_token(2)).is_some(), "with saved keys");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,9 +92,13 @@ struct Header {
     crit: Option<IgnoredAny>,
 }
 
-/// Whether a newer key set could make this token valid.
+/// Whether a newer key set could make this token valid. A new key may have the id of an old one.
 pub fn has_unknown_key(token: &str, keys: &KeySet) -> bool {
-    Unverified::parse(token).is_ok_and(|token| token.has_unknown_key(keys))
+    let verified = Unverified::parse(token).and_then(|token| token.verify(keys));
+    matches!(
+        verified,
+        Err(TokenError::UnknownKey | TokenError::Signature)
+    )
 }
 
 impl TokenRules {
@@ -161,16 +165,12 @@ impl<'a> Unverified<'a> {
         })
     }
 
-    fn has_unknown_key(&self, keys: &KeySet) -> bool {
-        keys.with_id(self.header.kid.as_deref()).next().is_none()
-    }
-
     /// Returns the claims.
     fn verify(&self, keys: &KeySet) -> Result<Value, TokenError> {
-        if self.has_unknown_key(keys) {
+        let mut keys = keys.with_id(self.header.kid.as_deref()).peekable();
+        if keys.peek().is_none() {
             return Err(TokenError::UnknownKey);
         }
-        let mut keys = keys.with_id(self.header.kid.as_deref());
         let algorithm = &self.header.alg;
         let text = self.signed.as_bytes();
         if !keys.any(|key| key.has_signed(algorithm, text, &self.signature)) {
