@@ -193,6 +193,9 @@ impl Gate {
         let transport = Transport::encrypted(socket, session);
         let chain = tokio::select! {
             shaken = transport.shake_hands(&newcomers.handshake_turns) => {
+                if let Some(refused) = shaken.as_ref().err().and_then(Refused::of_handshake) {
+                    self.revocations.note(refused);
+                }
                 shaken.map_err(|error| NotAdmitted::of_handshake(error, &tls.mapping_rules))?
             }
             () = place.lost() => return Err(NotAdmitted::Late),
@@ -320,7 +323,7 @@ impl ListenerCertificates {
             .map(|path| CrlFile::open(&path, &settings, old_crls))
             .transpose()?;
         let own = match crls.clone() {
-            Some(crls) => Renewed::open(settings, move |_| crls.server(client_auth))?,
+            Some(crls) => Renewed::open(settings, move |it| crls.server(it, client_auth))?,
             None => Renewed::open(settings, move |settings| settings.server(client_auth))?,
         };
         Ok(Self {

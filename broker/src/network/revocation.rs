@@ -3,9 +3,10 @@
 //! **Invariant:** only a revocation closes a connection. A list that is missing or has expired
 //! refuses new ones, so that a late renewal does not stop all running applications at once.
 
-use std::{future::pending, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::pending, sync::Arc, time::Duration};
 
-use odradek_security::tls::crl::{CrlFile, Expiring, Refused, Revocations};
+use odradek_security::tls::crl::{CrlFile, Expiring, Reason, Refused, Revocations};
+use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::{
     sync::watch,
@@ -25,9 +26,17 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// The time after which the log repeats a problem.
 const REMINDER_INTERVAL: Duration = Duration::from_hours(1);
 
+/// The most CAs that a listener reports from its handshakes.
+const UNCHECKED_ISSUERS_MAX: usize = 16;
+
 /// The CRLs of a listener for its open connections. It outlives changes of the listener's keys.
 #[derive(Debug)]
-pub(super) struct RevocationFeed(watch::Sender<Option<Arc<Revocations>>>);
+pub(super) struct RevocationFeed {
+    lists: watch::Sender<Option<Arc<Revocations>>>,
+    /// The CAs whose clients were refused for lack of a CRL since the file was read. Only a
+    /// handshake shows an intermediate CA that is not in the truststore.
+    unchecked_issuers: Mutex<BTreeSet<String>>,
+}
 
 /// The certificates with which a client has connected.
 #[derive(Debug)]
@@ -41,20 +50,32 @@ struct Problems {
     of_file: Option<String>,
     expiring: Vec<Expiring>,
     cas_without_list: Vec<String>,
+    unchecked_issuers: BTreeSet<String>,
     /// Why the listener refuses its own certificate.
     lockout: Option<String>,
 }
 
 impl RevocationFeed {
     pub(super) fn new() -> Self {
-        Self(watch::Sender::new(None))
+        Self {
+            lists: watch::Sender::new(None),
+            unchecked_issuers: Mutex::default(),
+        }
+    }
+
+    /// Notes a client that the CRLs have refused.
+    pub(super) fn note(&self, refused: &Refused) {
+        let mut issuers = self.unchecked_issuers.lock();
+        if refused.reason == Reason::NoList && issuers.len() < UNCHECKED_ISSUERS_MAX {
+            issuers.insert(refused.issuer.clone());
+        }
     }
 
     /// `None` for a client without a certificate. A listener without CRLs may get some later.
     pub(super) fn watch(&self, certificates: Vec<CertificateDer<'static>>) -> Option<ClientChain> {
         (!certificates.is_empty()).then(|| ClientChain {
             certificates,
-            lists: self.0.subscribe(),
+            lists: self.lists.subscribe(),
         })
     }
 
@@ -66,7 +87,7 @@ impl RevocationFeed {
         disk: &DiskPool,
         metrics: &Metrics,
     ) {
-        self.0.send_replace(file.map(|it| it.now()));
+        self.lists.send_replace(file.map(|it| it.now()));
         let Some(file) = file else {
             metrics.crls.forget(listener);
             return;
@@ -96,17 +117,21 @@ impl RevocationFeed {
             let lists = file.now();
             if let Some((read, own_refusal)) = read {
                 read_at = Instant::now();
-                self.0.send_replace(Some(Arc::clone(&lists)));
+                self.lists.send_replace(Some(Arc::clone(&lists)));
                 problems.of_file = read.err().map(|error| ErrorChain(&error).to_string());
                 problems.expiring = lists.expiring(UnixTime::now());
                 problems.cas_without_list = lists.cas_without_list();
                 problems.lockout = own_refusal.map(|it| it.to_string());
-                metrics.crls.report(listener, problems.report());
                 if problems.of_file.is_none() {
+                    self.unchecked_issuers.lock().clear();
                     tracing::info!(listener, "loaded the CRLs");
                 }
             }
-            if problems.cas_without_list.is_empty() {
+            problems
+                .unchecked_issuers
+                .clone_from(&self.unchecked_issuers.lock());
+            metrics.crls.report(listener, problems.report());
+            if problems.cas_without_list.is_empty() && problems.unchecked_issuers.is_empty() {
                 expiry.set(lists.expires_at().cast_signed());
             } else {
                 expiry.set(0);
@@ -134,6 +159,16 @@ impl Problems {
                  ssl.crl.location, or remove the CA from the truststore"
             );
             all.push((text, false));
+        }
+        // A trusted CA without a list explains these refusals already.
+        if self.cas_without_list.is_empty() {
+            for ca in &self.unchecked_issuers {
+                let text = format!(
+                    "the clients of the CA {ca:?} cannot connect; add a CRL for each CA of their \
+                     chain to ssl.crl.location"
+                );
+                all.push((text, false));
+            }
         }
         for list in &self.expiring {
             let (verb, link) = if list.is_expired {

@@ -155,6 +155,11 @@ impl Node {
             Arc::clone(dir.health()),
             &config.liveness,
         );
+        // A node that cannot reach the quorum may be waiting for a renewed certificate.
+        let background = Tasks::default();
+        let security = dialler.security.clone();
+        let renewing = security.follow_files(Arc::clone(&services.disk), background.stop.clone());
+        background.tracker.spawn(renewing);
         Ok(Self {
             dir,
             services,
@@ -166,7 +171,7 @@ impl Node {
             replicas,
             heartbeats: Arc::new(heartbeats),
             fetched_bytes_max: config.memory.replica_fetchers,
-            background: Tasks::default(),
+            background,
             liveness: Tasks::default(),
             presence: Tasks::default(),
         })
@@ -234,11 +239,6 @@ impl Node {
             services.random.clone(),
             background.stop.clone(),
         ));
-        let security = self.dialler.security.clone();
-        let disk = Arc::clone(&services.disk);
-        background
-            .tracker
-            .spawn(security.follow_files(disk, background.stop.clone()));
         if let Some((known, position)) = self.reader_files.clone() {
             let quorum = services.metadata.quorum();
             let keeping = futures_util::future::join(

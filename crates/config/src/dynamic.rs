@@ -86,6 +86,36 @@ impl Config {
         problems.into_iter().next().map_or(Ok(config), Err)
     }
 
+    /// Refuses new dynamic values that would not protect what they seem to. `self` is the config
+    /// with the values `after` a change, and `old` the one `before` it.
+    pub fn check_new_listener_values(
+        &self,
+        old: &Self,
+        before: &ConfigsImage,
+        after: &ConfigsImage,
+    ) -> Result<(), Problem> {
+        if let (Some(problem), None) = (self.misplaced_crl(), old.misplaced_crl()) {
+            return Err(problem);
+        }
+        let providers = self.settings.text("config.providers").unwrap_or_default();
+        let names = providers
+            .split(',')
+            .map(str::trim)
+            .filter(|it| !it.is_empty());
+        let references: Vec<_> = names.map(|it| format!("${{{it}:")).collect();
+        let stored = self.listener_values(before);
+        for (key, value) in &self.listener_values(after) {
+            if stored.get(key) != Some(value) && references.iter().any(|it| value.contains(it)) {
+                return Err(Problem {
+                    place: key.to_string(),
+                    what: "config providers do not apply to dynamic configs".to_owned(),
+                    remedy: "write the value itself, or set the key in the file".to_owned(),
+                });
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses a change that would store an inter-broker login that differs from the file. A login
     /// that is already stored may differ, because the file can change later.
     pub fn check_own_login(&self, old: &Self, new: &Self) -> Result<(), Problem> {

@@ -99,7 +99,7 @@ impl Config {
     }
 
     /// CRLs for a listener that the cluster does not have, while a listener for clients has none.
-    fn misplaced_crl(&self) -> Option<Problem> {
+    pub(super) fn misplaced_crl(&self) -> Option<Problem> {
         let settings = &self.settings;
         let ports = self.ports(&self.listeners);
         let mapped = listeners::protocols(settings, &mut Vec::new());

@@ -79,9 +79,30 @@ async fn a_list_that_is_configured_later_reaches_open_connections() {
     const KEY: &str = "listener.name.ssl.ssl.crl.location";
     let authority = Authority::new();
     let port = port::unused();
-    let broker = tls::broker(&authority, port, &[REQUIRED]);
+    let class = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
+    let settings = [
+        REQUIRED,
+        ("config.providers", "env"),
+        ("config.providers.env.class", class),
+    ];
+    let broker = tls::broker(&authority, port, &settings);
     let connected = admin(&client(&authority, port, "alice"));
     connected.list_topics().await.unwrap();
+    for (key, value, reason) in [
+        (
+            "listener.name.typo.ssl.crl.location",
+            "/crl",
+            "no listener TYPO",
+        ),
+        (
+            "listener.name.ssl.ssl.key.password",
+            "${env:WORD}",
+            "providers do not apply",
+        ),
+    ] {
+        let error = set(&broker, key, value).await.unwrap_err();
+        assert!(error.to_string().contains(reason), "{error}");
+    }
     let error = set(&broker, KEY, &authority.trusted()).await.unwrap_err();
     assert!(error.to_string().contains("has no CRL"), "{error}");
     set(&broker, KEY, &authority.revoke(1, &["alice"], 2100))

@@ -3,8 +3,7 @@
 use std::{slice, sync::Arc, time::Duration};
 
 use odradek_config::{
-    Config, dynamic::is_of_listeners, group, schema::Schema, security::ListenerTls,
-    topic::takes_dead_letters,
+    Config, dynamic::is_of_listeners, group, schema::Schema, topic::takes_dead_letters,
 };
 use odradek_metadata::{
     ConfigResource, ConfigsImage, MetadataImage, ResourceKind,
@@ -20,11 +19,11 @@ use odradek_protocol::{
         AlterConfigsResponse,
     },
 };
-use odradek_security::tls::crl::{CrlFile, SetupError};
 
 use super::{config_resource, dead_letters};
 use crate::{
     api::{context::RequestContext, error_code, topic_log},
+    authentication::certificates::check_tls,
     diagnostics::error_chain::ErrorChain,
 };
 
@@ -161,6 +160,8 @@ fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Re
     let new = file.with_listeners(after).map_err(|it| it.to_string())?;
     file.check_own_login(&old, &new)
         .map_err(|it| it.to_string())?;
+    new.check_new_listener_values(&old, before, after)
+        .map_err(|it| it.to_string())?;
     for name in new.listeners.open.iter().map(|it| &it.name) {
         if let Some(tls) = &new.security[name].tls
             && !new.settings.is_same_for_listener(&old.settings, name)
@@ -168,14 +169,6 @@ fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Re
         {
             return Err(format!("for the listener {name}: {}", ErrorChain(&error)));
         }
-    }
-    Ok(())
-}
-
-fn check_tls(tls: &ListenerTls) -> Result<(), SetupError> {
-    tls.settings.server(tls.client_auth)?;
-    if let Some(path) = &tls.crl_file {
-        CrlFile::open(path, &tls.settings, None)?;
     }
     Ok(())
 }

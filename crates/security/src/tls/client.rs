@@ -12,19 +12,16 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 
-use super::{Store, TlsError, TlsSettings, cryptography, server::roots};
+use super::{Store, TlsError, TlsSettings, cryptography, pins::Pins, server::roots};
 
 impl TlsSettings {
     /// Reads the files and builds a client configuration. Without a truststore, the client trusts
     /// the root certificates of the operating system.
     pub fn client(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let builder = self.verifying(self.trusted()?, None)?;
-        let mut config = match &self.keystore {
+        let mut config = match self.identity()? {
             None => builder.with_no_client_auth(),
-            Some(keystore) => {
-                let identity = keystore.identity(self.key_password.as_ref())?;
-                builder.with_client_auth_cert(identity.chain, identity.key)?
-            }
+            Some(identity) => builder.with_client_auth_cert(identity.chain, identity.key)?,
         };
         config.resumption = Resumption::disabled();
         Ok(Arc::new(config))
@@ -37,10 +34,9 @@ impl TlsSettings {
     pub fn client_without_identity(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let mut trusted = self.trusted()?;
         let mut own = None;
-        if let Some(keystore) = &self.keystore {
-            let chain = keystore.identity(self.key_password.as_ref())?.chain;
-            own = chain.first().cloned();
-            trusted.extend(chain);
+        if let Some(identity) = self.identity()? {
+            own = identity.chain.first().cloned();
+            trusted.extend(identity.chain);
         }
         if let Some(Store::File { path, .. }) = &self.keystore {
             let path = path.join("ca.crt");
@@ -65,18 +61,24 @@ impl TlsSettings {
         pinned: Option<CertificateDer<'static>>,
     ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
         let provider = Arc::new(self.provider());
+        let pins = Pins::of(&trusted, |cas| {
+            let roots = Arc::new(roots(cas).ok()?);
+            let of_cas = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
+            of_cas.build().ok()
+        });
         let roots = Arc::new(roots(trusted)?);
         let usual = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
         let usual = usual.build().map_err(|_| TlsError::NoRoots)?;
         let builder =
             ClientConfig::builder_with_provider(provider).with_protocol_versions(&self.versions)?;
-        if self.check_host_name && pinned.is_none() {
+        if self.check_host_name && pinned.is_none() && pins.is_none() {
             return Ok(builder.with_webpki_verifier(usual));
         }
         let verifier = Arc::new(WithExceptions {
             usual,
             accepts_any_host: !self.check_host_name,
             pinned,
+            pins,
             self_signed: Vec::new(),
         });
         Ok(builder
@@ -97,6 +99,7 @@ pub fn also_trusting(certificates: Vec<CertificateDer<'static>>) -> Result<Clien
         usual: usual.build().map_err(|_| TlsError::NoRoots)?,
         accepts_any_host: false,
         pinned: None,
+        pins: None,
         self_signed: certificates,
     });
     let builder = ClientConfig::builder_with_provider(provider);
@@ -116,6 +119,8 @@ struct WithExceptions {
     accepts_any_host: bool,
     /// This certificate needs no issuer and no host name.
     pinned: Option<CertificateDer<'static>>,
+    /// The trusted certificates that may not issue others.
+    pins: Option<Pins<WebPkiServerVerifier>>,
     /// These certificates may say `CA:TRUE`.
     self_signed: Vec<CertificateDer<'static>>,
 }
@@ -133,10 +138,10 @@ impl ServerCertVerifier for WithExceptions {
             return Ok(ServerCertVerified::assertion());
         }
         // The name is checked last, so a name error means that all other checks have passed.
-        match self
-            .usual
-            .verify_server_cert(certificate, chain, name, ocsp, now)
-        {
+        let pins = self.pins.as_ref();
+        let of_cas = pins.map_or(Ok(None), |it| it.verifier_for(certificate))?;
+        let verifier = of_cas.unwrap_or(&self.usual);
+        match verifier.verify_server_cert(certificate, chain, name, ocsp, now) {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.accepts_any_host => Ok(ServerCertVerified::assertion()),

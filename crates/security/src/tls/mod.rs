@@ -2,6 +2,7 @@
 //!
 //! - [`stores`]: the files with certificates and keys
 //! - [`unsupported`]: causes and remedies for certificates that only Java takes
+//! - `pins`: trusted certificates that may not issue others
 //! - [`server`]: the TLS configuration of a listener
 //! - [`crl`]: revocation lists for the clients of a listener
 //! - [`client`]: the TLS configuration of a client
@@ -11,11 +12,12 @@ pub mod crl;
 mod encrypted_key;
 mod java_keystore;
 mod pem;
+mod pins;
 pub mod server;
 pub mod stores;
 pub mod unsupported;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use rustls::{
     CipherSuite, SupportedCipherSuite, SupportedProtocolVersion,
@@ -24,7 +26,7 @@ use rustls::{
 };
 
 use crate::secret::Secret;
-use stores::{Store, StoreError};
+use stores::{Identity, Store, StoreError};
 
 /// The keys that [`TlsSettings::read`] looks at.
 pub const KEYS: &[&str] = &[
@@ -46,6 +48,8 @@ pub const KEYS: &[&str] = &[
 pub struct TlsSettings {
     /// This side's own certificate and private key.
     keystore: Option<Store>,
+    /// The content of the keystore, after [`Self::with_keystore_loaded`].
+    loaded: Option<Arc<Identity>>,
     /// The certificates that this side trusts.
     truststore: Option<Store>,
     key_password: Option<Secret>,
@@ -123,6 +127,7 @@ impl TlsSettings {
         let pasted = value("ssl.truststore.certificates");
         let settings = Self {
             keystore: keystore.or_else(|| file("ssl.keystore.location", "ssl.keystore.password")),
+            loaded: None,
             truststore: pasted
                 .map(|text| Store::Text(text.into()))
                 .or_else(|| file("ssl.truststore.location", "ssl.truststore.password")),
@@ -142,6 +147,26 @@ impl TlsSettings {
     pub fn files(&self) -> impl Iterator<Item = PathBuf> {
         let stores = [&self.keystore, &self.truststore].into_iter().flatten();
         stores.flat_map(Store::files)
+    }
+
+    /// Reads the keystore. The result keeps using that content, whatever happens to the file.
+    pub fn with_keystore_loaded(&self) -> Result<Self, TlsError> {
+        Ok(Self {
+            loaded: self.identity()?.map(Arc::new),
+            ..self.clone()
+        })
+    }
+
+    /// `None` without a keystore.
+    fn identity(&self) -> Result<Option<Identity>, StoreError> {
+        if let Some(loaded) = &self.loaded {
+            return Ok(Some(Identity {
+                chain: loaded.chain.clone(),
+                key: loaded.key.clone_key(),
+            }));
+        }
+        let read = |keystore: &Store| keystore.identity(self.key_password.as_ref());
+        self.keystore.as_ref().map(read).transpose()
     }
 
     fn provider(&self) -> CryptoProvider {

@@ -1,14 +1,21 @@
 //! Builds a listener's TLS configuration from its settings.
 
-use std::{str::FromStr, sync::Arc};
+use std::{ops::RangeInclusive, str::FromStr, sync::Arc};
 
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::CertificateDer,
     server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
 };
+use x509_cert::{
+    certificate::{CertificateInner, Raw},
+    der::Decode,
+};
 
-use super::{TlsError, TlsSettings};
+use super::{
+    TlsError, TlsSettings,
+    pins::{PinnedClients, Pins},
+};
 use crate::distinguished_name;
 
 type Verifier = Arc<dyn ClientCertVerifier>;
@@ -53,14 +60,22 @@ impl TlsSettings {
         self.server_with(client_auth, &|verifier| verifier)
     }
 
+    /// The time in which the certificate chain of the keystore is valid, in seconds since 1970.
+    /// `None` if there is no keystore, or it cannot be read.
+    pub fn validity(&self) -> Option<RangeInclusive<u64>> {
+        let chain = self.identity().ok()??.chain;
+        let own = CertificateInner::<Raw>::from_der(chain.first()?).ok()?;
+        let from = own.tbs_certificate().validity().not_before;
+        Some(from.to_unix_duration().as_secs()..=distinguished_name::expiry_of_chain(&chain).ok()?)
+    }
+
     /// Like `server`. `extend` adds checks to the verifier of client certificates.
     pub(super) fn server_with(
         &self,
         client_auth: ClientAuth,
         extend: &dyn Fn(Verifier) -> Verifier,
     ) -> Result<ServerTls, TlsError> {
-        let keystore = self.keystore.as_ref().ok_or(TlsError::NoKeystore)?;
-        let identity = keystore.identity(self.key_password.as_ref())?;
+        let identity = self.identity()?.ok_or(TlsError::NoKeystore)?;
         let expires_at = distinguished_name::expiry_of_chain(&identity.chain)?;
         let provider = Arc::new(self.provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -69,14 +84,24 @@ impl TlsSettings {
             builder.with_no_client_auth()
         } else {
             let truststore = self.truststore.as_ref().ok_or(TlsError::NoTruststore)?;
-            let roots = Arc::new(roots(truststore.trusted()?)?);
+            let trusted = truststore.trusted()?;
+            let pins = Pins::of(&trusted, |cas| {
+                let roots = Arc::new(roots(cas).ok()?);
+                let of_cas = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
+                of_cas.build().ok()
+            });
+            let roots = Arc::new(roots(trusted)?);
             let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
             let verifier = if client_auth == ClientAuth::Requested {
                 verifier.allow_unauthenticated()
             } else {
                 verifier
             };
-            let verifier = verifier.build().map_err(|_| TlsError::NoRoots)?;
+            let of_all = verifier.build().map_err(|_| TlsError::NoRoots)?;
+            let verifier = match pins {
+                Some(pins) => Arc::new(PinnedClients { of_all, pins }),
+                None => of_all,
+            };
             builder.with_client_cert_verifier(extend(verifier))
         };
         let mut config = builder.with_single_cert(identity.chain, identity.key)?;

@@ -426,3 +426,47 @@ fn a_listener_expires_with_its_intermediate_ca_unless_that_is_renewed() {
         assert_eq!(expires_at, expected.unsigned_abs());
     }
 }
+
+#[test]
+fn a_trusted_certificate_that_is_no_ca_stands_only_for_itself() {
+    let authority = Authority::new();
+    let self_signed = |name: &str, is_ca| {
+        let key = KeyPair::generate().unwrap();
+        let mut parameters = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters.is_ca = is_ca;
+        let certificate = parameters.self_signed(&key).unwrap().pem();
+        let own = authority.write(name, format!("{}{certificate}", key.serialize_pem()));
+        let forger = Authority {
+            issuer: Issuer::new(parameters, key),
+            ..Authority::new()
+        };
+        let (minted, key) = forger.issue("localhost", NOW);
+        let minted = format!("{}{}", key.serialize_pem(), minted.pem());
+        (
+            certificate,
+            own,
+            authority.write(&format!("{name}-minted"), minted),
+        )
+    };
+    let issued = authority.pem("localhost", NOW);
+    for (name, is_ca) in [("a", IsCa::NoCa), ("b", IsCa::ExplicitNoCa)] {
+        let (certificate, own, minted) = self_signed(name, is_ca);
+        let both = authority.write("both", certificate + &authority.certificate.pem());
+        let with = |keystore: &str| {
+            settings(&[
+                ("ssl.keystore.location", keystore),
+                ("ssl.truststore.location", &both),
+            ])
+        };
+        for (keystore, is_admitted) in [(&issued, true), (&own, true), (&minted, false)] {
+            let as_client = meet(&with(&issued), ClientAuth::Required, &with(keystore));
+            let as_server = meet(&with(keystore), ClientAuth::None, &with(&issued));
+            assert_eq!(
+                [as_client, as_server].map(|it| it.is_ok()),
+                [is_admitted; 2],
+                "{keystore}"
+            );
+        }
+    }
+}

@@ -109,7 +109,7 @@ impl Listener {
         fs::write(&path, lists).unwrap();
         let settings = ca.issue("localhost", 2).settings(trusted);
         let file = CrlFile::open(&path, &settings, None).unwrap();
-        let tls = file.server(ClientAuth::Requested).unwrap();
+        let tls = file.server(&settings, ClientAuth::Requested).unwrap();
         Self {
             folder,
             ca,

@@ -95,12 +95,15 @@ impl CrlFile {
     }
 
     /// Like [`TlsSettings::server`], but each handshake checks the lists that are in force then.
-    pub fn server(self: &Arc<Self>, client_auth: ClientAuth) -> Result<ServerTls, TlsError> {
-        self.settings
-            .server_with(client_auth, &|chains| -> Arc<dyn ClientCertVerifier> {
-                let file = Arc::clone(self);
-                Arc::new(Verifier { chains, file })
-            })
+    pub fn server(
+        self: &Arc<Self>,
+        settings: &TlsSettings,
+        client_auth: ClientAuth,
+    ) -> Result<ServerTls, TlsError> {
+        settings.server_with(client_auth, &|chains| -> Arc<dyn ClientCertVerifier> {
+            let file = Arc::clone(self);
+            Arc::new(Verifier { chains, file })
+        })
     }
 
     fn store(&self, new: Revocations) {
