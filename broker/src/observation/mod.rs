@@ -5,7 +5,7 @@
 //! - [`gauges`]: the single values of `/metrics`; [`traffic`]: its series by topic and client.
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
-//! - [`restart_safety`]: the document of `/v1/restart-safety`.
+//! - [`restart_safety`]: the document of `/v1/restart-safety`; [`fresh_login`]: its lockout.
 //! - [`config_warnings`]: the settings that do not work as they are written.
 //! - [`losses`]: the document of `/v1/lost-records`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
@@ -19,6 +19,7 @@ mod cluster;
 pub(crate) mod config_warnings;
 mod duties;
 mod elections;
+mod fresh_login;
 mod gauges;
 pub(crate) mod losses;
 pub(crate) mod monitor;
@@ -139,7 +140,10 @@ impl Observed {
         let failure = Box::new(move || of_failure.failure());
         let group = Box::new(move |id| group(Arc::clone(&of_group), on.clone(), id));
         let cluster = Box::new(move || of_cluster.cluster());
-        let restart_safety = Box::new(move |ids| of_restarts.restart_safety(ids));
+        let restart_safety = Box::new(move |ids| -> broker_routes::Soon<_> {
+            let observed = Arc::clone(&of_restarts);
+            Box::pin(async move { observed.restart_safety(ids).await })
+        });
         let services = Arc::clone(&observed.services);
         let permission = port.permission.clone();
         let membership = membership::routes(permission.clone(), observed.membership(), None);
@@ -276,7 +280,9 @@ impl Observed {
         led.map(|(name, it)| (name, why(&it.reason))).collect()
     }
 
-    pub(crate) fn restart_safety(&self, brokers: Vec<i32>) -> RestartSafety {
+    pub(crate) async fn restart_safety(&self, brokers: Vec<i32>) -> RestartSafety {
+        let (of_files, of_peers) =
+            tokio::join!(self.unusable_tls_files(), self.refusal_of_new_connections());
         let metadata = &self.services.metadata;
         let image = metadata.image();
         let defaults = &self.services.replicas.live_config().now().topic_defaults;
@@ -285,7 +291,8 @@ impl Observed {
                 defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
             });
         let mut between_nodes = self.services.config.listeners_between_nodes();
-        safety.lockout = between_nodes.find_map(|it| self.services.metrics.crls.lockout(it));
+        let of_crls = between_nodes.find_map(|it| self.services.metrics.crls.lockout(it));
+        safety.lockout = of_crls.or(of_files).or(of_peers);
         safety.is_safe &= safety.lockout.is_none();
         safety
     }

@@ -51,7 +51,7 @@ pub(crate) struct Admin {
     /// For `/v1/cluster`; must not block.
     pub(crate) cluster: Box<dyn Fn() -> ClusterStatus + Send + Sync>,
     /// For `/v1/restart-safety`; must not block.
-    pub(crate) restart_safety: Box<dyn Fn(Vec<i32>) -> RestartSafety + Send + Sync>,
+    pub(crate) restart_safety: Box<dyn Fn(Vec<i32>) -> Soon<RestartSafety> + Send + Sync>,
     /// For `/v1/groups/{id}`; must not block.
     pub(crate) group: Box<dyn Fn(String) -> Soon<GroupDocument> + Send + Sync>,
     /// The routes that other modules add.
@@ -194,7 +194,7 @@ async fn restart_safety(State(admin): State<Arc<Admin>>, RawQuery(query): RawQue
         let reason = "specify brokers by their ids: ?broker=1,2\n";
         return (StatusCode::BAD_REQUEST, reason).into_response();
     };
-    Json((admin.restart_safety)(brokers)).into_response()
+    Json((admin.restart_safety)(brokers).await).into_response()
 }
 
 async fn group(State(admin): State<Arc<Admin>>, Path(id): Path<String>) -> Response {
@@ -272,9 +272,11 @@ mod tests {
             lags: Box::new(|| Box::pin(async { Registry::default() })),
             status: Box::new(move || Box::pin(std::future::ready(status()))),
             cluster: Box::new(ClusterStatus::default),
-            restart_safety: Box::new(|brokers| RestartSafety {
-                brokers,
-                ..Default::default()
+            restart_safety: Box::new(|brokers| {
+                Box::pin(std::future::ready(RestartSafety {
+                    brokers,
+                    ..Default::default()
+                }))
             }),
             group: Box::new(|id| {
                 Box::pin(async move {

@@ -25,6 +25,6 @@ pub struct RestartSafety {
     pub quorum_goes_on: bool,
     /// Whether the quorum has so few voters that it needs this broker. Waiting does not help.
     pub too_few_voters: bool,
-    /// Why the CRLs of the answering node would refuse a restarted broker. No restart is safe then.
+    /// Why a restarted broker could not connect to the others. No restart is safe then.
     pub lockout: Option<String>,
 }

@@ -11,7 +11,11 @@ use odradek_client::{
     },
 };
 use odradek_connection::{Connection, ConnectionOptions};
-use odradek_harness::{certificates::Authority, wait::PATIENCE};
+use odradek_harness::{
+    certificates::Authority,
+    http,
+    wait::{self, PATIENCE},
+};
 use odradek_protocol::messages::{
     allocate_producer_ids::AllocateProducerIdsRequest,
     peer_hello::{self, PeerHelloRequest},
@@ -43,6 +47,7 @@ fn start(of_brokers: &Authority, of_controllers: &Authority) -> Cluster {
             "authorizer.class.name",
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         ),
+        ("admin.token.file", of_brokers.write("token", "t").leak()),
         ("offsets.topic.num.partitions", "3"),
         ("share.coordinator.state.topic.num.partitions", "3"),
         ("super.users", "User:CN=broker;User:CN=admin"),
@@ -167,4 +172,33 @@ async fn the_state_of_a_share_group_travels_with_the_keys_of_the_listener_for_br
         .await
         .unwrap();
     assert_eq!(results.values().flatten().count(), 3, "{results:?}");
+}
+
+#[test]
+fn no_restart_is_safe_after_a_renewal_that_the_other_brokers_refuse() {
+    let of_brokers = Authority::new();
+    let of_controllers = Authority::new();
+    let cluster = start(&of_brokers, &of_controllers);
+    let is_safe = |wanted: bool| {
+        wait::until("the answer about a restart", || {
+            let path = "/v1/restart-safety?broker=1";
+            let (_, text) = http::get_with_token(cluster.broker(1).admin_port(), path, "t").ok()?;
+            let safety: serde_json::Value = serde_json::from_str(&text).ok()?;
+            (safety["is_safe"] == wanted && safety["lockout"].is_null() == wanted).then_some(())
+        });
+    };
+    is_safe(true);
+    let keystore = cluster
+        .plan
+        .settings
+        .iter()
+        .find(|it| it.1 == "ssl.keystore.location");
+    let keystore = keystore.unwrap().2;
+    let good = std::fs::read(&keystore).unwrap();
+    for (content, is_usable) in [(&[][..], false), (&good, true)] {
+        std::fs::write(&keystore, content).unwrap();
+        is_safe(is_usable);
+    }
+    std::fs::rename(of_brokers.issue("alice"), keystore).unwrap();
+    is_safe(false);
 }

@@ -63,7 +63,7 @@ impl Documents {
             Document::Status(id) => self.read(BrokerId(id), STATUS, String::new()).await?,
             Document::Traffic(id) => self.read(BrokerId(id), TRAFFIC, String::new()).await?,
             Document::Zones(id) => self.read(BrokerId(id), ZONES, String::new()).await?,
-            Document::RestartSafety(id) => json!(self.observed.restart_safety(vec![id])),
+            Document::RestartSafety(id) => json!(self.observed.restart_safety(vec![id]).await),
             Document::Duty(id) => json!((self.brokers.duty)(id)),
             Document::Recovery(id) => json!((self.brokers.recovery)(id).await),
             Document::WhyDenied(query) => json!(why_denied::explain(self.services(), &query)?),

@@ -372,6 +372,9 @@ fn awaited(safety: &RestartSafety) -> Option<String> {
         Some(partition) => Some(format!("{partition} to be in sync")),
         // A cluster of two brokers has one voter, and must be able to restart it.
         None if safety.is_safe || safety.too_few_voters => None,
+        None if safety.lockout.is_some() => {
+            Some("the brokers to accept new connections from each other".to_owned())
+        }
         None => Some("a majority of the controllers".to_owned()),
     }
 }
