@@ -18,13 +18,21 @@ use odradek_protocol::{
         share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse},
     },
 };
-use rdkafka::{Message as _, consumer::Consumer as _};
+use rdkafka::{
+    Message as _, Offset, TopicPartitionList, consumer::Consumer as _, producer::Producer as _,
+};
 
-use super::{NAME, Pair, admin, setup};
+use super::{
+    NAME, Pair, admin,
+    lived_in::standby,
+    setup,
+    tool::{says, tool},
+};
 use crate::{
     bucket::append,
+    cli::said,
     librdkafka::{
-        client::{config, create_topic, delete_topic},
+        client::{config, create_topic, delete_topic, producer},
         closable::Closable,
     },
     raw::{
@@ -142,6 +150,28 @@ async fn a_consumer_of_the_new_protocol_waits_too() {
     move_a_consumer("consumer").await;
 }
 
+#[tokio::test]
+async fn a_group_that_ran_here_without_a_commit_keeps_offsets_that_the_source_deletes() {
+    let pair = copied(Pair::start()).await;
+    for protocol in ["classic", "consumer"] {
+        commit(&pair.source, protocol, 4);
+        let settings = [
+            ("group.id", protocol),
+            ("enable.auto.commit", "false"),
+            ("group.protocol", protocol),
+        ];
+        let first_offset = || {
+            let consumer = Closable::consumer(&config(&pair.target, &settings));
+            consumer.subscribe(&["t"]).unwrap();
+            let poll = || consumer.poll(Duration::from_millis(20));
+            wait::until("a record", || poll().map(|it| it.unwrap().offset()))
+        };
+        assert_eq!(first_offset(), 4);
+        raw::offsets::delete(&mut Wire::connect(&pair.source), protocol, &[("t", 0)]).unwrap();
+        assert_eq!(first_offset(), 4);
+    }
+}
+
 async fn move_a_consumer(protocol: &str) {
     // A consumer polls while it closes, and must not commit those records.
     let settings = [
@@ -249,6 +279,48 @@ async fn a_switch_back_replaces_the_old_offsets() {
     wait_for_offset(&pair.source, "g", Some(9));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_starts_while_only_one_of_its_topics_is_switched() {
+    let pair = standby(setup, "").await;
+    create_topic(&pair.source, "other", 1, &[]).await;
+    commit(&pair.source, "g", 2);
+    pair.wait_in_sync("other").await;
+    pair.promote_as(&["t"], Promotion::Fenced).await;
+    let back = Pair {
+        source: pair.target,
+        target: pair.source,
+    };
+    back.wait_in_sync("t").await;
+    let consumer = Closable::consumer(&config(&back.source, &[("group.id", "g")]));
+    consumer.subscribe(&["t", "other"]).unwrap();
+    let poll = || consumer.poll(Duration::from_millis(20));
+    assert_eq!(
+        wait::until("a record", || poll().map(|it| it.unwrap().offset())),
+        2
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_committed_offset_is_copied_while_the_next_one_is_in_an_open_transaction() {
+    let pair = copied(Pair::start()).await;
+    says(&pair.target, "pause", "");
+    commit(&pair.source, "g", 6);
+    let copier = producer(&pair.source, &[("transactional.id", "copier")]);
+    let group = Closable::consumer(&config(&pair.source, &[("group.id", "g")]));
+    let mut next = TopicPartitionList::new();
+    next.add_partition_offset("t", 0, Offset::Offset(8))
+        .unwrap();
+    let patience = Duration::from_mins(1);
+    copier.init_transactions(patience).unwrap();
+    copier.begin_transaction().unwrap();
+    copier
+        .send_offsets_to_transaction(&next, &group.group_metadata().unwrap(), patience)
+        .unwrap();
+    says(&pair.target, "resume", "");
+    wait_for_offset(&pair.target, "g", Some(6));
+    copier.abort_transaction(patience).unwrap();
+}
+
 fn share_heartbeat(broker: &Broker, member_epoch: i32) -> ErrorCode {
     let request = ShareGroupHeartbeatRequest {
         group_id: "queue".to_owned(),
@@ -285,10 +357,29 @@ async fn a_share_group_moves_with_its_start_offset_and_its_configs() {
     };
     let _: IncrementalAlterConfigsResponse = Wire::connect(&pair.source).call(1, &request);
     let partition = TopicPartition::new("t", 0);
-    let offsets = [(partition.clone(), 6)].into();
-    Box::pin(admin(&pair.source).alter_share_group_offsets("queue", &offsets))
-        .await
-        .unwrap();
+    // The second value is a rewind.
+    for offset in [8, 6] {
+        let offsets = [(partition.clone(), offset)].into();
+        Box::pin(admin(&pair.source).alter_share_group_offsets("queue", &offsets))
+            .await
+            .unwrap();
+        wait::until("the start offset is copied", || {
+            let described = said(&pair.target, "share-groups --describe --group queue", "");
+            let row = described.1.lines().find(|it| it.starts_with("queue "))?;
+            (row.split_whitespace().nth(3)? == offset.to_string()).then_some(())
+        });
+    }
+    let group = "--entity-type groups --entity-name queue";
+    for (change, is_set) in [
+        ("--add-config share.session.timeout.ms=50000", true),
+        ("--delete-config share.session.timeout.ms", false),
+    ] {
+        tool(&pair.source, &format!("configs --alter {group} {change}"));
+        wait::until("the config is copied", || {
+            let described = tool(&pair.target, &format!("configs --describe {group}"));
+            (described.contains("=50000") == is_set).then_some(())
+        });
+    }
 
     wait::until("a member", || {
         (share_heartbeat(&pair.source, 0) == ErrorCode::None).then_some(())

@@ -14,7 +14,7 @@ use odradek_protocol::{
     messages::{join_group::JoinGroupRequest, offset_fetch::OffsetFetchRequestGroup},
 };
 
-use crate::api::context::RequestContext;
+use crate::{api::context::RequestContext, mirror::source};
 
 pub(super) async fn join(
     ctx: &RequestContext,
@@ -56,13 +56,18 @@ pub(super) async fn offset_fetch(
     ctx: &RequestContext,
     request: &OffsetFetchRequestGroup,
 ) -> Result<(), GroupError> {
+    // The gate of the other cluster asks for a topic that is promoted here. Asking back would make
+    // the two gates wait for each other.
+    let is_mirror = ctx.client_id.as_deref() == Some(source::CLIENT_ID);
     let topics = || {
-        request
-            .topics
-            .iter()
-            .flatten()
-            .map(|it| it.name.clone())
-            .collect()
+        let image = ctx.services.metadata.image();
+        let is_copy = |name: &str| {
+            image
+                .topic(name)
+                .is_some_and(|it| image.mirrors.state(it.id).is_mirrored())
+        };
+        let names = request.topics.iter().flatten().map(|it| it.name.clone());
+        names.filter(|it| !is_mirror || is_copy(it)).collect()
     };
     admit(ctx, &request.group_id, topics).await
 }

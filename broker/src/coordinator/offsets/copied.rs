@@ -8,7 +8,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use odradek_coordinator::{consumer_group::Kind, group::GroupError};
+use odradek_coordinator::{
+    consumer_group::Kind,
+    group::{GroupError, OffsetsAge},
+    kind::AnyGroup,
+};
 use odradek_metadata::{MetadataImage, TopicImage};
 use odradek_protocol::{LeaderEpoch, TopicPartition, Uuid};
 
@@ -88,7 +92,7 @@ impl Coordinator {
             let is_unused = state
                 .groups
                 .get(group)
-                .is_some_and(|it| it.group.is_empty());
+                .is_some_and(|it| it.group.is_empty() && !has_run_on_copies(&it.group, ours));
             let gone = if is_unused {
                 gone(&image, ours, source, complete, has_our_offsets)
             } else {
@@ -348,6 +352,19 @@ fn gone(
     });
     let gone = gone.map(|(topic, partition, _)| TopicPartition::new(Arc::clone(topic), partition));
     gone.take(delete::TOMBSTONES_MAX).collect()
+}
+
+/// Whether an empty group has had members since its last offset was copied. It has moved, although
+/// it has not committed: some clients commit nothing while they get no record.
+fn has_run_on_copies(group: &AnyGroup, offsets: &GroupOffsets) -> bool {
+    let (OffsetsAge::SinceEmpty(left_ms) | OffsetsAge::SinceEmptyAndCommit(left_ms)) =
+        group.offsets_age()
+    else {
+        return false;
+    };
+    let copies = offsets.iter().filter(|it| it.2.origin == Origin::Copied);
+    let last_copied_ms = copies.map(|it| it.2.commit_timestamp_ms).max();
+    last_copied_ms.is_some_and(|it| it < left_ms)
 }
 
 fn moved(image: &MetadataImage, offsets: &GroupOffsets) -> BTreeSet<Uuid> {

@@ -191,11 +191,14 @@ impl Groups {
                 }
             }
         }
-        for it in source
-            .configs
-            .into_iter()
-            .filter(|it| it.config_source == SET_ON_GROUP)
-        {
+        for it in source.configs {
+            if it.config_source != SET_ON_GROUP {
+                // Keys that the source does not know stay as they are.
+                let is_deleted = it.name != OWNER_KEY && ours.get(it.name.as_str()).is_some();
+                let (key, value) = (it.name, None);
+                configs.extend(is_deleted.then_some(ConfigValue { key, value }));
+                continue;
+            }
             match Schema.check(&resource, &it.name, &it.value.unwrap_or_default()) {
                 Ok(value) if ours.get(it.name.as_str()).is_some_and(|it| **it == value) => {}
                 Ok(value) => configs.push(ConfigValue {

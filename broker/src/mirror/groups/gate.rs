@@ -232,7 +232,7 @@ impl Groups {
         if group.has_members() && topics.values().any(is_copy) {
             return Ok(Some(HAS_MEMBERS));
         }
-        let lock = mirror.lock.lock().await;
+        let lock = mirror.lock.read().await;
         let offsets = group.offsets(topics, true).await;
         let mut offsets = offsets.inspect_err(|it| it.check_misrouting(&source))?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;

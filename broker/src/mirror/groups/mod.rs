@@ -75,18 +75,24 @@ enum Lane {
     Ends,
 }
 
+/// By topic id and partition.
+type StartOffsets = BTreeMap<(Uuid, i32), i64>;
+
 /// This broker's in-memory state for the groups of one mirror. Clones share it.
 #[derive(Debug, Clone)]
 struct Mirror {
     record: Arc<MirrorRecord>,
     groups: Arc<Selection>,
-    lock: Arc<tokio::sync::Mutex<()>>,
+    /// A round holds it alone. The gate's checks share it, because each is about another group.
+    lock: Arc<tokio::sync::RwLock<()>>,
     /// The groups that the gate delays: the time of the last check, and the reason.
     held: Arc<Mutex<BTreeMap<String, (Instant, String)>>>,
     /// The running and the recent checks of the gate, by group.
     checks: Arc<Mutex<BTreeMap<String, gate::Check>>>,
     /// When a group has passed the gate for a topic.
     passed: Arc<Mutex<BTreeMap<(String, Uuid), Instant>>>,
+    /// The start offsets of each share group, as far as they were copies in the last round.
+    start_offsets: Arc<Mutex<BTreeMap<String, StartOffsets>>>,
     /// Detects new commits in the source.
     commits: Arc<Mutex<Commits>>,
     /// The groups that the source's own mirror copies from this cluster. Read only when needed.
@@ -144,6 +150,7 @@ impl Groups {
             commits: known
                 .filter(|it| it.record.settings == record.settings)
                 .map_or_else(Arc::default, |it| Arc::clone(&it.commits)),
+            start_offsets: known.map_or_else(Arc::default, |it| Arc::clone(&it.start_offsets)),
             reverse_groups: Arc::default(),
         };
         mirrors.insert(name.to_owned(), mirror.clone());

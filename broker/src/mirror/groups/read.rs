@@ -280,10 +280,15 @@ pub(super) async fn offsets_of(
     for group in groups {
         let answer = answers.remove(group.name());
         each.push(async move {
-            let Some(answer) = answer.transpose()? else {
-                return group.offsets(topics, false).await;
+            let mut offsets = match answer.transpose()? {
+                Some(answer) => group.parse(answer.error_code, answer.topics, topics)?,
+                None => group.offsets(topics, false).await?,
             };
-            group.parse(answer.error_code, answer.topics, topics)
+            // A busy application has an open transaction at every look.
+            if !offsets.unstable.is_empty() {
+                offsets.stable = group.fetch(topics, None, false).await?.stable;
+            }
+            Ok(offsets)
         });
     }
     join_all(each).await
@@ -334,10 +339,21 @@ impl SourceGroup {
         if self.is_share_group() {
             return self.start_offsets(topics).await;
         }
+        let named = by_name.then(|| all_partitions(topics));
+        self.fetch(topics, named, true).await
+    }
+
+    /// Without `require_stable`, an offset in an open transaction does not hide the committed one.
+    async fn fetch(
+        &self,
+        topics: &Topics,
+        named: Option<Vec<OffsetFetchRequestTopic>>,
+        require_stable: bool,
+    ) -> Result<Offsets, ReadError> {
         let request = OffsetFetchRequest {
             group_id: self.name().to_owned(),
-            topics: by_name.then(|| all_partitions(topics)),
-            require_stable: true,
+            topics: named,
+            require_stable,
             ..OffsetFetchRequest::default()
         };
         let response = self

@@ -244,7 +244,7 @@ impl Groups {
         own: &mut LocalCommits,
         report: &mut GroupsReport,
     ) -> Result<(), ReadError> {
-        let lock = mirror.lock.lock().await;
+        let lock = mirror.lock.write().await;
         let source = self.source(mirror);
         let mut found: Vec<(&SourceGroup, Offsets)> = Vec::new();
         for (group, answer) in groups.iter().zip(read::offsets_of(groups, topics).await) {

@@ -17,13 +17,10 @@ use super::{
     ends::is_any_ahead,
     read::{Offsets, SourceGroup},
 };
-use crate::{
-    coordinator::{
-        Coordinator,
-        offsets::copied::{Late, SourceOffset},
-        share_offsets::ShareOffsets,
-    },
-    mirror::source::Source,
+use crate::coordinator::{
+    Coordinator,
+    offsets::copied::{Late, SourceOffset},
+    share_offsets::ShareOffsets,
 };
 
 pub(super) const HAS_MEMBERS: &str =
@@ -60,8 +57,7 @@ impl Groups {
             IS_LOST,
         ));
         let stored = if group.is_share_group() {
-            self.raise_start_offsets(&self.source(mirror), group.name(), &usable)
-                .await
+            self.copy_start_offsets(mirror, group.name(), &usable).await
         } else {
             let none = BTreeSet::new();
             let complete = if unsettled.is_empty() {
@@ -130,9 +126,10 @@ impl Groups {
         Some(format!("the group {:.255} {why}", group.name()))
     }
 
-    async fn raise_start_offsets(
+    /// A start offset goes back only if it is still the last copy. Otherwise the group has moved.
+    async fn copy_start_offsets(
         &self,
-        cluster: &Source,
+        mirror: &Mirror,
         group: &str,
         source: &[SourceOffset],
     ) -> Result<Unsettled, GroupError> {
@@ -149,31 +146,42 @@ impl Groups {
             .map(|it| (it.topic.id, it.partition))
             .collect();
         let ends = self.high_watermarks(source).await;
-        let is_behind = is_any_ahead(cluster, source, &ends).await.unwrap_or(true);
+        let is_behind = is_any_ahead(&self.source(mirror), source, &ends)
+            .await
+            .unwrap_or(true);
         let present = shares.read(group, &partitions).await;
         let image = self.metadata.image();
-        let mut raised = Vec::new();
+        let last_copies = mirror.start_offsets.lock().get(group).cloned();
+        let last_copies = last_copies.unwrap_or_default();
+        let mut copies = BTreeMap::new();
+        let mut changed = Vec::new();
         for ((it, end), present) in source.iter().zip(ends).zip(present) {
             let present = present.map_err(|_| GroupError::Busy)?.0.start_offset;
-            let wanted = end
+            let key = (it.topic.id, it.partition);
+            let is_copy = present == Some(it.offset) || present == last_copies.get(&key).copied();
+            let raised = end
                 .map(|end| end.min(it.offset))
                 .filter(|it| present < Some(*it));
+            let lowered = Some(it.offset).filter(|it| is_copy && Some(*it) < present);
+            let wanted = raised.or(lowered);
+            copies.extend(wanted.or(present.filter(|_| is_copy)).map(|it| (key, it)));
             if is_behind && wanted.or(present) < Some(it.offset) {
                 unsettled.insert(Arc::clone(&it.topic.name), IS_AHEAD);
             }
             if image.mirrors.state(it.topic.id).is_mirrored() {
-                raised.extend(wanted.map(|offset| ((it.topic.id, it.partition), offset)));
+                changed.extend(wanted.map(|offset| (key, offset)));
             }
         }
-        if !raised.is_empty()
+        if !changed.is_empty()
             && shares
-                .reset(group, raised)
+                .reset(group, changed)
                 .await?
                 .iter()
                 .any(|it| it.1.is_err())
         {
             return Err(GroupError::Busy);
         }
+        mirror.start_offsets.lock().insert(group.to_owned(), copies);
         Ok(unsettled)
     }
 }

@@ -47,7 +47,7 @@ use self::misrouting::Misrouting;
 use crate::{disk::DiskPool, machine::Machine};
 
 /// The `client.id`, for quotas at the source.
-const CLIENT_ID: &str = "odradek-mirror";
+pub(crate) const CLIENT_ID: &str = "odradek-mirror";
 
 /// The time limit for each step of opening a connection.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
