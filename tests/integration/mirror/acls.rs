@@ -287,3 +287,48 @@ async fn rules_that_were_tried_out_and_deleted_here_come_from_a_one_way_source()
     pair.wait_in_sync("t").await;
     assert_eq!(access_of(&here, "bob").await, (true, Some(50.0)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forced_promotion_takes_the_rules_over_only_when_the_original_is_given_up() {
+    let pair = standby(with_acls, "--acls").await;
+    pair.force(&["t"]).await;
+    says(&pair.target, "pause", "");
+    change_acl(
+        &pair.source,
+        "add",
+        &format!("--allow-principal User:bob {PREFIX} hr."),
+    );
+    create_topic(&pair.target, "drill", 1, &[]).await;
+    for user in ["first", "second"] {
+        change_acl(
+            &pair.target,
+            "add",
+            &format!("--allow-principal User:{user} --topic drill"),
+        );
+        wait_for_acls(&pair.source, "a round", |it| it.contains(user));
+    }
+    assert!(tool(&pair.source, "acls --list").contains("bob"));
+
+    delete_topic(&pair.source, "t").await;
+    wait_for_acls(&pair.source, "the takeover", |it| !it.contains("bob"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_gains_access_to_the_copy_of_a_deleted_topic() {
+    let pair = standby(with_acls, "--acls").await;
+    let deny = "--deny-principal User:mal --topic t";
+    let revoked = "--allow-principal User:eve --topic t";
+    for acl in [deny, revoked] {
+        change_acl(&pair.source, "add", acl);
+    }
+    wait_for_acls(&pair.target, "the copies", |it| {
+        it.contains("mal") && it.contains("eve")
+    });
+    delete_topic(&pair.source, "t").await;
+    change_acl(&pair.source, "remove --force", deny);
+    change_acl(&pair.source, "add", "--allow-principal User:new --topic t");
+    change_acl(&pair.source, "remove --force", revoked);
+    wait_for_acls(&pair.target, "the revocation", |it| !it.contains("eve"));
+    let acls = tool(&pair.target, "acls --list");
+    assert!(acls.contains("mal") && !acls.contains("User:new"), "{acls}");
+}

@@ -4,10 +4,14 @@
 //! It also reports permissions that endanger a migration: topics or groups that the mirror's user
 //! cannot see, and authorizer settings with which the same ACLs allow more here than in the source.
 
+use std::collections::BTreeSet;
+
 use odradek_metadata::{
     MetadataImage,
     decide::mirror::{
-        access::{Merged, copy_access, fence, has_acl, is_cancelled_fence, named_topic},
+        access::{
+            Merged, copy_access, fence, has_acl, is_cancelled_fence, keep_closed, named_topic,
+        },
         tombstones,
     },
     mirror::Change,
@@ -23,6 +27,7 @@ use odradek_protocol::{
         mirror::MirrorProblem,
     },
 };
+use uuid::Uuid;
 
 use super::{
     context::Context,
@@ -340,8 +345,39 @@ async fn all_acls(
                 && named_topic(it)
                     .is_none_or(|name| selection.copies_topic(name) || stored.topic(name).is_some())
         });
+        for topic in deleted_in_source(source, stored, all).await? {
+            keep_closed(&stored.image, &stored.mirror.name, &topic, all);
+        }
     }
     Ok(found)
+}
+
+/// The copies with ACLs of their own, here or in `acls`, whose original is gone. Call it after
+/// `acls` were read.
+async fn deleted_in_source(
+    source: &Source,
+    stored: &StoredMirror,
+    acls: &[AclCreation],
+) -> Result<Vec<String>, MirrorProblem> {
+    let ours = stored.image.acls.iter().map(|(pattern, _)| &*pattern.name);
+    let named: BTreeSet<_> = acls.iter().filter_map(named_topic).chain(ours).collect();
+    let copy = |name: &str| stored.topic(name).filter(|it| it.is_copy());
+    let copies = named.into_iter().filter(|it| copy(it).is_some());
+    let names: Vec<_> = copies.map(str::to_owned).collect();
+    if names.is_empty() {
+        return Ok(names);
+    }
+    let topics = source.metadata(Some(&names)).await?.topics.into_iter();
+    let deleted = topics.filter_map(|it| {
+        let name = it.name?;
+        let ids = [copy(&name)?.record.source_topic_id, it.topic_id];
+        let is_gone = matches!(
+            it.error_code,
+            ErrorCode::UnknownTopicOrPartition | ErrorCode::TopicAuthorizationFailed
+        );
+        (is_gone || ids[0] != ids[1] && !ids.iter().any(Uuid::is_nil)).then_some(name)
+    });
+    Ok(deleted.collect())
 }
 
 async fn all_quotas(source: &Source) -> Result<Option<Vec<EntryData>>, MirrorProblem> {

@@ -272,7 +272,16 @@ impl Round {
         } else {
             &none
         };
-        let difference = configs::compare(&described.configs, here, &config.topic_defaults);
+        let mut difference = configs::compare(&described.configs, here, &config.topic_defaults);
+        if stored.topic(name).is_some() && config.tier.store.is_none() {
+            // The controller would refuse all configs of the topic because of these.
+            let needs_bucket = |it: &mut ConfigValue| {
+                it.value.is_some() && configs::TIER_KEYS.contains(&it.key.as_str())
+            };
+            let left_out = difference.changes.extract_if(.., needs_bucket);
+            let shown = |it: ConfigValue| format!("{}={}", it.key, it.value.unwrap_or_default());
+            difference.unsupported.extend(left_out.map(shown));
+        }
         for config in difference.unsupported {
             self.unsupported
                 .entry(config)

@@ -113,7 +113,8 @@ message! {
         pub promotion: Option<Promotion>;
         /// Whether the source may have our fence. After a cancelled promotion it must be removed.
         pub fences_source: bool;
-        /// In the state [`TopicState::Fenced`]: the id of the cluster that takes over.
+        /// In the state [`TopicState::Fenced`]: the id of the cluster that takes over. It stays
+        /// if a person removes the fence, until that cluster cancels its promotion.
         pub fenced_by: String;
         /// From level 31 on: whether the mirror has added no ACL for its fence. Then an ACL that
         /// looks like the fence belongs to somebody else.

@@ -10,7 +10,7 @@ use odradek_protocol::messages::describe_configs::DescribeConfigsResourceResult;
 pub const SET_ON_TOPIC: i8 = 1;
 
 /// These keys depend on our disks, so a value that is set here stays.
-const TIER_KEYS: [&str; 3] = [IS_TIERED, "local.retention.bytes", "local.retention.ms"];
+pub const TIER_KEYS: [&str; 3] = [IS_TIERED, "local.retention.bytes", "local.retention.ms"];
 
 /// The result of [`compare`].
 #[derive(Debug, Default)]

@@ -122,6 +122,14 @@ pub fn replaceable<'a>(
     .then_some(local)
 }
 
+/// The id of our original, if the source has promoted its copy without a planned switch, and
+/// somebody has deleted the original since. The promotion alone may be a drill.
+fn given_up(stored: &StoredMirror, source: &SourceTopic) -> Option<uuid::Uuid> {
+    let copy = source.as_copy.as_ref().filter(|_| !source.is_outgoing())?;
+    let id = copy.source_topic_id;
+    (copy.promotion != promotion::FENCED && stored.image.topic_by_id(id).is_none()).then_some(id)
+}
+
 /// With mirrors in both directions: the change that lets our own ACLs and quotas follow the
 /// source's from now on. It is due each time the source takes topics over, and after this cluster's
 /// first promotion.
@@ -139,15 +147,13 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
         ..Takeover::default()
     };
     for (name, source) in found {
-        match (topic_action(stored, name, source), image.topic(name)) {
-            (TopicAction::Reverse(_), _) => takeover.topics.push(name.clone()),
-            (TopicAction::Skip(problem), Some(topic)) if problem.reason == DIVERGED => {
-                takeover
-                    .topics
-                    .extend((!is_taken(image, mirror, topic.id)).then(|| name.clone()));
-                takeover.diverged.push(topic.id);
-            }
-            _ => {}
+        if matches!(topic_action(stored, name, source), TopicAction::Reverse(_)) {
+            takeover.topics.push(name.clone());
+        } else if let Some(id) = given_up(stored, source) {
+            takeover
+                .topics
+                .extend((!is_taken(image, mirror, id)).then(|| name.clone()));
+            takeover.diverged.push(id);
         }
     }
     let is_first =

@@ -14,6 +14,7 @@ use std::{
 use odradek_metadata::{
     MetadataImage, TopicImage,
     features::DURABILITY,
+    loss::Cause,
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
 use odradek_protocol::messages::{
@@ -24,6 +25,9 @@ use uuid::Uuid;
 
 use super::findings::problem;
 use crate::Selection;
+
+const LOST_RECORDS: &str = "records of the copy are corrupt or missing on its disks; use `odradek \
+                            mirror recopy`, or dismiss the loss report if nobody needs them";
 
 /// Problem reason: the source topic was deleted and created again.
 pub const RECREATED: &str = "SourceTopicRecreated";
@@ -123,6 +127,14 @@ impl StoredMirror {
     pub fn find(image: Arc<MetadataImage>, name: &str) -> Option<Self> {
         let mirror = Arc::clone(image.mirrors.get(name)?);
         Some(Self { image, mirror })
+    }
+
+    /// Why a partition is no complete copy, and cannot become one by itself.
+    pub fn failure(&self, topic: Topic<'_>, index: i32) -> Option<&str> {
+        let mut losses = topic.image.partitions.get(index as usize)?.losses.iter();
+        let has_lost = losses.any(|it| it.cause == Cause::Corruption && !it.is_dismissed);
+        let failure = self.image.mirrors.failure(topic.image.id, index);
+        failure.or_else(|| (has_lost && topic.is_copy()).then_some(LOST_RECORDS))
     }
 
     pub fn topics(&self) -> Vec<Topic<'_>> {
@@ -228,7 +240,7 @@ impl Observation {
                 index,
                 local: report.filter(|it| it.leader_epoch == state.leader_epoch.0),
                 source: source_topic.and_then(|it| it.partitions.get(index as usize)),
-                failure: self.stored.image.mirrors.failure(id, index),
+                failure: self.stored.failure(topic, index),
                 is_stopped: topic.record.is_stopped(),
                 may_be_ahead: self.asked_again.contains(&(id, index)),
             }

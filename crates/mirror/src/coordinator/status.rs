@@ -67,6 +67,9 @@ pub fn observed(
         !(settings.copies_acls || settings.copies_quotas) || recent.iter().any(|it| it.with_access);
     for status in topics.values_mut() {
         add_findings(status, findings);
+        if observation.source.is_err() && awaits_reversal(&observation.stored, status) {
+            status.state = state::UNKNOWN;
+        }
         let has_offsets = recent
             .iter()
             .any(|it| it.with_offsets.contains(&status.topic_id));
@@ -101,6 +104,15 @@ pub fn observed(
         status.notes.push(note.to_owned());
     }
     status
+}
+
+/// Whether the source has taken this topic over, so that it must become a copy again. An outage
+/// then is no end of a migration.
+fn awaits_reversal(stored: &StoredMirror, topic: &MirrorTopicStatus) -> bool {
+    let record = stored.image.mirrors.topic(topic.topic_id);
+    record.is_some_and(|it| {
+        it.state == TopicState::Fenced && it.fenced_by == stored.mirror.source_cluster_id
+    })
 }
 
 fn observed_topics<'a>(
@@ -177,12 +189,9 @@ fn only_in_source(partition: &MirrorPartitionStatus) -> i64 {
 fn stored_topic(stored: &StoredMirror, topic: Topic<'_>) -> MirrorTopicStatus {
     let mirrors = &stored.image.mirrors;
     let id = topic.image.id;
-    let failures = mirrors.partitions(id).filter_map(|it| {
-        let cause = it.failure.as_ref().filter(|_| topic.is_copy())?;
-        Some(problem(
-            FAILED,
-            format!("partition {}: {cause}", it.partition),
-        ))
+    let failures = (0..topic.image.partitions.len() as i32).filter_map(|index| {
+        let cause = stored.failure(topic, index).filter(|_| topic.is_copy())?;
+        Some(problem(FAILED, format!("partition {index}: {cause}")))
     });
     let problems = condense(failures);
     let partitions = (0..topic.image.partitions.len() as i32).map(|partition| {

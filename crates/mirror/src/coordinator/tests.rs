@@ -7,6 +7,7 @@ use odradek_config::{Config, topic::TOPIC_KEYS};
 use odradek_metadata::{
     ConfigMap, MetadataImage,
     decide::mirror::access::fence,
+    loss::{Cause, Loss},
     mirror::{MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord, Promotion, TopicState},
     records::{PartitionRecord, Record, TopicRecord},
 };
@@ -39,7 +40,7 @@ const THEIRS: Uuid = Uuid::from_u128(8);
 /// The reason of the blocker, and the accident.
 type Accident = (&'static str, fn(&mut Observation));
 
-const NOT_IN_SYNC: [Accident; 12] = [
+const NOT_IN_SYNC: [Accident; 13] = [
     ("Down", |it| it.source = Err(problem("Down", ""))),
     ("SourceTopicMissing", |it| {
         it.source.as_mut().unwrap().clear();
@@ -57,6 +58,20 @@ const NOT_IN_SYNC: [Accident; 12] = [
     ("LeaderUnavailable", |it| here(it).leader_epoch -= 1),
     ("FetchFailed", |it| here(it).problem.push_str("refused")),
     ("Verifying", |it| here(it).is_verified = false),
+    ("PartitionFailed", |it| {
+        let loss = Loss {
+            cause: Cause::Corruption,
+            ..Default::default()
+        };
+        let losses = vec![loss];
+        apply(
+            it,
+            PartitionRecord {
+                losses,
+                ..partition()
+            },
+        );
+    }),
     ("PartitionFailed", |it| {
         let failure = Some("diverged".to_owned());
         apply(
@@ -107,14 +122,6 @@ fn in_sync() -> Observation {
         reports: [((OURS, 0), report)].into(),
         asked_again: BTreeSet::new(),
     };
-    let partition = PartitionRecord {
-        topic_id: OURS,
-        replicas: vec![0],
-        directories: vec![Uuid::nil()],
-        isr: vec![0],
-        leader_epoch: 100,
-        ..Default::default()
-    };
     apply(&mut seen, mirror);
     apply(
         &mut seen,
@@ -123,9 +130,20 @@ fn in_sync() -> Observation {
             topic_id: OURS,
         },
     );
-    apply(&mut seen, partition);
+    apply(&mut seen, partition());
     apply(&mut seen, record(TopicState::Copying));
     seen
+}
+
+fn partition() -> PartitionRecord {
+    PartitionRecord {
+        topic_id: OURS,
+        replicas: vec![0],
+        directories: vec![Uuid::nil()],
+        isr: vec![0],
+        leader_epoch: 100,
+        ..Default::default()
+    }
 }
 
 fn stopped() -> Observation {
@@ -299,6 +317,20 @@ fn the_lag_in_time_is_the_age_of_the_last_reached_end_and_grows_in_an_outage() {
         seconds.collect::<Vec<_>>(),
         [None, Some(1), Some(2), Some(0), Some(1)]
     );
+}
+
+#[test]
+fn an_outage_is_a_problem_while_a_topic_waits_to_become_a_copy_again() {
+    for (topic_state, problems) in [(TopicState::Writable, 0), (TopicState::Fenced, 1)] {
+        let mut seen = in_sync();
+        let mut topic = record(topic_state);
+        topic.fenced_by = seen.stored.mirror.source_cluster_id.clone();
+        apply(&mut seen, topic);
+        seen.source = Err(problem("Down", ""));
+        let status = status::observed(&seen, &[], &Lags::default(), Instant::now());
+        assert_eq!(status.problems.len(), problems);
+        assert_eq!(status.state == state::PROMOTED, problems == 0);
+    }
 }
 
 #[test]

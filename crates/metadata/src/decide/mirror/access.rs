@@ -94,6 +94,41 @@ pub fn named_topic(acl: &AclCreation) -> Option<&str> {
     names_topic(&binding(acl).0).then_some(&acl.resource_name)
 }
 
+/// Changes the source's `acls` so that nobody gains access to the copy of `topic`. The source has
+/// deleted that topic, so its rules for the name are no longer about these records.
+pub fn keep_closed(image: &MetadataImage, mirror: &str, topic: &str, acls: &mut Vec<AclCreation>) {
+    let is_named = |acl: &AclCreation| named_topic(acl) == Some(topic);
+    acls.retain(|it| !is_named(it) || it.permission_type == DENY || has_acl(image, it));
+    let mut allowing = Vec::new();
+    for (pattern, rule) in image.acls.iter() {
+        if !names_topic(pattern) || *pattern.name != *topic {
+            continue;
+        }
+        let acl = AclCreation {
+            resource_type: pattern.resource_type,
+            resource_name: topic.to_owned(),
+            resource_pattern_type: pattern.pattern_type,
+            principal: rule.principal.to_string(),
+            host: rule.host.to_string(),
+            operation: rule.operation,
+            permission_type: rule.permission,
+        };
+        let is_copied = image.mirrors.in_ledger(mirror, &acl_key(pattern, rule));
+        if !is_copied || acls.contains(&acl) {
+            continue;
+        }
+        if rule.permission == DENY {
+            acls.push(acl);
+        } else {
+            allowing.push(acl);
+        }
+    }
+    // A topic without any ACL may be open to everybody.
+    if !acls.iter().any(is_named) {
+        acls.append(&mut allowing);
+    }
+}
+
 /// `acls` and `quotas` are all that the source has, or `None` if they are unknown. The caller
 /// leaves out the ACLs that name a topic which the mirror does not select.
 pub fn copy_access(

@@ -42,6 +42,12 @@ pub(super) fn fence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &str)
                      its origin and promote without a fence."
                 )));
             }
+            TopicState::Writable if !other.is_empty() && other == cluster_id => {
+                return Err(invalid(format!(
+                    "Somebody has removed the fence of '{name}' in the source, so its producers \
+                     may run. Cancel this promotion, and start it again if you still want it."
+                )));
+            }
             TopicState::Writable => records.extend(next_epochs(topic)),
             // A cluster may take over the fence of a person.
             TopicState::Fenced if other.is_empty() => {}
@@ -72,13 +78,20 @@ pub(super) fn unfence(image: &MetadataImage, topic_ids: &[Uuid], cluster_id: &st
                 "Topic '{name}' is a copy. Promote it to write to it."
             )));
         }
-        if present.state == TopicState::Fenced && (is_person || present.fenced_by == cluster_id) {
+        let is_own = !is_person && present.fenced_by == cluster_id;
+        let lifts = present.state == TopicState::Fenced && (is_person || is_own);
+        if lifts {
             records.extend(next_epochs(topic));
-            records.extend(edited(&present, |it| {
-                it.state = TopicState::Writable;
-                it.fenced_by = String::new();
-            }));
         }
+        records.extend(edited(&present, |it| {
+            if lifts {
+                it.state = TopicState::Writable;
+            }
+            // After a person's request the id stays, so that the promotion cannot fence again.
+            if is_own {
+                it.fenced_by = String::new();
+            }
+        }));
     }
     Ok(records)
 }

@@ -400,6 +400,23 @@ fn a_fenced_topic_becomes_a_copy_only_of_the_cluster_that_fenced_it() {
 }
 
 #[test]
+fn a_promotion_does_not_put_back_a_fence_that_a_person_removed() {
+    let (mut cluster, ..) = mirrored();
+    let unfence = |id: &str| Change::Unfence {
+        topic_ids: vec![TOPIC],
+        cluster_id: id.to_owned(),
+    };
+    cluster.change(fence(TOPIC, "standby")).unwrap();
+    cluster.change(unfence("")).unwrap();
+    assert_eq!(cluster.change(fence(TOPIC, "standby")), INVALID);
+    assert_eq!(cluster.image.mirrors.state(TOPIC), TopicState::Writable);
+    // The promotion is cancelled and started again.
+    cluster.change(unfence("standby")).unwrap();
+    cluster.change(fence(TOPIC, "standby")).unwrap();
+    assert_eq!(cluster.image.mirrors.state(TOPIC), TopicState::Fenced);
+}
+
+#[test]
 fn a_restored_standby_is_paused_and_read_only() {
     let (mut old, a, b) = mirrored();
     old.start(&[a], PromotionMode::Fenced);
