@@ -77,7 +77,12 @@ impl TokenKeys {
     /// Checks a token with the present keys. `now_ms` is in milliseconds since 1970.
     pub(crate) fn verify(&self, token: &str, now_ms: i64) -> Result<Claims, TokenError> {
         let keys = Arc::clone(&self.keys.borrow());
-        self.config.rules.verify(token, &keys, now_ms)
+        let verified = self.config.rules.verify(token, &keys, now_ms);
+        if matches!(verified, Err(TokenError::Signature)) {
+            // The provider's new key may have the id of the old one.
+            self.wanted.notify_one();
+        }
+        verified
     }
 
     /// The user of a refused token, if its signature is correct.

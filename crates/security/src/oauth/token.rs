@@ -92,13 +92,9 @@ struct Header {
     crit: Option<IgnoredAny>,
 }
 
-/// Whether a newer key set could make this token valid. A new key may have the id of an old one.
+/// Whether a newer key set could make this token valid.
 pub fn has_unknown_key(token: &str, keys: &KeySet) -> bool {
-    let verified = Unverified::parse(token).and_then(|token| token.verify(keys));
-    matches!(
-        verified,
-        Err(TokenError::UnknownKey | TokenError::Signature)
-    )
+    Unverified::parse(token).is_ok_and(|token| token.has_unknown_key(keys))
 }
 
 impl TokenRules {
@@ -165,12 +161,16 @@ impl<'a> Unverified<'a> {
         })
     }
 
+    fn has_unknown_key(&self, keys: &KeySet) -> bool {
+        keys.with_id(self.header.kid.as_deref()).next().is_none()
+    }
+
     /// Returns the claims.
     fn verify(&self, keys: &KeySet) -> Result<Value, TokenError> {
-        let mut keys = keys.with_id(self.header.kid.as_deref()).peekable();
-        if keys.peek().is_none() {
+        if self.has_unknown_key(keys) {
             return Err(TokenError::UnknownKey);
         }
+        let mut keys = keys.with_id(self.header.kid.as_deref());
         let algorithm = &self.header.alg;
         let text = self.signed.as_bytes();
         if !keys.any(|key| key.has_signed(algorithm, text, &self.signature)) {
