@@ -12,7 +12,7 @@ use std::{
 use odradek_security::oauth::keys::KeySet;
 
 /// Older keys are not used, because the provider may have withdrawn them long ago.
-const AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+const AGE_MAX: Duration = Duration::from_hours(24);
 
 /// The file of one listener.
 #[derive(Debug, Clone)]

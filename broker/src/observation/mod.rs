@@ -247,7 +247,10 @@ impl Observed {
         if !config.is_controller_only() {
             let is_stale = self.services.staleness.is_stale();
             let stale = "fenced: waiting for new metadata, in which a controller unfences it";
-            return self.heartbeats.exclusion().or(is_stale.then_some(stale));
+            return self
+                .heartbeats
+                .exclusion()
+                .or_else(|| is_stale.then_some(stale));
         }
         let is_registered = OwnRegistration::new(metadata, identity).is_in(&metadata.image());
         (!is_registered).then_some("fenced: catching up with the metadata quorum")

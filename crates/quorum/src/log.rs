@@ -495,7 +495,7 @@ impl QuorumLog {
             previous = segment.last();
         }
         // Entries of a killed process may be only in the page cache. They are used from now on,
-        // so they must be on the disk first. Those that the state file calls committed are.
+        // so they must be on the disk first. The committed ones of the state file are there.
         if let Some(last) = self.segments.last()
             && (durable < last.next_index() || is_torn)
         {

@@ -194,9 +194,9 @@ fn no_restart_is_safe_after_a_renewal_that_the_other_brokers_refuse() {
         .iter()
         .find(|it| it.1 == "ssl.keystore.location");
     let keystore = keystore.unwrap().2;
-    let good = std::fs::read(&keystore).unwrap();
+    let good = std::fs::read(keystore).unwrap();
     for (content, is_usable) in [(&[][..], false), (&good, true)] {
-        std::fs::write(&keystore, content).unwrap();
+        std::fs::write(keystore, content).unwrap();
         is_safe(is_usable);
     }
     std::fs::rename(of_brokers.issue("alice"), keystore).unwrap();

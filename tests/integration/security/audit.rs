@@ -106,7 +106,8 @@ fn log_in(port: u16, password: &str) -> Wire {
 
 #[test]
 fn a_broker_enforces_its_acls_if_the_controller_has_no_authorizer() {
-    let (file, port) = (AuditFile::new(), port::unused());
+    let file = AuditFile::new();
+    let port = port::unused();
     let plan = Plan::of([(1, port::unused())]);
     let mut controller = plan.launch_static(1, Setup::default());
     controller.wait_until_ready();

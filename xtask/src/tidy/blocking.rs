@@ -36,6 +36,7 @@ const CALLS: &[&str] = &[
 const ALLOWED: &[(&str, &str)] = &[
     ("broker/src/audit/", "its writer, and the start"),
     ("broker/src/authentication/certificates.rs", "disk"),
+    ("broker/src/authentication/saved_keys.rs", "disk"),
     ("broker/src/authentication/token_keys.rs", "disk"),
     ("broker/src/mirror/source/credentials.rs", "disk"),
     ("broker/src/network/response_writer.rs", "only cached pages"),

@@ -58,7 +58,7 @@ const ZSTD_FROM: i16 = 7;
 
 /// Enqueues the records and returns the future of the response.
 ///
-/// The future may be dropped. Enqueued records are still appended, unless they wait for a slow disk.
+/// The future may be dropped. Enqueued records are still appended, unless the disk is slow.
 pub(in crate::api) fn start(
     ctx: RequestContext,
     request: ProduceRequest,

@@ -164,7 +164,11 @@ impl Groups {
                 .filter(|it| present < Some(*it));
             let lowered = Some(it.offset).filter(|it| is_copy && Some(*it) < present);
             let wanted = raised.or(lowered);
-            copies.extend(wanted.or(present.filter(|_| is_copy)).map(|it| (key, it)));
+            copies.extend(
+                wanted
+                    .or_else(|| present.filter(|_| is_copy))
+                    .map(|it| (key, it)),
+            );
             if is_behind && wanted.or(present) < Some(it.offset) {
                 unsettled.insert(Arc::clone(&it.topic.name), IS_AHEAD);
             }
