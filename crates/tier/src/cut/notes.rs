@@ -174,7 +174,10 @@ impl Notes {
             }
         }
         for (key, offset) in restored {
-            self.doubt_group(&key.group, below_log_start(image, key, offset));
+            // Any other group may have been behind the log start in the original cluster too.
+            if self.rewound.contains(&key.group) {
+                self.doubt_group(&key.group, below_log_start(image, key, offset));
+            }
         }
     }
 
