@@ -370,11 +370,11 @@ fn awaited(safety: &RestartSafety) -> Option<String> {
     let partition = safety.offline.iter().chain(&safety.under_min_isr).next();
     match partition {
         Some(partition) => Some(format!("{partition} to be in sync")),
+        None if safety.lockout.is_some() => {
+            Some("usable TLS files and logins, see lockout in /v1/restart-safety".to_owned())
+        }
         // A cluster of two brokers has one voter, and must be able to restart it.
         None if safety.is_safe || safety.too_few_voters => None,
-        None if safety.lockout.is_some() => {
-            Some("the brokers to accept new connections from each other".to_owned())
-        }
         None => Some("a majority of the controllers".to_owned()),
     }
 }
@@ -418,6 +418,16 @@ mod tests {
         assert_eq!(said(&safety), "a majority of the controllers");
         safety.is_safe = true;
         assert_eq!(awaited(&safety), None);
+    }
+
+    #[test]
+    fn a_broker_that_could_not_come_back_waits_although_it_is_the_only_voter() {
+        let safety = RestartSafety {
+            too_few_voters: true,
+            lockout: Some("the keystore is empty".to_owned()),
+            ..RestartSafety::default()
+        };
+        assert!(awaited(&safety).unwrap().contains("lockout"));
     }
 
     #[test]
