@@ -37,7 +37,7 @@ impl CrlMetrics {
         registry.register(
             "odradek_tls_crl_expiry_timestamp_seconds",
             "The earliest nextUpdate of the listener's CRLs, in seconds since 1970. It is 0 while a \
-             trusted CA has no CRL",
+             CA of the clients has no CRL",
             metrics.expiry.clone(),
         );
         registry.register(
