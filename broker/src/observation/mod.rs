@@ -69,7 +69,7 @@ use crate::{
         admin_http::{self, Admin, AdminServer, GroupDocument},
         admin_port::{AdminPort, Site},
         broker_routes::{self, Soon},
-        health::Readiness,
+        health::{Readiness, Stage},
         membership::{self, Cluster, Membership},
         process::Process,
         watchdog::Watchdog,
@@ -200,7 +200,7 @@ impl Observed {
         }
     }
 
-    /// Why this broker is not ready although it has started.
+    /// Why this broker is not ready, other than an unfinished start.
     fn failure(&self) -> Option<String> {
         let of_logs = self
             .dir
@@ -211,10 +211,13 @@ impl Observed {
             let reason = self.quorum.failure()?;
             Some(format!("the metadata log has failed: {reason}"))
         };
+        let lasting = of_logs.or_else(of_metadata);
+        if self.readiness.stage() != Stage::Ready {
+            return lasting;
+        }
         let is_hung = self.services.replicas.hung_disk.is_hung();
         let of_cluster = || self.exclusion().map(str::to_owned);
-        of_logs
-            .or_else(of_metadata)
+        lasting
             .or_else(|| is_hung.then(|| "the disk does not answer".to_owned()))
             .or_else(of_cluster)
             .or_else(|| self.closed_listener())

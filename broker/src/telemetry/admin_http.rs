@@ -40,7 +40,7 @@ pub(crate) struct Admin {
     pub(crate) fatal_stall: Box<dyn Fn() -> Option<Stall> + Send + Sync>,
     /// For `/readyz`.
     pub(crate) readiness: Arc<Readiness>,
-    /// For `/readyz`: why the broker is not ready although it has started.
+    /// For `/readyz`: why the broker is not ready, other than an unfinished start.
     pub(crate) failure: Box<dyn Fn() -> Option<String> + Send + Sync>,
     /// For `/metrics`.
     pub(crate) registry: Registry,
@@ -161,7 +161,7 @@ async fn livez(State(admin): State<Arc<Admin>>) -> Response {
 async fn readyz(State(admin): State<Arc<Admin>>) -> Response {
     let stage = admin.readiness.stage();
     let (code, answer) = match (admin.failure)() {
-        Some(failure) if stage == Stage::Ready => (StatusCode::SERVICE_UNAVAILABLE, failure),
+        Some(failure) if stage != Stage::Stopping => (StatusCode::SERVICE_UNAVAILABLE, failure),
         None if stage == Stage::Ready => (StatusCode::OK, stage.to_string()),
         _ => (StatusCode::SERVICE_UNAVAILABLE, stage.to_string()),
     };
@@ -335,12 +335,14 @@ mod tests {
     #[test]
     fn a_broker_that_has_failed_is_alive_but_not_ready_and_says_why() {
         let readiness = Arc::new(Readiness::default());
-        readiness.ready();
         let failure = || Some("the log directory has failed: sync /d/t-0".to_owned());
         let server = start_with(&readiness, failure);
-        let answer = ask(&server, "GET", "/readyz");
-        assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-        assert!(answer.ends_with("sync /d/t-0\n"), "{answer}");
+        for _during_and_after_the_start in 0..2 {
+            let answer = ask(&server, "GET", "/readyz");
+            assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
+            assert!(answer.ends_with("sync /d/t-0\n"), "{answer}");
+            readiness.ready();
+        }
         assert!(ask(&server, "GET", "/livez").starts_with("HTTP/1.1 200 "));
     }
 
