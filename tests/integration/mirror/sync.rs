@@ -135,7 +135,7 @@ async fn partitions_and_configs_follow_the_source_and_no_topic_is_overwritten_or
 }
 
 #[tokio::test]
-async fn copied_acls_and_quotas_never_replace_those_made_here() {
+async fn changes_made_here_stay_and_a_revocation_in_the_source_reaches_the_copy() {
     let secure = || {
         setup()
             .set(
@@ -177,7 +177,7 @@ async fn copied_acls_and_quotas_never_replace_those_made_here() {
     pair.status_when("a later round", |it| (it.acls, it.quotas) == (5, 6))
         .await;
     for (user, has_acl, quota) in [
-        ("both", true, Some(5.0)),
+        ("both", false, Some(5.0)),
         ("changed", true, Some(5.0)),
         ("elsewhere", false, Some(1.0)),
         ("excluded", false, None),

@@ -166,7 +166,7 @@ fn report(merged: &Merged, findings: &mut Findings) {
         ),
         (
             merged.outliving,
-            "are deleted in the source, and stay here because promoted topics may need them",
+            "are deleted in the source, and stay here because writable topics may need them",
         ),
     ] {
         findings

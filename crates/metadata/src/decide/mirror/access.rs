@@ -3,8 +3,9 @@
 //! The mirror's ledger has each value as it was copied, so this is a three-way merge.
 //!
 //! **Invariants:**
-//! - An ACL or a quota that somebody has made, changed or deleted here stays that way. Only a DENY
-//!   of the source comes back, so that a copy is no less strict than its original.
+//! - An ACL or a quota that somebody has made, changed or deleted here stays that way, with two
+//!   exceptions that keep a copy as strict as its original. A DENY of the source comes back. An ACL
+//!   that both clusters have ends with the source's, unless a writable topic may need it.
 //! - Once a topic is promoted, its clients depend on this cluster while the source is dismantled.
 //!   From then on, a deletion is copied only for an ACL on topics, none of which is promoted.
 //! - After a switch, two clusters share their rules: whichever has made one, it follows the
@@ -50,7 +51,7 @@ pub struct Merged {
     pub refused: Vec<Refusal>,
     /// The number of ACLs and quotas that stay different from the source's.
     pub kept: usize,
-    /// The number of those that the source has deleted, and that a promoted topic may need.
+    /// The number of those that the source has deleted, and that a writable topic may need.
     pub outliving: usize,
 }
 
@@ -148,6 +149,9 @@ pub fn copy_access(
     };
     let is_shared = is_shared(image, &mirror.name);
     let promoted = topics().filter(|it| !is_shared && it.is_promoted());
+    let writable = image.topics.iter();
+    let writable =
+        writable.filter(|it| !it.is_internal() && !image.mirrors.state(it.id).is_mirrored());
     let mut merge = Merge {
         image,
         mirror,
@@ -155,6 +159,7 @@ pub fn copy_access(
         promoted: promoted
             .filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name))
             .collect(),
+        writable: writable.map(|it| &*it.name).collect(),
         merged: Merged::default(),
     };
     if let Some(acls) = acls.filter(|_| mirror.settings.copies_acls) {
@@ -172,6 +177,8 @@ struct Merge<'a> {
     is_shared: bool,
     /// The topics whose clients keep their rules.
     promoted: BTreeSet<&'a str>,
+    /// The topics that are no copies.
+    writable: BTreeSet<&'a str>,
     merged: Merged,
 }
 
@@ -180,6 +187,8 @@ struct Local {
     value: String,
     /// Its fate if the source deletes it.
     fate: EntryChange,
+    /// Whether it stays anyway if it was made here.
+    is_needed: bool,
 }
 
 enum EntryChange {
@@ -211,7 +220,7 @@ impl Merge<'_> {
         let here = self.image.acls.iter().map(|(pattern, rule)| {
             let fate = if !self.covers(pattern, rule) {
                 EntryChange::Stays
-            } else if self.may_serve_promoted(pattern) {
+            } else if may_serve(pattern, &self.promoted) {
                 EntryChange::Outlives
             } else {
                 EntryChange::Deleted(Box::new(
@@ -223,7 +232,15 @@ impl Merge<'_> {
                 ))
             };
             let value = String::new();
-            (acl_key(pattern, rule), Local { value, fate })
+            let is_needed = may_serve(pattern, &self.writable);
+            (
+                acl_key(pattern, rule),
+                Local {
+                    value,
+                    fate,
+                    is_needed,
+                },
+            )
         });
         let here = here.collect();
         let fences = self.former_fences(acls);
@@ -239,7 +256,9 @@ impl Merge<'_> {
             let returns = match rule.permission {
                 DENY if is_of_copy => Returns::Always,
                 // In a shared cluster, the other rules may also be deleted at their origin.
-                DENY if !self.is_shared && !self.may_serve_promoted(pattern) => Returns::UnlessOwn,
+                DENY if !self.is_shared && !may_serve(pattern, &self.promoted) => {
+                    Returns::UnlessOwn
+                }
                 _ => Returns::Never,
             };
             (
@@ -273,15 +292,6 @@ impl Merge<'_> {
         present
     }
 
-    fn may_serve_promoted(&self, pattern: &ResourcePattern) -> bool {
-        if pattern.resource_type == ResourceType::Topic.number() && pattern.pattern_type != LITERAL
-        {
-            let next = self.promoted.range(&*pattern.name..).next();
-            return next.is_some_and(|it| it.starts_with(&*pattern.name));
-        }
-        !names_topic(pattern) && !self.promoted.is_empty()
-    }
-
     fn quotas(&mut self, quotas: &[EntryData]) {
         let mut here = BTreeMap::new();
         let mut there = BTreeMap::new();
@@ -296,7 +306,16 @@ impl Merge<'_> {
                     EntryChange::Outlives
                 };
                 let value = limit.to_string();
-                here.insert(quota_key(&parts, kind.key()), Local { value, fate });
+                // The ledger does not tell whether its value is still the common one.
+                let is_needed = true;
+                here.insert(
+                    quota_key(&parts, kind.key()),
+                    Local {
+                        value,
+                        fate,
+                        is_needed,
+                    },
+                );
             }
         }
         for entry in quotas {
@@ -381,8 +400,17 @@ impl Merge<'_> {
                 Err(refusal) => self.merged.refused.push(refusal),
             }
         }
-        for key in own {
-            self.write(format!("{OWN}{key}"), None, Vec::new());
+        for key in own.into_iter().rev() {
+            let local = here.get(key).filter(|_| !ledger.contains_key(key));
+            let records = match local.map(|it| (&it.fate, it.is_needed)) {
+                Some((EntryChange::Deleted(deletion), false)) => vec![(**deletion).clone()],
+                Some((EntryChange::Deleted(_), true)) => {
+                    self.merged.outliving += 1;
+                    continue;
+                }
+                _ => Vec::new(),
+            };
+            self.write(format!("{OWN}{key}"), None, records);
         }
         for (key, copied) in ledger.into_iter().rev() {
             let unchanged = here.remove(key).filter(|it| it.value == copied);
@@ -434,6 +462,16 @@ impl Merge<'_> {
             .iter()
             .any(|it| it == principal)
     }
+}
+
+/// Whether clients of these topics may need an ACL with `pattern`. An ACL that names one topic
+/// follows that topic instead.
+fn may_serve(pattern: &ResourcePattern, topics: &BTreeSet<&str>) -> bool {
+    if pattern.resource_type == ResourceType::Topic.number() && pattern.pattern_type != LITERAL {
+        let next = topics.range(&*pattern.name..).next();
+        return next.is_some_and(|it| it.starts_with(&*pattern.name));
+    }
+    !names_topic(pattern) && !topics.is_empty()
 }
 
 /// The entity of a quota, with its parts in our order.

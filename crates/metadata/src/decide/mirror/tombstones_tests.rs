@@ -1,7 +1,7 @@
 //! Two clusters mirror each other's rules, while a client changes them in one.
 
 use odradek_protocol::{
-    acl::{ALLOW, DENY, ResourceType},
+    acl::{ALLOW, DENY, PREFIXED, ResourceType},
     messages::{
         create_acls::AclCreation,
         describe_client_quotas::{EntityData, EntryData, ValueData},
@@ -241,4 +241,26 @@ fn the_deny_of_a_copied_topic_comes_back_whoever_made_it() {
     }
     standby.commit(copy_access(&standby.image, &name(), Some(&deny), None).records);
     assert!(has_acl(&standby.image, &deny[0]));
+}
+
+#[test]
+fn an_acl_that_both_clusters_had_ends_with_the_sources_unless_a_writable_topic_may_need_it() {
+    let mut standby = with_mirror();
+    standby.change(add("hr.pay")).unwrap();
+    let writable = standby.image.topic_by_id(TOPIC).unwrap().name.to_string();
+    let grants = ["hr.", &writable].map(|prefix| AclCreation {
+        resource_pattern_type: PREFIXED,
+        permission_type: ALLOW,
+        ..fence(prefix)
+    });
+    let records = grants.iter().map(|it| acl_record(it.clone(), false));
+    commit_for_client(&mut standby, records.collect());
+    standby.commit(copy_access(&standby.image, &name(), Some(&grants), None).records);
+    for _ in 0..2 {
+        let merged = copy_access(&standby.image, &name(), Some(&[]), None);
+        assert_eq!(merged.outliving, 1);
+        standby.commit(merged.records);
+        let present = grants.each_ref().map(|it| has_acl(&standby.image, it));
+        assert_eq!(present, [false, true]);
+    }
 }
