@@ -129,6 +129,7 @@ async fn the_active_cluster_keeps_its_rules_while_one_topic_has_diverged() {
     let pair = standby(with_acls, "--acls").await;
     create_topic(&pair.source, "u", 1, &[]).await;
     create_topic(&pair.target, "back", 1, &[]).await;
+    append(&pair.target, "back", 0..1);
     pair.wait_in_sync("u").await;
     super::status_when(&pair.source, NAME, "a copy", |it| {
         it.topic("back")

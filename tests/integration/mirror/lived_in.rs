@@ -312,6 +312,7 @@ async fn the_active_cluster_keeps_an_empty_topic() {
     append(&pair.target, "new", 0..1);
     for topic in ["first", "second"] {
         create_topic(&pair.target, topic, 1, &[]).await;
+        append(&pair.target, topic, 0..1);
         super::status_when(&pair.source, NAME, "a round", |it| {
             it.topic(topic)
                 .is_some_and(|it| it.state == MirrorState::InSync)

@@ -305,6 +305,10 @@ async fn mark_copies(
             }
         }
     }
+    let is_standby = topics.values().any(SourceTopic::is_outgoing);
+    for topic in topics.values_mut() {
+        topic.is_on_standby = is_standby;
+    }
     Ok(())
 }
 

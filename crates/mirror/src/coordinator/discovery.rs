@@ -60,6 +60,14 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
                  it again with `odradek mirror recopy`",
             ));
         }
+        let is_unclaimed = source.as_copy.is_none() && !source.is_used();
+        if is_unclaimed && source.is_on_standby && !stored.has_copies() {
+            return TopicAction::Skip(problem(
+                "TopicOnlyOnStandby",
+                "it has no record, and a copy would be read-only on the active cluster; create the \
+                 topic here too, or delete it in the source",
+            ));
+        }
         return TopicAction::Create;
     };
     let is_fenced = stored.image.mirrors.topic(local.id).is_some_and(|it| {
@@ -104,12 +112,8 @@ pub fn replaceable<'a>(
     let is_ordinary = stored.image.mirrors.topic(local.id).is_none_or(|it| {
         it.generation == 0 && (it.state == TopicState::Writable || it.fenced_by == BLANK_FENCE)
     });
-    let is_original = !source.is_odradek
-        || source.peer.is_none() && stored.has_copies()
-        || source
-            .partitions
-            .iter()
-            .any(|it| Some(0) < it.high_watermark);
+    let is_original =
+        !source.is_odradek || source.peer.is_none() && stored.has_copies() || source.is_used();
     let is_in_the_way =
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.

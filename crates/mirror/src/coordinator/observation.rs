@@ -80,9 +80,16 @@ pub struct SourceTopic {
     pub peer: Option<Arc<MirrorSpec>>,
     /// Whether the source is an Odradek with mirrors. It is read together with `peer`.
     pub is_odradek: bool,
+    /// Whether the source copies any topic from our cluster. It is read together with `peer`.
+    pub is_on_standby: bool,
 }
 
 impl SourceTopic {
+    /// Whether it is known to have had a record.
+    pub fn is_used(&self) -> bool {
+        self.partitions.iter().any(|it| Some(0) < it.high_watermark)
+    }
+
     /// Whether it is a copy of a topic of our cluster, and not promoted.
     pub fn is_outgoing(&self) -> bool {
         self.as_copy

@@ -491,3 +491,24 @@ fn in_sync_needs_recent_rounds_that_have_copied_the_configs_and_the_acls() {
         state::COPYING
     );
 }
+
+#[test]
+fn the_active_cluster_copies_a_topic_of_its_standby_only_if_it_has_records() {
+    let mut active = in_sync();
+    let mut original = record(TopicState::Writable);
+    original.mirror = String::new();
+    apply(&mut active, original);
+    let is_copied = |stored, is_on_standby, end| {
+        let source = SourceTopic {
+            is_on_standby,
+            partitions: vec![ending_at(end)],
+            ..SourceTopic::default()
+        };
+        topic_action(stored, "new", &source) == TopicAction::Create
+    };
+    let standby = in_sync();
+    assert!(!is_copied(&active.stored, true, 0));
+    assert!(is_copied(&active.stored, true, 1));
+    assert!(is_copied(&active.stored, false, 0));
+    assert!(is_copied(&standby.stored, true, 0));
+}
