@@ -175,6 +175,14 @@ impl Running<'_> {
             return (step, observation);
         }
         // A fence would stop the producers for a promotion that cannot finish.
+        if step != Step::Resume && self.has_known_problem() {
+            let blockers = Box::pin(self.sync_settings(&observation)).await;
+            let blockers = blockers.unwrap_or_else(|it| self.for_all(&it));
+            if !blockers.is_empty() {
+                history.quiet = QuietTimer::default();
+                return (Step::Wait(blockers), observation);
+            }
+        }
         if self.topics.iter().any(|it| {
             observation
                 .source_topic(*it)
@@ -199,21 +207,36 @@ impl Running<'_> {
         (step, observation)
     }
 
-    /// Syncs configs, ACLs, quotas and committed offsets a last time. Returns the blockers.
-    async fn last_sync(&self, observation: &Observation) -> Result<ByTopic, MirrorProblem> {
+    /// Whether the last periodic rounds could not copy a config or an ACL that the topics need.
+    fn has_known_problem(&self) -> bool {
+        let findings = &self.ctx.memory.lock().findings;
+        let of_access = findings.get(&Job::Access).map(|it| &it.problems);
+        let of_configs = findings.get(&Job::Topics).map(|it| &it.topic_problems);
+        let mut topics = self.topics.iter();
+        of_access.is_some_and(|it| !it.is_empty())
+            || of_configs.is_some_and(|all| topics.any(|it| all.contains_key(it.name())))
+    }
+
+    /// Syncs configs, ACLs and quotas. Returns the blockers.
+    async fn sync_settings(&self, observation: &Observation) -> Result<ByTopic, MirrorProblem> {
         let found = observation.source.as_ref().map_err(Clone::clone)?;
         let mut configs = sync::topics(self.ctx, self.stored, found)
             .await?
             .topic_problems;
         let access = Box::pin(access::copy(self.ctx)).await.problems;
+        Ok(by_topic(&self.topics, |topic| {
+            let own = configs.remove(topic.name()).into_iter().flatten();
+            own.chain(access.clone()).collect()
+        }))
+    }
+
+    /// Syncs the settings and the committed offsets a last time. Returns the blockers.
+    async fn last_sync(&self, observation: &Observation) -> Result<ByTopic, MirrorProblem> {
+        let mut settings = self.sync_settings(observation).await?;
         let mut groups = sync::groups(self.ctx, self.stored).await?.blockers;
         Ok(by_topic(&self.topics, |topic| {
-            let own = [configs.remove(topic.name()), groups.remove(topic.name())];
-            own.into_iter()
-                .flatten()
-                .flatten()
-                .chain(access.clone())
-                .collect()
+            let own = [settings.remove(topic.name()), groups.remove(topic.name())];
+            own.into_iter().flatten().flatten().collect()
         }))
     }
 

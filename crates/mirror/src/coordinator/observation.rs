@@ -171,11 +171,8 @@ impl StoredMirror {
 
     /// The number of failed partitions.
     pub fn failures(&self, topic: Topic<'_>) -> usize {
-        self.image
-            .mirrors
-            .partitions(topic.image.id)
-            .filter(|it| it.failure.is_some())
-            .count()
+        let partitions = 0..topic.image.partitions.len() as i32;
+        partitions.filter_map(|it| self.failure(topic, it)).count()
     }
 
     /// The ids of the topics that follow the source.
