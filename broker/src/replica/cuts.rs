@@ -76,7 +76,8 @@ pub(crate) async fn end_after_truncation(
 }
 
 /// Makes the log of a mirror's leader blank, so that it can continue at `log_start`, the start of
-/// its source. Its open transactions go too, because their markers may be deleted.
+/// its source. Its open transactions go too, because their markers may be deleted. Its history in
+/// the bucket must expire first, so this fails with `BehindStart` until the next retention check.
 pub(crate) async fn empty_mirror(
     replicas: &Arc<Replicas>,
     partition: &Arc<Partition>,
@@ -91,7 +92,10 @@ pub(crate) async fn empty_mirror(
         end: at.end,
         log_start,
     };
-    let permit = permit.ok_or(MirrorError::Outdated)?.ok_or(behind)?;
+    let Some(permit) = permit.ok_or(MirrorError::Outdated)? else {
+        partition.update(|it| it.note_source_start(log_start));
+        return Err(behind);
+    };
     let end = end_after_truncation(replicas, partition, permit.cut()).await;
     if !prepare_cuts(replicas, &[(partition, &permit, end)]).await {
         return Err(FollowError::from(LogError::Offline).into());

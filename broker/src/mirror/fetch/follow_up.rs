@@ -28,7 +28,7 @@ use super::{
     routing::Leaders,
     rules::{self, FollowUp, records_of},
 };
-use crate::replica::cuts::empty_mirror;
+use crate::replica::{MirrorError, cuts::empty_mirror};
 
 /// The capacity of the queue. A follow-up that does not fit is raised again by a later fetch.
 pub(super) const QUEUED_MAX: usize = 1024;
@@ -183,7 +183,10 @@ impl PendingFollowUp {
         let cut =
             tokio::spawn(async move { empty_mirror(&replicas, &partition, at, log_start).await });
         let cut = cut.await.map_err(|lost| Problem::Local(lost.to_string()))?;
-        cut.or_else(|error| self.attempt.refused(error))
+        match cut {
+            Err(MirrorError::BehindStart { .. }) => Err(Problem::HistoryExpires.into()),
+            cut => cut.or_else(|error| self.attempt.refused(error)),
+        }
     }
 
     /// Appends an empty batch up to `end`, if compaction has left the source no batch before it.

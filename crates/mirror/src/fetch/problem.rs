@@ -25,6 +25,8 @@ pub enum Problem {
     EpochTooLow,
     #[error("a compacted topic needs the time, and the brokers' clocks disagree; check NTP")]
     Clock,
+    #[error("the source has deleted the copied records; the copy goes on after a retention check")]
+    HistoryExpires,
     #[error("{0}; check the disks and the ISR in this cluster")]
     Local(String),
 }

@@ -53,6 +53,13 @@ impl ReplicaState {
         }
     }
 
+    /// The source has deleted its records before `start`.
+    pub fn note_source_start(&mut self, start: i64) {
+        if let Role::Mirroring(_, known) = &mut self.role {
+            *known = start.max(*known);
+        }
+    }
+
     /// The work for the [epoch to begin](Self::epoch_to_begin).
     pub fn beginning(&self, log: &impl LogFacts) -> Beginning {
         match self.promotion {
@@ -112,9 +119,7 @@ impl ReplicaState {
             self.effects.push(Effect::WakeReaders);
         }
         self.appended(log_end, now);
-        if let Role::Mirroring(_, known) = &mut self.role {
-            *known = start.max(*known);
-        }
+        self.note_source_start(start);
         // In a tiered partition the metadata commits the start first.
         let pointer = self.in_bucket.pointer.as_ref();
         let committed = pointer.filter(|it| it.owns_log_start()).map(|it| it.start);
