@@ -164,7 +164,10 @@ impl Site<'_> {
         )?;
         for status in statuses(&cluster)? {
             let report = &status["restore"];
-            let has_no_note = report["notes"].as_array().is_some_and(Vec::is_empty);
+            // A group that was behind retention in the original cluster is named too.
+            let is_behind = |note: &Value| note.to_string().contains("is below the log start");
+            let notes = report["notes"].as_array();
+            let has_no_note = notes.is_some_and(|it| it.iter().all(is_behind));
             let is_whole = report["cluster_id"] == id && has_no_note;
             ensure!(is_whole, "the restore of {id} is not whole: {status}");
         }

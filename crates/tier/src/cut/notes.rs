@@ -174,10 +174,7 @@ impl Notes {
             }
         }
         for (key, offset) in restored {
-            // Any other group may have been behind the log start in the original cluster too.
-            if self.rewound.contains(&key.group) {
-                self.doubt_group(&key.group, below_log_start(image, key, offset));
-            }
+            self.doubt_group(&key.group, below_log_start(image, key, offset));
         }
     }
 

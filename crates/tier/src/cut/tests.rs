@@ -290,10 +290,6 @@ fn a_group_is_named_if_its_input_was_deleted_beyond_the_restored_offset() {
     for log in [A, A, OFFSETS, A, A] {
         history.plain(log);
     }
-    history.starts[A] = 4;
-    assert!(history.doubts().is_empty(), "the group was behind already");
-    history.end_backup(B);
-    history.plain(OFFSETS);
     history.starts[A] = 3;
     assert!(history.doubts().is_empty());
     history.starts[A] = 4;
