@@ -201,6 +201,24 @@ fn each_upload_has_its_cause() {
 }
 
 #[test]
+fn an_old_copy_of_a_compacted_log_is_replaced_although_new_keys_hide_the_removals() {
+    let pointer = Pointer { bytes: 1, ..copy() };
+    let compacted = Log {
+        is_compacted: true,
+        bytes: 1 << 20,
+        ..log()
+    };
+    let cause = |folds| {
+        let state = UploadState {
+            since_rewrite: folds * upload_state().fold_after,
+            ..upload_state()
+        };
+        upload::due(&led(pointer.clone(), Uploads::All), &compacted, &state).map(|it| it.cause)
+    };
+    assert_eq!([cause(23), cause(24)], [None, Some(Cause::Rewrite)]);
+}
+
+#[test]
 fn a_copy_keeps_compacted_offset_commits_while_a_restore_would_need_them() {
     let pointer = Pointer {
         bytes: 1 << 30,

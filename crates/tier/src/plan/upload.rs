@@ -18,8 +18,8 @@ pub const FOLD_BYTES: u64 = 16 << 20;
 /// The copy of a compacted log is replaced when it has twice the bytes of the log, and this many.
 const REWRITE_SLACK_BYTES: u64 = 64 << 10;
 
-/// A copy with compacted records is also replaced after this many times `tier.backup.fold.ms`, so
-/// that deleted values leave the bucket.
+/// The copy of a compacted log that has changed is also replaced after this many times
+/// `tier.backup.fold.ms`, so that deleted values leave the bucket.
 const REWRITE_AFTER_FOLDS: u32 = 24;
 
 /// After this many intervals, the pointer notes that the backup lacks records.
@@ -202,7 +202,7 @@ pub fn may_be_due(led: &Leadership, log: &Log, has_lost_objects: bool) -> bool {
         && (has_work || is_compacted_since(led, log))
 }
 
-/// Whether compaction has removed records that the copy has.
+/// Whether compaction has removed records that the copy has. Newer records can hide that.
 fn is_compacted_since(led: &Leadership, log: &Log) -> bool {
     log.is_compacted && !led.pointer.owns_log_start() && log.bytes < led.pointer.bytes as u64
 }
@@ -225,8 +225,8 @@ pub fn due(led: &Leadership, log: &Log, state: &UploadState) -> Option<Due> {
     }
     let is_large = 2 * log.bytes + REWRITE_SLACK_BYTES < pointer.bytes as u64;
     let is_old = state.fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= state.since_rewrite;
-    let is_stale = is_compacted_since(led, log) && (is_large || is_old) && !state.needs_old_commits;
-    if is_copy && (pointer.backup_end() < log.purged_to || is_stale) {
+    let is_stale = log.is_compacted && (is_large || is_old) && !state.needs_old_commits;
+    if is_copy && (pointer.backup_end() < log.purged_to || is_stale && 0 < pointer.bytes) {
         return due(stable, Cause::Rewrite);
     }
     // Neither a tail nor an upload can end inside the part that was compacted.
