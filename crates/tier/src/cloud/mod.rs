@@ -274,13 +274,13 @@ impl Store for CloudStore {
 
     fn list<'a>(&'a self, folder: &'a str) -> Call<'a, Listing> {
         Box::pin(async move {
+            let own = folder.to_owned();
+            if let Some(listing) = self.in_folder(move |it| it.list(&own)).await {
+                return listing;
+            }
             let client = self.renewed_client().await;
             let listed = client.list_with_delimiter(Some(&self.path(folder))).await;
             let listed = listed.map_err(|error| store_error(&error))?;
-            let mut unfinished = None;
-            if folder == crate::relay::FOLDER {
-                unfinished = self.in_folder(|it| it.unfinished()).await;
-            }
             let name = |path: &Path| path.filename().unwrap_or_default().to_owned();
             let objects = listed.objects.iter().map(|object| Listed {
                 name: name(&object.location),
@@ -289,7 +289,7 @@ impl Store for CloudStore {
             });
             Ok(Listing {
                 folders: listed.common_prefixes.iter().map(name).collect(),
-                objects: objects.chain(unfinished.into_iter().flatten()).collect(),
+                objects: objects.collect(),
             })
         })
     }
