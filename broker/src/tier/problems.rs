@@ -65,6 +65,7 @@ pub(super) enum Reason {
     RestoreMismatch,
     Superseded,
     Twin,
+    WaitingForBrokers,
 }
 
 impl Reason {
@@ -86,6 +87,7 @@ impl Reason {
             Self::RestoreMismatch => "RestoreMismatch",
             Self::Superseded => "Superseded",
             Self::Twin => "Twin",
+            Self::WaitingForBrokers => "WaitingForBrokers",
         }
     }
 }

@@ -46,6 +46,9 @@ const UNFIT_STORE_INTERVALS: u32 = 30;
 /// A controller with `tier.url` has begun its claim after this time.
 const CLAIM_EXPECTED_WITHIN: Duration = Duration::from_secs(5);
 
+/// After this time, a restore that still waits for brokers is a problem.
+const BROKERS_EXPECTED_WITHIN: Duration = Duration::from_secs(30);
+
 pub(super) async fn run(tier: &Tier) {
     if tier.bucket.is_none() {
         return holds::run(tier).await;
@@ -59,6 +62,11 @@ pub(super) async fn run(tier: &Tier) {
                 step(tier, &mut checkpoints, &mut owner_watch).await
             } else {
                 check_claimed(&tier.metadata.image(), began)
+            };
+            let is_early = began.elapsed() < BROKERS_EXPECTED_WITHIN;
+            let stepped = match stepped {
+                Err(TierError::Refused(Reason::WaitingForBrokers, _)) if is_early => Ok(()),
+                stepped => stepped,
             };
             tier.note(Work::Control, &stepped);
             let phase = tier.metadata.image().tier.phase();

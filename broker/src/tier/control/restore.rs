@@ -95,7 +95,15 @@ pub(super) async fn begin(
     // The initial users from formatting are added only to a cluster without users.
     let dir = tier.replicas.log_dir();
     let has_own_users = !initial_users::are_pending(&**dir.disk(), dir.path());
-    if image.brokers.values().filter(|it| it.is_active()).count() < needed || !has_own_users {
+    let running = image.brokers.values().filter(|it| it.is_active()).count();
+    if running < needed {
+        let message = format!(
+            "the restore waits for {needed} brokers, and {running} run. Start the others, or \
+             lower tier.restore.brokers"
+        );
+        return Err(TierError::Refused(Reason::WaitingForBrokers, message));
+    }
+    if !has_own_users {
         return Ok(());
     }
     let mut report = choose(tier, wanted).await?;
