@@ -17,10 +17,11 @@ use crate::{
     listeners::{self, Listeners},
     problem::{Problem, Warning, place},
     raw::{Entry, Origin},
-    security,
+    security::{self, ListenerKey},
     security_protocol::SecurityProtocol,
     settings::Settings,
     surroundings::Surroundings,
+    table::{Key, Kind},
 };
 
 /// Replaces each `${…}` of a declared provider, and drops the keys of single providers.
@@ -41,6 +42,17 @@ pub(super) fn resolve_providers(
             continue;
         }
         let place = place(&entry.origin, &entry.key);
+        let key = Key::find(&entry.key).or_else(|| Some(ListenerKey::parse(&entry.key)?.general));
+        let is_password = key.is_some_and(|it| it.kind == Kind::Password);
+        let is_unresolved = is_password && providers.has_unknown_reference(&entry.value);
+        if is_unresolved && !providers.is_empty() {
+            problems.push(Problem {
+                place,
+                what: "config.providers does not list the provider of a ${…}".to_owned(),
+                remedy: "correct the provider's name, or declare the provider".to_owned(),
+            });
+            continue;
+        }
         match providers.resolve(&entry.value, variable) {
             Ok(Some(value)) => resolved.push(Entry {
                 key: entry.key,
@@ -49,7 +61,7 @@ pub(super) fn resolve_providers(
             }),
             Ok(None) => {
                 let usual = ["${env:", "${file:", "${directory:"];
-                if usual.iter().any(|start| entry.value.contains(start)) {
+                if is_unresolved || usual.iter().any(|start| entry.value.contains(start)) {
                     let what = "the ${…} stays as it is, because config.providers does not list \
                                 its provider";
                     let what = what.to_owned();

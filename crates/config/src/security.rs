@@ -36,6 +36,13 @@ use crate::{
 const JAAS: &str = "sasl.jaas.config";
 pub(super) const PLAIN_JAAS: &str = "plain.sasl.jaas.config";
 const HANDLER: &str = "sasl.server.callback.handler.class";
+const VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
+/// The JAAS options of Strimzi that refuse tokens which the built-in checks accept.
+const STRIMZI_CHECKS: [&str; 3] = [
+    "oauth.custom.claim.check",
+    "oauth.introspection.endpoint.uri",
+    "oauth.valid.token.type",
+];
 const SESSION_MAX: &str = "connections.max.reauth.ms";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const CLOCK_SKEW: &str = "sasl.oauthbearer.clock.skew.seconds";
@@ -502,6 +509,18 @@ impl<'a> KeysOfListener<'a> {
         let jaas = jaas
             .transpose()
             .map_err(|error| add(&prefixed(MECHANISM, JAAS), &error.to_string()));
+        for option in STRIMZI_CHECKS {
+            if jaas.iter().flatten().any(|it| it.option(option).is_some()) {
+                let what = format!("Strimzi's option {option} would have no effect");
+                add(&prefixed(MECHANISM, JAAS), &what);
+            }
+        }
+        if self
+            .value_for(MECHANISM, VALIDATOR)
+            .is_some_and(|it| !it.starts_with("org.apache.kafka."))
+        {
+            add(VALIDATOR, "this Java class cannot run here");
+        }
         let groups_claim = self.value_for(MECHANISM, GROUPS_CLAIM).map(str::trim);
         // Such a path would find no claim, so no DENY for a group would apply.
         if groups_claim

@@ -294,6 +294,37 @@ fn a_provided_value_is_used_and_never_shown() {
 }
 
 #[test]
+fn a_reference_to_an_unknown_provider_does_not_become_a_password_in_silence() {
+    let line = "ssl.key.password=${envs:WORD}";
+    let error = of_file(&format!("{PROVIDER}{line}"), &[]).unwrap_err();
+    assert!(
+        error.to_string().contains("does not list the provider"),
+        "{error}"
+    );
+    let warnings = of_file(line, &[]).unwrap().warnings;
+    assert!(warnings.iter().any(|it| it.what.contains("stays as it is")));
+    of_file(&format!("{PROVIDER}ssl.key.password=x${{y}}:z"), &[]).unwrap();
+}
+
+#[test]
+fn token_checks_that_cannot_run_stop_the_start() {
+    let oauth = "listeners=SASL_PLAINTEXT://h:1\nsecurity.inter.broker.protocol=SASL_PLAINTEXT\n\
+                 sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:/k\n\
+                 sasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.expected.audience=a\n";
+    of_file(oauth, &[]).unwrap();
+    let jaas = "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=\
+                org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
+                oauth.custom.claim.check=\"@.tenant == 'a'\";";
+    for (line, named) in [
+        (jaas, "oauth.custom.claim.check"),
+        ("sasl.oauthbearer.jwt.validator.class=com.a.B", "Java class"),
+    ] {
+        let error = of_file(&format!("{oauth}{line}"), &[]).unwrap_err();
+        assert!(error.to_string().contains(named), "{error}");
+    }
+}
+
+#[test]
 fn a_problem_of_one_key_hides_the_provided_value_of_another() {
     for (text, value) in [
         ("node.id=${env:WORD}\nbroker.id=2", "7171717"),

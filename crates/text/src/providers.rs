@@ -98,6 +98,19 @@ impl Providers {
         Self(providers.collect())
     }
 
+    /// Whether no provider is declared.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether `value` has a `${NAME:…}` whose name is a word, but no declared provider.
+    pub fn has_unknown_reference(&self, value: &str) -> bool {
+        let references = value.split("${").skip(1);
+        let mut names = references.filter_map(|it| Some(it.split_once('}')?.0.split_once(':')?.0));
+        let is_word = |name: &str| name.starts_with(char::is_alphabetic);
+        names.any(|name| is_word(name) && !self.0.contains_key(name))
+    }
+
     /// Replaces each `${…}` of a declared provider. `None` if `value` has none; any other result
     /// is a secret. `variable` returns the value of an environment variable. Blocks.
     pub fn resolve(
