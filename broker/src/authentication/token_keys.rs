@@ -57,6 +57,15 @@ enum NoKeys {
     Document(#[from] KeySetError),
 }
 
+/// Whether the URL of `config` gives keys now. The cause of a failure is only logged, because it
+/// may quote a file or a page that the client must not read.
+pub(crate) async fn has_keys(config: &ListenerOAuth) -> bool {
+    let url = &config.keys;
+    let fetched = async { Ok::<_, NoKeys>(KeySet::parse(&url.get().await?)?) }.await;
+    let warn = |error: &NoKeys| tracing::warn!(%url, "cannot fetch the keys for tokens: {error}");
+    fetched.inspect_err(warn).is_ok()
+}
+
 impl TokenKeys {
     /// Has no keys until [`follow`](Self::follow) runs.
     pub(crate) fn new(config: ListenerOAuth) -> Self {

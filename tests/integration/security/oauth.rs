@@ -28,7 +28,7 @@ use rustls::{ServerConnection, StreamOwned};
 use serde_json::json;
 
 use super::{
-    Keys, admin, create, floods, keys, refusal,
+    Keys, admin, changes, create, floods, keys, refusal,
     sasl::{self, choose, connect, failure, is_served, say},
     write,
 };
@@ -286,6 +286,31 @@ async fn keys_and_tokens_come_from_files_and_bad_tokens_are_refused() {
     wait::until("the session ends with the token", || {
         (!is_served(&mut wire)).then_some(())
     });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dynamic_url_without_keys_is_refused() {
+    const URL: &str = "listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url";
+    let files = Authority::new();
+    let [first, second] = [1, 2].map(|it| files.write(&format!("keys-{it}"), &key_set(it)));
+    let port = port::unused();
+    let broker = sasl::broker(
+        port,
+        &[
+            ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+            (URL, &format!("file:{first}")),
+            ("sasl.oauthbearer.expected.issuer", "provider"),
+            ("sasl.oauthbearer.expected.audience", "kafka"),
+            ("sasl.oauthbearer.sub.claim.name", "name"),
+        ],
+    );
+    let mistyped = changes::set(&broker, URL, &format!("file:{second}x")).await;
+    let error = mistyped.unwrap_err().to_string();
+    assert!(error.contains("gives no keys"), "{error}");
+    assert!(log_in(port, &good_token(1)).is_some());
+    let url = format!("file:{second}");
+    changes::set(&broker, URL, &url).await.unwrap();
+    wait::until("the new key is valid", || log_in(port, &good_token(2)));
 }
 
 #[test]

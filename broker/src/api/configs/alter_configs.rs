@@ -3,7 +3,8 @@
 use std::{slice, sync::Arc, time::Duration};
 
 use odradek_config::{
-    Config, dynamic::is_of_listeners, group, schema::Schema, topic::takes_dead_letters,
+    Config, dynamic::is_of_listeners, group, schema::Schema, security::ListenerOAuth,
+    topic::takes_dead_letters,
 };
 use odradek_metadata::{
     ConfigResource, ConfigsImage, MetadataImage, ResourceKind,
@@ -23,7 +24,7 @@ use odradek_protocol::{
 use super::{config_resource, dead_letters};
 use crate::{
     api::{context::RequestContext, error_code, topic_log},
-    authentication::certificates::check_tls,
+    authentication::{certificates::check_tls, token_keys::has_keys},
     diagnostics::error_chain::ErrorChain,
 };
 
@@ -95,7 +96,15 @@ pub(in crate::api) async fn check_listeners(
     let check = move || check_files(&config, &before.configs, &after.configs);
     let checked = ctx.services.disk.run(check).await;
     let checked = checked.unwrap_or_else(|lost| Err(lost.to_string()));
-    checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))
+    let refusal = |problem| Refusal::new(ErrorCode::InvalidRequest, problem);
+    for oauth in checked.map_err(refusal)? {
+        if !Box::pin(has_keys(&oauth)).await {
+            let url = &oauth.keys;
+            let problem = format!("The URL {url} gives no keys. The broker's log has the cause.");
+            return Err(refusal(problem));
+        }
+    }
+    Ok(())
 }
 
 /// Makes the checks that need this broker's configuration, or the client's identity.
@@ -154,8 +163,12 @@ fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
 }
 
 /// Checks the new listeners, and reads the certificates of each listener whose config keys change.
-/// Blocks the thread.
-fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Result<(), String> {
+/// Returns the OAuth settings that replace the URL of a listener's keys. Blocks the thread.
+fn check_files(
+    file: &Config,
+    before: &ConfigsImage,
+    after: &ConfigsImage,
+) -> Result<Vec<ListenerOAuth>, String> {
     let old = file.overlaid(before);
     let new = file.with_listeners(after).map_err(|it| it.to_string())?;
     file.check_own_login(&old, &new)
@@ -170,7 +183,12 @@ fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Re
             return Err(format!("for the listener {name}: {}", ErrorChain(&error)));
         }
     }
-    Ok(())
+    let oauth = |config: &Config, name| config.security.get(name)?.sasl.as_ref()?.oauth.clone();
+    let replaced = new.listeners.open.iter().filter_map(|it| {
+        let url = oauth(&old, &it.name)?.keys.to_string();
+        oauth(&new, &it.name).filter(|it| it.keys.to_string() != url)
+    });
+    Ok(replaced.collect())
 }
 
 /// Returns the resource with this type and name, if this broker can configure it.
