@@ -1,7 +1,7 @@
 //! Charges each request to its client's quotas. [`crate::quota`] tracks the usage.
 //!
-//! No response is delayed. The response tells the client how long to wait, and the connection is
-//! muted for that time (KIP-219).
+//! A response tells the client how long to wait, and the connection is muted for that time
+//! (KIP-219). Only a share fetch waits in the broker.
 
 use std::{future::poll_fn, sync::Arc};
 
@@ -16,7 +16,7 @@ use odradek_protocol::{
     quota::QuotaKind::{self, ControllerMutation},
 };
 use odradek_storage::read::LogSlice;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use super::{Answer, CloseConnection, Request, context::RequestContext};
 use crate::{metadata::request::ChangeError, quota::Meter};
@@ -99,6 +99,34 @@ pub(super) fn after_fetch(ctx: &RequestContext, records: &[LogSlice]) {
         meter.charge(QuotaKind::Fetch, bytes);
         let paid_at = Instant::now() + meter.enforce(QuotaKind::Fetch);
         *ctx.connection.fetch_paid_at.lock() = Some(paid_at);
+    }
+}
+
+/// Like [`may_fetch`], for a share fetch. It waits for its turn before it locks records, until
+/// `deadline`. A muted connection could not acknowledge them before their locks expire.
+pub(super) async fn may_lock(ctx: &RequestContext, bytes_max: &mut i32, deadline: Instant) -> bool {
+    let Some(meter) = &ctx.meter else { return true };
+    let Some(burst) = meter.burst(QuotaKind::Fetch) else {
+        return true;
+    };
+    *bytes_max = (*bytes_max).min(burst as i32);
+    let paid_at = &ctx.connection.fetch_paid_at;
+    if meter.is_exceeded(QuotaKind::Fetch) {
+        let first_turn = || Instant::now() + meter.throttle(QuotaKind::Fetch);
+        let turn = *paid_at.lock().get_or_insert_with(first_turn);
+        sleep_until(turn.min(deadline)).await;
+        if deadline < turn {
+            return false;
+        }
+    }
+    *paid_at.lock() = None;
+    !meter.is_far_exceeded(QuotaKind::Fetch)
+}
+
+/// Counts the records that a share fetch has locked.
+pub(super) fn after_lock(ctx: &RequestContext, bytes: u64) {
+    if let Some(meter) = &ctx.meter {
+        meter.charge(QuotaKind::Fetch, bytes as f64);
     }
 }
 

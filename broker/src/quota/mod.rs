@@ -222,13 +222,21 @@ impl Meter {
 
     /// Mutes the connection if the quota is exceeded, and returns for how long.
     pub(crate) fn enforce(&self, kind: QuotaKind) -> Duration {
+        let wait = self.throttle(kind);
+        if !wait.is_zero() {
+            self.mute.extend(wait);
+        }
+        wait
+    }
+
+    /// Returns and reports how long the client must wait. The caller makes it wait.
+    pub(crate) fn throttle(&self, kind: QuotaKind) -> Duration {
         let wait = self.wait(kind).min(match kind {
             // One slow request must not get a consumer removed from its group (KIP-124).
             QuotaKind::Request => self.quotas.windows.window,
             _ => mute::WAIT_MAX,
         });
         if !wait.is_zero() {
-            self.mute.extend(wait);
             let user = &self.user;
             let id = &self.client_id;
             self.quotas

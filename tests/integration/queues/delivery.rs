@@ -222,3 +222,15 @@ async fn a_damaged_last_offset_does_not_hide_the_next_batches() {
     file.write_all_at(&9_i32.to_be_bytes(), delta_at).unwrap();
     assert_eq!(jobs.member("bob").take(), [(0..40, 1)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_above_its_quota_can_acknowledge_and_gets_no_more_records() {
+    let jobs = Jobs::start(&[]).await;
+    jobs.fill(2);
+    let quota = "--alter --entity-type clients --entity-default --add-config consumer_byte_rate=1";
+    crate::broker::quotas::configs(&jobs.broker, quota);
+    let mut ann = jobs.member("ann");
+    assert_eq!(ann.take(), [(0..10, 1)]);
+    ann.tell(0..10, ACCEPT);
+    assert_eq!(ann.take_within(100), []);
+}

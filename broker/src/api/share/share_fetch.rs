@@ -93,21 +93,28 @@ async fn serve(
     }
     check(&request, &asked).map_err(ShareError::Malformed)?;
     let session = session(ctx, &caller.member, &request, &asked)?;
-    let wanted = wanted(ctx, &request, deadline);
+    let limits = Limits {
+        records: request.max_records,
+        bytes_min: request.min_bytes,
+        is_exact: request.share_acquire_mode == EXACT,
+    };
+    let bytes_max = request.max_bytes;
     let is_renewal = request.is_renew_ack;
     // Free the request now: it may be large, and the wait may be long.
     drop(request);
     let acknowledged = caller.acknowledge(&session, asked, is_renewal).await;
-    let Some(wanted) = wanted else {
+    let mut bytes = bytes_max.min(ctx.services.config.fetch.response_bytes_max);
+    if limits.records <= 0 || !throttle::may_lock(ctx, &mut bytes, deadline).await {
         return Ok(respond(ctx, &caller, acknowledged, Results::new()));
-    };
+    }
+    let wanted = limits.wanted(bytes, deadline);
     let services = &ctx.services;
     let may_read = |id| caller.rights.check(id);
     let fetched = services.queues.fetch(&session, wanted, may_read).await;
     count_distance(ctx, &fetched);
     let (response, slices) = respond(ctx, &caller, acknowledged, fetched);
-    throttle::after_fetch(ctx, &slices);
     let bytes = slices.iter().map(|it| u64::from(it.len)).sum();
+    throttle::after_lock(ctx, bytes);
     for traffic in ctx.traffic() {
         traffic.count_fetched(bytes);
     }
@@ -174,27 +181,23 @@ fn session(
     Ok(session)
 }
 
-/// `None` if the client wants no records, or its quota allows none.
-fn wanted(ctx: &RequestContext, request: &ShareFetchRequest, deadline: Instant) -> Option<Wanted> {
-    let mut bytes = request
-        .max_bytes
-        .min(ctx.services.config.fetch.response_bytes_max);
-    if request.max_records <= 0 || !throttle::may_fetch(ctx, &mut bytes) {
-        return None;
+/// The limits in a request, other than its most bytes.
+struct Limits {
+    records: i32,
+    bytes_min: i32,
+    is_exact: bool,
+}
+
+impl Limits {
+    fn wanted(&self, bytes_max: i32, deadline: Instant) -> Wanted {
+        let bytes = |count| u32::try_from(count).unwrap_or(0);
+        let room = Room::new(self.records.into(), bytes(bytes_max), self.is_exact);
+        Wanted {
+            room,
+            bytes_min: bytes(self.bytes_min).min(room.bytes),
+            deadline,
+        }
     }
-    let room = Room::new(
-        request.max_records.into(),
-        u32::try_from(bytes).unwrap_or(0),
-        request.share_acquire_mode == EXACT,
-    );
-    let bytes_min = u32::try_from(request.min_bytes)
-        .unwrap_or(0)
-        .min(room.bytes);
-    Some(Wanted {
-        room,
-        bytes_min,
-        deadline,
-    })
 }
 
 fn respond(
