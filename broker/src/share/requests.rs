@@ -19,8 +19,9 @@ use super::{
 };
 use crate::coordinator::share_state::SharePartitionId;
 
-/// The longest wait of a fetch whose session must first settle its records. The acknowledgements
-/// may be queued behind that fetch.
+/// The longest wait of a fetch whose member must first settle its records, here or on another
+/// broker. The acknowledgements may be queued behind that fetch, and librdkafka asks one broker at
+/// a time.
 const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
 /// A result for each partition.
@@ -122,7 +123,7 @@ impl Queues {
             if room.is_full() {
                 waiting.leave();
                 sleep_until(deadline.min(Instant::now() + BUSY_PAUSE)).await;
-                if session.attempt().is_some() {
+                if session.attempt().is_some() || self.is_paused(session) {
                     break;
                 }
                 checked_index = None;

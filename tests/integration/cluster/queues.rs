@@ -105,7 +105,11 @@ async fn a_last_attempt_is_the_only_record_of_its_member_on_all_brokers() {
     there.tell(1..2, RELEASE);
     for offset in 0..2 {
         assert_eq!(here.take(), [(offset..offset + 1, 2)]);
-        assert_eq!(there.take_within(300), []);
+        assert_eq!(
+            there.take_within(600_000),
+            [],
+            "a paused fetch does not wait"
+        );
         here.tell(offset..offset + 1, ACCEPT);
     }
     // The pause ends even if its broker cannot end it.
