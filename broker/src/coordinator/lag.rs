@@ -17,7 +17,7 @@ use prometheus_client::{
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use super::{Coordinator, internal_topic::OFFSETS_TOPIC, shard::Entry};
+use super::{Coordinator, internal_topic::OFFSETS_TOPIC, offsets::delete::is_orphan, shard::Entry};
 
 /// The maximum number of lag series in one scrape. A series takes about 100 bytes of the response.
 pub(crate) const SERIES_MAX: usize = 10_000;
@@ -143,6 +143,7 @@ pub(super) fn total<'a>(
 /// The committed offsets of a group, with `end` not filled in yet.
 fn positions(entry: &Entry, image: &MetadataImage) -> impl Iterator<Item = PartitionLag> {
     let all = entry.offsets.iter();
+    let all = all.filter(|(topic, _, committed)| !is_orphan(image, topic, committed));
     all.map(|(topic, partition, committed)| PartitionLag {
         topic: Arc::clone(topic),
         partition,

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::mirror_gate;
 use crate::{
     api::{context::RequestContext, error_code},
-    coordinator::offsets::{CommittedOffset, GroupOffsets},
+    coordinator::offsets::{CommittedOffset, GroupOffsets, delete::is_orphan},
 };
 
 /// A partition that stays offline must not keep a consumer from its other partitions.
@@ -155,6 +155,7 @@ fn named(
 ) -> OffsetFetchResponseTopic {
     let partitions = topic.partition_indexes.iter().map(|index| {
         let committed = offsets.and_then(|offsets| offsets.get(&topic.name, *index));
+        let committed = committed.filter(|it| !is_orphan(image, &topic.name, it));
         committed.map_or_else(
             || nothing(*index, ErrorCode::None),
             |committed| position(image, *index, committed),
@@ -169,7 +170,7 @@ fn named(
 /// All committed offsets of the group.
 fn all(image: &MetadataImage, offsets: &GroupOffsets) -> Vec<OffsetFetchResponseTopic> {
     let mut topics: Vec<OffsetFetchResponseTopic> = Vec::new();
-    for (name, index, committed) in offsets.iter() {
+    for (name, index, committed) in offsets.iter().filter(|it| !is_orphan(image, it.0, it.2)) {
         if topics.last().is_none_or(|topic| *topic.name != **name) {
             topics.push(OffsetFetchResponseTopic {
                 name: name.to_string(),

@@ -130,7 +130,9 @@ pub(crate) fn forget_orphans(shard: &Arc<Shard>, metadata: &MetadataHandle) {
     }
 }
 
-fn is_orphan(image: &MetadataImage, topic: &str, committed: &CommittedOffset) -> bool {
+/// Whether the offset is of a deleted topic. Readers must ask: an offset outlasts its topic if a
+/// transaction was open at the deletion.
+pub(crate) fn is_orphan(image: &MetadataImage, topic: &str, committed: &CommittedOffset) -> bool {
     // Older Kafka versions did not store the topic id.
     let is_of = |id| committed.topic_id.is_nil() || committed.topic_id == id;
     image.topic(topic).is_none_or(|topic| !is_of(topic.id))
