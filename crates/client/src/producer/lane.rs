@@ -9,8 +9,9 @@
 //!   overtake the first.
 //! - At most `max.in.flight.requests.per.connection` batches are in flight to all brokers together,
 //!   because the partition's leader may change.
-//! - If a batch with a sequence number is given up, the broker would refuse the later numbers. So
-//!   the lane starts again with another producer id, as soon as nothing is in flight.
+//! - If a batch with a sequence number is given up, the broker may refuse the later numbers. So the
+//!   lane starts again with another producer id. But the batches that were sent keep their numbers
+//!   until the broker refuses them, because it may have written them.
 //!
 //! Without idempotence, batches that are in flight together may be reordered when one fails. Kafka
 //! documents this for `max.in.flight.requests.per.connection` above 1.
@@ -63,6 +64,8 @@ pub(crate) struct Lane {
     spent: Option<Identity>,
     /// Whether a broker has accepted a batch under `identity`.
     is_known: bool,
+    /// Whether a batch with a number of `identity` was given up.
+    has_gap: bool,
     next_sequence: i32,
     next_place: u64,
     /// The batches to retry, in order. They are sent before any new batch.
@@ -84,6 +87,7 @@ impl Lane {
             identity: None,
             spent: None,
             is_known: false,
+            has_gap: false,
             next_sequence: 0,
             next_place: 0,
             retries: VecDeque::new(),
@@ -97,6 +101,9 @@ impl Lane {
     /// The lane's next step.
     pub(crate) fn next(&self, now: Instant) -> Next {
         if !self.failed.is_empty() || self.in_flight_max <= self.under_way.len() {
+            return Next::Wait;
+        }
+        if self.has_gap && self.retries.is_empty() {
             return Next::Wait;
         }
         if self.is_idempotent && self.identity.is_none() {
@@ -144,7 +151,9 @@ impl Lane {
 
     /// Removes all batches to retry, so that the caller can fail them.
     pub(crate) fn take_retries(&mut self) -> Vec<Parcel> {
-        std::mem::take(&mut self.retries).into()
+        let retries = std::mem::take(&mut self.retries);
+        self.requeue();
+        retries.into()
     }
 
     /// Takes the next batch to retry. Call it when [`next`](Self::next) returns `Retry`.
@@ -247,12 +256,14 @@ impl Lane {
         for parcel in &expired {
             self.lose_place_of(parcel);
         }
+        self.requeue();
         expired
     }
 
     /// Drops the identity, because the broker has lost the producer's state or has a different one.
     pub(crate) fn forget_identity(&mut self) {
         self.spent = self.identity.take().or(self.spent);
+        self.has_gap = false;
     }
 
     /// Whether no batch is in flight or waits for a retry.
@@ -269,13 +280,14 @@ impl Lane {
     }
 
     fn lose_place_of(&mut self, parcel: &Parcel) {
-        if parcel.sequence.is_some() {
-            self.forget_identity();
-        }
+        self.has_gap |= parcel.sequence.is_some() && self.identity.is_some();
     }
 
     /// When no batch is in flight, queues the failed batches for a retry in their original order.
     fn requeue(&mut self) {
+        if self.has_gap && self.is_idle() {
+            self.forget_identity();
+        }
         if !self.under_way.is_empty() || self.failed.is_empty() {
             return;
         }

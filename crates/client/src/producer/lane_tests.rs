@@ -105,12 +105,19 @@ fn a_pause_is_kept() {
 }
 
 #[test]
-fn giving_up_a_numbered_batch_begins_anew_once_all_is_back() {
+fn after_a_batch_is_given_up_the_others_keep_their_numbers_until_they_are_refused() {
     let now = Instant::now();
     let mut lane = idempotent();
     let [first, second] = [1, 1].map(|records| fresh(&mut lane, records));
     lane.given_up(&first);
     assert_eq!(lane.next(now), Next::Wait);
+    let number = sequence(&second);
+    lane.failed(second, Error::Unanswered, now);
+    assert_eq!(lane.next(now), Next::Retry);
+    let second = lane.take_retry().unwrap();
+    assert_eq!(sequence(&second), number, "the broker may have written it");
+    assert_eq!(lane.next(now), Next::Wait);
+    lane.forget_identity();
     lane.failed(second, Error::Unanswered, now);
     assert_eq!(lane.next(now), Next::Identify);
     assert!(lane.has_spent(ME));
