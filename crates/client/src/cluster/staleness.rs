@@ -18,6 +18,8 @@ pub(crate) struct Staleness {
     wrong: BTreeSet<Arc<str>>,
     /// Whether a refresh is in flight.
     is_asked: bool,
+    /// Whether the last refresh was of all topics.
+    was_whole: bool,
     too_old_at: Instant,
     not_before: Instant,
 }
@@ -30,6 +32,7 @@ impl Staleness {
             pause: config.retry_backoff,
             wrong: BTreeSet::new(),
             is_asked: false,
+            was_whole: false,
             too_old_at: now + config.metadata_max_age,
             not_before: now,
         }
@@ -51,7 +54,8 @@ impl Staleness {
             return None;
         }
         let mut topics = std::mem::take(&mut self.wrong);
-        if self.too_old_at <= now {
+        self.was_whole = self.too_old_at <= now;
+        if self.was_whole {
             topics.extend(all.cloned());
         }
         self.is_asked = true;
@@ -62,7 +66,9 @@ impl Staleness {
     pub(crate) fn answered(&mut self, now: Instant) {
         self.is_asked = false;
         self.not_before = now + self.pause;
-        self.too_old_at = now + self.max_age;
+        if self.was_whole {
+            self.too_old_at = now + self.max_age;
+        }
     }
 
     /// When the next refresh is due. A refresh in flight must end first.
@@ -105,6 +111,16 @@ mod tests {
         assert_eq!(staleness.wake_at(), now + SECOND);
         assert_eq!(staleness.take_due(now, [].iter()), None);
         assert_eq!(staleness.take_due(now + SECOND, [].iter()), asked);
+    }
+
+    #[test]
+    fn a_refresh_of_one_topic_makes_no_other_younger() {
+        let now = Instant::now();
+        let mut staleness = staleness(now);
+        staleness.mark(&Arc::from("offline"));
+        staleness.take_due(now + 99 * SECOND, [].iter());
+        staleness.answered(now + 99 * SECOND);
+        assert_eq!(staleness.wake_at(), now + 100 * SECOND);
     }
 
     #[test]
