@@ -6,7 +6,7 @@ use std::{
 };
 
 use odradek_client::{
-    Address, Admin, ClientConfig, Consumer,
+    Address, Admin, ClientConfig, Consumer, TopicPartition,
     admin::{features::LevelChange, topics::NewTopic},
     consumer::{
         config::{ConsumerConfig, IsolationLevel, OffsetReset},
@@ -241,4 +241,79 @@ async fn a_consumer_that_has_lost_its_membership_cannot_commit_offsets() {
     let transaction = producer.begin().await.unwrap();
     let refused = transaction.commit_offsets(&lost, &BTreeMap::new()).await;
     assert_eq!(refused.unwrap_err().remedy, Remedy::Abort);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_leaves_no_offset_to_a_new_topic_of_the_same_name() {
+    let broker = Broker::start();
+    let admin = Admin::new(cluster(&broker));
+    create(&broker, "from", 1).await;
+    let mut producer = producer(&broker, "own").await;
+    let mut transaction = producer.begin().await.unwrap();
+    let _ = transaction.send(record("from", 0, "a")).await.unwrap();
+    transaction.commit().await.unwrap();
+    let mut consumer = Consumer::new(ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        auto_commit: false,
+        ..ConsumerConfig::new(cluster(&broker)).in_group("g")
+    });
+    let topics = ["from".to_owned()];
+    consumer.subscribe(&topics).unwrap();
+    let records = consumer.poll(Duration::from_secs(60)).await.unwrap();
+    let positions = [records[0].position_after()].into();
+
+    let mut transaction = producer.begin().await.unwrap();
+    let group = consumer.group_membership().unwrap();
+    transaction
+        .commit_offsets(&group, &positions)
+        .await
+        .unwrap();
+    let deleted = admin.delete_topics(&topics).await.unwrap();
+    assert!(deleted.iter().all(|it| it.1.is_ok()));
+    create(&broker, "from", 1).await;
+    transaction.commit().await.unwrap();
+    // The next transaction of this id begins only after the markers of the last.
+    drop(self::producer(&broker, "own").await);
+    assert_eq!(admin.group_offsets("g").await.unwrap(), BTreeMap::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_with_a_refused_record_is_not_committed() {
+    let broker = Broker::start();
+    create(&broker, "t", 1).await;
+    let mut producer = producer(&broker, "own").await;
+    let mut transaction = producer.begin().await.unwrap();
+    let _ = transaction.send(record("t", 0, "debit")).await.unwrap();
+    let too_large = record("t", 0, &"x".repeat(2 << 20));
+    assert!(transaction.send(too_large).await.is_err());
+    let refused = transaction.commit().await.unwrap_err();
+    assert_eq!(refused.remedy, Remedy::Abort);
+    transaction.abort().await.unwrap();
+
+    let mut transaction = producer.begin().await.unwrap();
+    let _ = transaction.send(record("t", 0, "whole")).await.unwrap();
+    transaction.commit().await.unwrap();
+    assert_eq!(transaction.abort().await.unwrap_err().remedy, Remedy::Close);
+    drop(self::producer(&broker, "own").await);
+    assert_eq!(committed(&broker, "t", 0), ["whole"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_that_starts_at_the_end_gets_all_of_an_open_transaction() {
+    let broker = Broker::start();
+    create(&broker, "t", 1).await;
+    let mut producer = producer(&broker, "own").await;
+    let mut transaction = producer.begin().await.unwrap();
+    let delivery = transaction.send(record("t", 0, "debit")).await.unwrap();
+    delivery.wait().await.unwrap();
+    let mut consumer = Consumer::new(ConsumerConfig {
+        isolation: IsolationLevel::ReadCommitted,
+        ..ConsumerConfig::new(cluster(&broker))
+    });
+    consumer.assign(&[TopicPartition::new("t", 0)]).unwrap();
+    assert_eq!(wait::until("a position", || consumer.position("t", 0)), 0);
+    let _ = transaction.send(record("t", 0, "credit")).await.unwrap();
+    transaction.commit().await.unwrap();
+    let records = consumer.poll(Duration::from_secs(60)).await.unwrap();
+    assert_eq!(records[0].offset, 0);
 }

@@ -12,6 +12,9 @@ pub use super::leaders::ByPartition;
 use super::{Admin, leaders::Question};
 use crate::{LeaderEpoch, by_topic::by_topic, cluster::Cluster, error::Error};
 
+/// The isolation level that sees up to the high watermark.
+const READ_UNCOMMITTED: i8 = 0;
+
 /// The wanted offset of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetSpec {
@@ -49,7 +52,7 @@ type FoundOffsets = ByPartition<Result<FoundOffset, Error>>;
 impl Admin {
     /// Finds an offset of each partition.
     pub async fn list_offsets(&self, wanted: &ByPartition<OffsetSpec>) -> FoundOffsets {
-        list_offsets(&self.cluster, wanted).await
+        list_offsets(&self.cluster, wanted, READ_UNCOMMITTED).await
     }
 }
 
@@ -58,13 +61,17 @@ impl Admin {
 pub(crate) async fn list_offsets(
     cluster: &Cluster,
     wanted: &ByPartition<OffsetSpec>,
+    isolation_level: i8,
 ) -> FoundOffsets {
     let timeout_ms = cluster.config().request_timeout.as_millis();
     let timeout_ms = timeout_ms.try_into().unwrap_or(i32::MAX);
     let question = Question {
         what: "find offsets",
         wanted,
-        ask: |partitions: &[(&crate::TopicPartition, &OffsetSpec)]| request(partitions, timeout_ms),
+        ask: |partitions: &[(&crate::TopicPartition, &OffsetSpec)]| ListOffsetsRequest {
+            isolation_level,
+            ..request(partitions, timeout_ms)
+        },
         read: found,
     };
     question.put(cluster).await

@@ -16,7 +16,7 @@ use odradek_protocol::{
 use super::{
     Admin,
     group_offsets::CommittedOffset,
-    offsets::{ByPartition, OffsetSpec, list_offsets},
+    offsets::{ByPartition, OffsetSpec},
 };
 use crate::{cluster::Target, error::Error};
 
@@ -277,7 +277,7 @@ impl Admin {
         let wanted = partitions
             .map(|it| (it.clone(), OffsetSpec::Earliest))
             .collect();
-        let starts = list_offsets(&self.cluster, &wanted).await;
+        let starts = self.list_offsets(&wanted).await;
         for (partition, committed) in groups.values_mut().flatten() {
             let start = starts
                 .get(partition)

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use odradek_protocol::Uuid;
 use tokio::time::Instant;
 
 use super::{
@@ -62,6 +63,8 @@ pub(crate) struct Assigned {
     pub(crate) nearer: Option<(i32, Instant)>,
     /// The end of the readable records, from the last response; 0 before the first one.
     pub(crate) end_offset: i64,
+    /// The id of the topic in which the position lies, once the metadata has shown it.
+    topic_id: Option<Uuid>,
 }
 
 /// All partitions that are read.
@@ -91,6 +94,7 @@ impl Assignment {
                 validated_in: None,
                 nearer: None,
                 end_offset: 0,
+                topic_id: None,
             });
             self.by_place.insert(place, assigned);
         }
@@ -125,8 +129,29 @@ impl Assignment {
             validated_in: None,
             nearer: None,
             end_offset: 0,
+            topic_id: None,
         };
         true
+    }
+
+    /// Resets the positions in topics that were deleted and created again. `id_of` gives the
+    /// present id of a topic.
+    pub(crate) fn follow_topic_ids(&mut self, id_of: impl Fn(&str) -> Option<Uuid>) {
+        let mut recreated = Vec::new();
+        for (place, assigned) in &mut self.by_place {
+            if let Some(id) = id_of(&place.topic).filter(|it| !it.is_nil())
+                && assigned.topic_id.replace(id).is_some_and(|old| old != id)
+                && matches!(
+                    assigned.whereabouts,
+                    Whereabouts::At(_) | Whereabouts::InDoubt(_)
+                )
+            {
+                recreated.push(place.clone());
+            }
+        }
+        for place in recreated {
+            self.seek(&place, Whereabouts::Unknown(Start::Reset));
+        }
     }
 
     /// The position of the next record that a poll will return, if it is known.
@@ -316,5 +341,14 @@ mod tests {
         assignment.assign([(place("t", 0), START), (place("u", 0), START)]);
         assert_eq!(assignment.position(&place("t", 0)).unwrap().offset, 1);
         assert_eq!(assignment.position(&place("t", 1)), None);
+    }
+
+    #[test]
+    fn a_position_ends_with_its_topic() {
+        let mut assignment = assignment([1, 1]);
+        for (id, has_position) in [(0, true), (1, true), (0, true), (1, true), (2, false)] {
+            assignment.follow_topic_ids(|_| Some(Uuid::from_u128(id)));
+            assert_eq!(assignment.position(&place("t", 0)).is_some(), has_position);
+        }
     }
 }

@@ -13,40 +13,34 @@ use super::{
     },
     record::ConsumerRecord,
 };
-use crate::{
-    TopicPartition, admin::group_offsets::CommittedOffset, consumer::config::IsolationLevel,
-    error::Error,
-};
+use crate::{TopicPartition, admin::group_offsets::CommittedOffset, error::Error};
 
 /// The state of automatic commits.
 #[derive(Debug)]
 pub(crate) struct AutoCommit {
     due_at: Instant,
-    /// The last committed offsets, so that unchanged offsets are not committed again.
-    committed: Offsets,
-    under_way: Option<(Offsets, PendingCommit)>,
+    under_way: Option<PendingCommit>,
 }
 
 impl AutoCommit {
     pub(crate) fn new(due_at: Instant) -> Self {
         Self {
             due_at,
-            committed: Offsets::new(),
             under_way: None,
         }
     }
 
     /// Whether the next commit may start. The next commit also retries a failed one.
     fn is_free(&mut self) -> bool {
-        let Some((offsets, mut pending)) = self.under_way.take() else {
+        let Some(mut pending) = self.under_way.take() else {
             return true;
         };
         match pending.outcome() {
             None => {
-                self.under_way = Some((offsets, pending));
+                self.under_way = Some(pending);
                 return false;
             }
-            Some(Ok(())) => self.committed = offsets,
+            Some(Ok(())) => {}
             Some(Err(error)) => tracing::warn!(%error, "offsets were not committed"),
         }
         true
@@ -100,8 +94,7 @@ impl Consumer {
         &self,
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, CommittedOffset>, Error> {
-        let require_stable = self.config.isolation == IsolationLevel::ReadCommitted;
-        offsets::fetch(&self.group()?.coordinator, partitions, require_stable).await
+        offsets::fetch(&self.group()?.coordinator, partitions).await
     }
 
     /// Commits the positions of earlier polls, if the auto-commit interval has passed.
@@ -114,9 +107,9 @@ impl Consumer {
         };
         self.auto_commit.due_at = now + self.config.auto_commit_interval;
         let offsets = self.positions_to_commit(|_| true);
-        if self.auto_commit.is_free() && offsets != self.auto_commit.committed {
-            let pending = group.commits.begin(offsets.clone());
-            self.auto_commit.under_way = Some((offsets, pending));
+        // Unchanged offsets are committed too: without a member, the broker lets them expire.
+        if self.auto_commit.is_free() && !offsets.is_empty() {
+            self.auto_commit.under_way = Some(group.commits.begin(offsets));
         }
     }
 

@@ -282,21 +282,26 @@ impl Consumer {
 
     /// Stops reading, commits if auto commit is on, and leaves the group.
     pub async fn unsubscribe(&mut self) -> Result<(), Error> {
-        self.give_up_all(Instant::now() + self.config.client.api_timeout)
-            .await;
+        let deadline = Instant::now() + self.config.client.api_timeout;
+        let committed = self.give_up_all(deadline).await;
         if let Some(group) = &self.group {
             group.link.unsubscribe();
         }
         *self.mode.lock() = Mode::Nobody;
-        Ok(())
+        committed
     }
 
     /// Closes the consumer: commits if auto commit is on, and leaves the group, so that other
     /// members get its partitions at once. A static member does not leave, because it may restart.
     ///
-    /// If a consumer is dropped without this, its group notices it only after `session.timeout.ms`.
+    /// It fails if the commit does, unless a rebalance has taken the partitions away. If a consumer
+    /// is dropped without this, its group notices it only after `session.timeout.ms`.
     pub async fn close(mut self) -> Result<(), Error> {
-        self.give_up_all(Instant::now() + CLOSE_TIMEOUT).await;
+        let committed = self.give_up_all(Instant::now() + CLOSE_TIMEOUT).await;
+        committed.and(self.leave().await)
+    }
+
+    async fn leave(mut self) -> Result<(), Error> {
         let Some(group) = self.group.take() else {
             return Ok(());
         };
@@ -444,12 +449,13 @@ impl Consumer {
         Ok(())
     }
 
-    /// Finds offsets of partitions, assigned or not.
+    /// Finds offsets of partitions, assigned or not. With `read_committed`, the latest offset is
+    /// the last stable one.
     pub async fn offsets(
         &self,
         wanted: &BTreeMap<TopicPartition, OffsetSpec>,
     ) -> BTreeMap<TopicPartition, Result<FoundOffset, Error>> {
-        offsets::list_offsets(&self.cluster, wanted).await
+        offsets::list_offsets(&self.cluster, wanted, self.config.isolation.code()).await
     }
 }
 

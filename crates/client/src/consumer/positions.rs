@@ -13,7 +13,7 @@ use tokio::{
 use super::{
     assignment::{Assigned, Start, Whereabouts},
     chunk::Position,
-    config::{ConsumerConfig, IsolationLevel, OffsetReset},
+    config::{ConsumerConfig, OffsetReset},
     group::offsets as group_offsets,
     shared::Shared,
     validation::{self, EpochEnd, PositionCheck},
@@ -99,9 +99,12 @@ impl Positions {
     /// Sends requests for the partitions whose position is unknown or needs validation.
     pub(crate) fn ask(&self, image: &ClusterImage, now: Instant) {
         let mut questions = Questions::default();
-        for (place, assigned) in self.shared.assignment.lock().iter_mut() {
+        let mut assignment = self.shared.assignment.lock();
+        assignment.follow_topic_ids(|name| Some(image.topics.get(name)?.id));
+        for (place, assigned) in assignment.iter_mut() {
             self.question(place, assigned, image, now, &mut questions);
         }
+        drop(assignment);
         self.ask_coordinator(questions.committed);
         self.ask_leaders(questions.unknown);
         self.ask_new_leaders(questions.in_doubt);
@@ -172,11 +175,10 @@ impl Positions {
         let Some(coordinator) = self.coordinator.clone().filter(|_| !asked.is_empty()) else {
             return;
         };
-        let require_stable = self.config.isolation == IsolationLevel::ReadCommitted;
         let answers = self.answers.0.clone();
         tokio::spawn(async move {
             let wanted: Vec<_> = asked.iter().map(|(place, ..)| place.clone()).collect();
-            let outcome = group_offsets::fetch(&coordinator, &wanted, require_stable).await;
+            let outcome = group_offsets::fetch(&coordinator, &wanted).await;
             let _ = answers.send(Answer::Committed { asked, outcome }).await;
         });
     }
@@ -187,10 +189,11 @@ impl Positions {
             return;
         }
         let cluster = Arc::clone(&self.cluster);
+        let isolation = self.config.isolation.code();
         let answers = self.answers.0.clone();
         tokio::spawn(async move {
             let wanted = asked.iter().map(|(place, _, spec)| (place.clone(), *spec));
-            let mut found = offsets::list_offsets(&cluster, &wanted.collect()).await;
+            let mut found = offsets::list_offsets(&cluster, &wanted.collect(), isolation).await;
             let each = asked.into_iter().map(|(place, turn, spec)| {
                 let outcome = found.remove(&place).unwrap_or_else(|| missing(&place));
                 (place, turn, spec, outcome)

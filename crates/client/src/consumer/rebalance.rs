@@ -11,6 +11,7 @@ use std::{
     sync::Arc,
 };
 
+use odradek_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -105,7 +106,8 @@ impl Consumer {
             .cloned()
             .collect();
         // Commit the kept partitions too: the member may lose them in the rebalance.
-        self.commit_last(group, number, &owned, deadline).await?;
+        // A failure is logged, and the next owner reads the records again.
+        let _ = self.commit_last(group, number, &owned, deadline).await?;
         self.give_up(&kept).await;
         Some(Done::Prepared { owned: kept })
     }
@@ -121,7 +123,7 @@ impl Consumer {
         let owned = self.owned();
         let given_up: BTreeSet<_> = owned.difference(&assigned).cloned().collect();
         if !given_up.is_empty() {
-            self.commit_last(group, number, &given_up, deadline).await?;
+            let _ = self.commit_last(group, number, &given_up, deadline).await?;
             let kept = owned.intersection(&assigned).cloned().collect();
             self.give_up(&kept).await;
         }
@@ -151,9 +153,9 @@ impl Consumer {
         number: u64,
         partitions: &BTreeSet<TopicPartition>,
         deadline: Instant,
-    ) -> Option<()> {
+    ) -> Option<Result<(), Error>> {
         if !self.config.auto_commit {
-            return Some(());
+            return Some(Ok(()));
         }
         let is_begun = self
             .last_commit
@@ -166,18 +168,20 @@ impl Consumer {
         }
         let last = self.last_commit.as_mut()?;
         let outcome = timeout_at(deadline, last.pending.wait()).await.ok()?;
-        if let Err(error) = outcome {
+        if let Err(error) = &outcome {
             tracing::warn!(
                 %error,
                 "offsets were not committed before a rebalance: some records will be read again"
             );
         }
         self.last_commit = None;
-        Some(())
+        Some(outcome)
     }
 
-    /// Gives up all partitions when the consumer unsubscribes or closes.
-    pub(super) async fn give_up_all(&mut self, deadline: Instant) {
+    /// Gives up all partitions when the consumer unsubscribes or closes. Returns the result of the
+    /// last commit.
+    pub(super) async fn give_up_all(&mut self, deadline: Instant) -> Result<(), Error> {
+        let mut committed = Some(Ok(()));
         if let Some(group) = self.group.clone() {
             let owned = self.owned();
             let was_member = group.link.is_subscribed();
@@ -185,12 +189,17 @@ impl Consumer {
                 self.lose().await;
             } else {
                 // No notice has this number.
-                let _ = self.commit_last(&group, u64::MAX, &owned, deadline).await;
+                committed = self.commit_last(&group, u64::MAX, &owned, deadline).await;
                 self.give_up(&BTreeSet::new()).await;
             }
         }
         self.last_commit = None;
         self.read_only(&BTreeSet::new());
+        match committed.unwrap_or(Err(Error::Unanswered)) {
+            Err(Error::Rebalancing { .. } | Error::NotAMember { .. }) => Ok(()),
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(()),
+            committed => committed,
+        }
     }
 
     /// Reads only these partitions. New ones begin at the group's committed offset.

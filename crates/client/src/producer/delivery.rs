@@ -89,10 +89,14 @@ impl Promises {
         self.failure.get()
     }
 
+    /// Notes a failure. Only the first is kept.
+    pub(crate) fn fail(&self, error: &Error) {
+        let _ = self.failure.set(error.clone());
+    }
+
     fn note(&self, outcome: &Result<Delivered, Error>) {
         if let Err(error) = outcome {
-            // Only the first is kept.
-            let _ = self.failure.set(error.clone());
+            self.fail(error);
         }
     }
 

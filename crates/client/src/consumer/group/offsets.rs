@@ -85,14 +85,14 @@ pub(crate) fn may_succeed_later(error: &Error) -> bool {
 }
 
 /// Reads the group's committed offsets for these partitions. A partition without one is left out.
+/// Waits for open transactions that have offsets in them, as Java's consumer does.
 pub(crate) async fn fetch(
     coordinator: &CoordinatorLink,
     partitions: &[TopicPartition],
-    require_stable: bool,
 ) -> Result<BTreeMap<TopicPartition, CommittedOffset>, Error> {
     let cluster = coordinator.cluster();
     let timeout = cluster.config().api_timeout;
-    let attempt = || fetch_once(coordinator, partitions, require_stable);
+    let attempt = || fetch_once(coordinator, partitions);
     cluster
         .retrying("read the group's offsets", timeout, attempt)
         .await
@@ -101,7 +101,6 @@ pub(crate) async fn fetch(
 async fn fetch_once(
     coordinator: &CoordinatorLink,
     partitions: &[TopicPartition],
-    require_stable: bool,
 ) -> Result<BTreeMap<TopicPartition, CommittedOffset>, Error> {
     let each = partitions.iter().map(|it| (&it.topic, it.partition));
     let topics = by_topic(each).map(|(name, partition_indexes)| OffsetFetchRequestTopic {
@@ -112,7 +111,7 @@ async fn fetch_once(
     let group_id = coordinator.name().to_owned();
     let request = |connection: &Connection| {
         let mut request = OffsetFetchRequest {
-            require_stable,
+            require_stable: true,
             ..Default::default()
         };
         if FETCH_SEVERAL_VERSION <= connection.version_of::<OffsetFetchRequest>()? {

@@ -92,6 +92,7 @@ pub struct Transaction<'a> {
     producer: &'a mut TransactionalProducer,
     records: Producer,
     membership: Arc<Membership>,
+    is_committed: bool,
 }
 
 impl TransactionalProducer {
@@ -137,6 +138,7 @@ impl TransactionalProducer {
             producer: self,
             records,
             membership,
+            is_committed: false,
         })
     }
 
@@ -181,7 +183,14 @@ impl Transaction<'_> {
     /// Sends a record, as [`Producer::send`] does. Both [`commit`](Self::commit) and the record's
     /// [`Delivery`] report a failure.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, TransactionError> {
-        Ok(self.records.send(record).await?)
+        self.records
+            .send(record)
+            .await
+            .map_err(|error| match error {
+                // The commit has begun, and the record is no part of it.
+                Error::Closed => error.into(),
+                error => self.spoil(error),
+            })
     }
 
     /// Commits offsets of a group as a part of the transaction. Each offset is that of the next
@@ -195,9 +204,10 @@ impl Transaction<'_> {
     ) -> Result<(), TransactionError> {
         if group.generation < 0 {
             // A broker would take this for a commit without membership, and accept it.
-            Error::check("commit offsets", ErrorCode::IllegalGeneration, None)?;
+            let refused = Error::check("commit offsets", ErrorCode::IllegalGeneration, None);
+            return refused.map_err(|it| self.spoil(it));
         }
-        Ok(self.membership.commit_offsets(group, offsets).await?)
+        self.add_offsets(group, offsets).await
     }
 
     /// As [`commit_offsets`](Self::commit_offsets), for a consumer that assigns its partitions
@@ -213,7 +223,26 @@ impl Transaction<'_> {
             member_id: String::new(),
             generation: -1,
         };
-        Ok(self.membership.commit_offsets(&no_member, offsets).await?)
+        self.add_offsets(&no_member, offsets).await
+    }
+
+    async fn add_offsets(
+        &self,
+        group: &GroupMembership,
+        offsets: &BTreeMap<TopicPartition, CommittedOffset>,
+    ) -> Result<(), TransactionError> {
+        let added = self.membership.commit_offsets(group, offsets).await;
+        let added = added.map_err(TransactionError::from);
+        if let Some(it) = added.as_ref().err().filter(|it| it.remedy != Remedy::Retry) {
+            self.records.accumulator.promises.fail(&it.error);
+        }
+        added
+    }
+
+    /// The transaction lacks a part, so [`commit`](Self::commit) must refuse it.
+    fn spoil(&self, error: Error) -> TransactionError {
+        self.records.accumulator.promises.fail(&error);
+        TransactionError::of_lost_record(error)
     }
 
     /// Waits until every record is acknowledged, and commits. Refused if one of them has failed.
@@ -227,14 +256,21 @@ impl Transaction<'_> {
         }
         // A record that is sent after a commit without an answer would miss the transaction.
         self.records.accumulator.close();
-        self.producer.end(true).await
+        self.producer.end(true).await?;
+        self.is_committed = true;
+        Ok(())
     }
 
     /// Aborts: `read_committed` consumers see none of the records.
     ///
-    /// After a commit without an answer the transaction may be committed. Then this fails with
-    /// `InvalidTxnState` and [`Close`](Remedy::Close).
+    /// After a commit, even without an answer, the transaction may be committed. Then this fails
+    /// with `InvalidTxnState` and [`Close`](Remedy::Close).
     pub async fn abort(self) -> Result<(), TransactionError> {
+        if self.is_committed {
+            let refused = Error::check("abort a transaction", ErrorCode::InvalidTxnState, None);
+            let remedy = Remedy::Close;
+            return refused.map_err(|error| TransactionError { remedy, error });
+        }
         let Self {
             producer, records, ..
         } = self;
