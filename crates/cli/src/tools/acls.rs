@@ -100,14 +100,16 @@ pub(crate) async fn run(options: Options) -> Outcome {
     };
     let admin = options.connection.admin("kafka-acls");
     let done = if options.add {
-        add(&admin, wanted).await
+        add(&admin, wanted).await.map(|()| Outcome::Done)
     } else if options.remove {
         remove(&admin, wanted, options.force).await
     } else {
-        list(&admin, &wanted, &options.principal).await
+        list(&admin, &wanted, &options.principal)
+            .await
+            .map(|()| Outcome::Done)
     };
     match done {
-        Ok(()) => Outcome::Done,
+        Ok(outcome) => outcome,
         Err(error) => {
             output::error(&format!(
                 "Error while executing ACL command: {}",
@@ -134,7 +136,7 @@ async fn add(admin: &Admin, wanted: Wanted) -> Result<(), Error> {
     Ok(())
 }
 
-async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<(), Error> {
+async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<Outcome, Error> {
     for (resource, entries) in wanted {
         let about = pattern(&resource);
         let question = if entries.is_empty() {
@@ -149,8 +151,13 @@ async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<(), Error>
                 lines.join("\n")
             )
         };
-        if !force && !is_confirmed(&question) {
-            continue;
+        match if force { Some(true) } else { ask(&question) } {
+            Some(true) => {}
+            Some(false) => continue,
+            None => {
+                output::error("Nobody has answered, so these ACLs stay. In a script, add --force.");
+                return Ok(Outcome::Failed);
+            }
         }
         let of_resource = filter_of(&resource);
         let filters: Vec<_> = if entries.is_empty() {
@@ -167,7 +174,7 @@ async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<(), Error>
         };
         admin.delete_acls(&filters).await?;
     }
-    Ok(())
+    Ok(Outcome::Done)
 }
 
 async fn list(admin: &Admin, wanted: &Wanted, principals: &[String]) -> Result<(), Error> {
@@ -221,17 +228,16 @@ fn filter_of(resource: &AclResource) -> AclFilter {
     }
 }
 
-fn is_confirmed(question: &str) -> bool {
+/// Whether the answer is yes. `None` if the input has ended.
+fn ask(question: &str) -> Option<bool> {
     const ANSWER_BYTES_MAX: u64 = 1024;
     output::line(question);
     output::flush();
     let mut answer = String::new();
-    // A missing answer means no.
     let mut input = io::Read::take(io::stdin().lock(), ANSWER_BYTES_MAX);
-    let read = io::BufRead::read_line(&mut input, &mut answer);
-    read.is_ok()
-        && answer
-            .trim_start_matches('\u{feff}')
-            .trim()
-            .eq_ignore_ascii_case("y")
+    io::BufRead::read_line(&mut input, &mut answer)
+        .ok()
+        .filter(|it| 0 < *it)?;
+    let answer = answer.trim_start_matches('\u{feff}').trim();
+    Some(answer.eq_ignore_ascii_case("y"))
 }

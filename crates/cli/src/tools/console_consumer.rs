@@ -89,15 +89,17 @@ fn config(options: &Options) -> Result<(ConsumerConfig, GroupProtocol), String> 
     let is_group_given = settings.has("group.id");
     match &options.group {
         Some(group) if !is_group_given => settings = settings.with("group.id", group),
-        None if !is_group_given && options.partition.is_none() => {
+        // A look at one partition moves no group, whatever a shared file says.
+        None if options.partition.is_some() => {
+            settings = settings.with("enable.auto.commit", "false");
+        }
+        None if !is_group_given => {
             let number = fastrand::u32(..NAMELESS_GROUPS);
             settings = settings.with("group.id", format!("console-consumer-{number}"));
             if !settings.has("enable.auto.commit") {
                 settings = settings.with("enable.auto.commit", "false");
             }
         }
-        // Without a group there is nothing to commit to, whatever a shared file says.
-        None if !is_group_given => settings = settings.with("enable.auto.commit", "false"),
         _ => {}
     }
     let (config, protocol) = settings.build_consumer()?;
@@ -180,6 +182,10 @@ mod tests {
         );
         let (alone, _) = config(&options("--topic t --partition 0").unwrap()).unwrap();
         assert_eq!(alone.group_id, None);
+        let of_application = "--topic t --partition 0 --command-property group.id=g \
+                              --command-property enable.auto.commit=true";
+        let (look, _) = config(&options(of_application).unwrap()).unwrap();
+        assert!(!look.auto_commit);
     }
 
     #[test]

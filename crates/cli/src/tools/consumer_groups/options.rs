@@ -70,7 +70,7 @@ pub(crate) struct Options {
     #[arg(long)]
     all_groups: bool,
     /// A topic, or some of its partitions as TOPIC:0,1; may be repeated.
-    #[arg(long, value_name = "TOPIC[:PARTITIONS]")]
+    #[arg(long, value_name = "TOPIC[:PARTITIONS]", conflicts_with_all = ["delete", "all_topics"])]
     topic: Vec<String>,
     /// With --reset-offsets: all partitions with a committed offset.
     #[arg(long)]
@@ -84,9 +84,11 @@ pub(crate) struct Options {
     /// With --describe: the group's state. With --list: also print the states. With a value, list
     /// only groups in these states, separated by commas.
     #[arg(long, value_name = "STATES", num_args = 0..=1, default_missing_value = "")]
+    #[arg(conflicts_with_all = ["delete", "delete_offsets", "reset_offsets"])]
     state: Option<String>,
     /// With --list: also print the types. With a value, list only groups of these types.
     #[arg(long, value_name = "TYPES", num_args = 0..=1, default_missing_value = "")]
+    #[arg(conflicts_with_all = ["delete", "delete_offsets", "reset_offsets"])]
     r#type: Option<String>,
     /// With --describe: more columns.
     #[arg(long)]
@@ -116,8 +118,8 @@ pub(crate) struct Options {
     /// Reset to the offsets in this file, in the format of --export.
     #[arg(long, value_name = "FILE")]
     from_file: Option<PathBuf>,
-    /// Print the new offsets without changing anything.
-    #[arg(long)]
+    /// With --reset-offsets: print the new offsets without changing anything.
+    #[arg(long, conflicts_with_all = ["delete", "delete_offsets"])]
     dry_run: bool,
     /// Reset the offsets.
     #[arg(long)]
@@ -386,6 +388,27 @@ mod tests {
             assert_eq!(refused, Misuse::DeleteOffsets, "{wrong}");
         }
         assert_eq!(refused("--delete"), Misuse::NoGroup("delete"));
+    }
+
+    #[test]
+    fn a_change_is_refused_with_an_option_that_would_not_narrow_it() {
+        for wrong in [
+            "--delete --group g --topic t",
+            "--delete --all-groups --state Empty",
+            "--delete --all-groups --type classic",
+            "--delete --group g --dry-run",
+            "--delete-offsets --group g --topic t --dry-run",
+            "--reset-offsets --all-groups --state Empty --all-topics --to-latest",
+            "--reset-offsets --group g --topic t --all-topics --to-latest",
+        ] {
+            let arguments = format!("kafka-consumer-groups --bootstrap-server h:1 {wrong}");
+            let error = Options::try_parse_from(arguments.split_whitespace()).unwrap_err();
+            assert_eq!(
+                error.kind(),
+                clap::error::ErrorKind::ArgumentConflict,
+                "{wrong}"
+            );
+        }
     }
 
     #[test]

@@ -96,10 +96,11 @@ impl Printer {
             // Another signal exits without waiting.
             _ = signals.next() => Ok(()),
         };
-        if let Err(error) = closed {
-            output::error(&format!("WARN {error}"));
+        if let Err(error) = &closed {
+            output::error(&format!("ERROR {error}"));
         }
         let outcome = match result {
+            Ok(Outcome::Done) if closed.is_err() => Outcome::Failed,
             Ok(outcome) => outcome,
             // The reader has closed the pipe: exit silently.
             Err(Failure::Output(error)) if error.kind() == ErrorKind::BrokenPipe => {

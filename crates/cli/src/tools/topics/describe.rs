@@ -34,7 +34,15 @@ pub(super) async fn describe(
         let resource = ConfigResource::Topic(topic.name.to_string());
         let configs = match configs.get(&resource) {
             Some(Ok(configs)) => configs.as_slice(),
-            _ => &[],
+            Some(Err(error)) if options.needs_configs() => return Err(error.clone().into()),
+            Some(Err(error)) => {
+                let name = &topic.name;
+                output::error(&format!(
+                    "WARN the configs of {name} are not shown: {error}"
+                ));
+                &[]
+            }
+            None => &[],
         };
         let overrides = overrides(configs);
         if options.topics_with_overrides && overrides.is_empty() {
@@ -75,6 +83,11 @@ impl Options {
             || self.at_min_isr_partitions
     }
 
+    /// Whether the configs decide what is printed.
+    fn needs_configs(&self) -> bool {
+        self.under_min_isr_partitions || self.at_min_isr_partitions || self.topics_with_overrides
+    }
+
     fn wants(&self, partition: &Partition, in_sync_min: usize) -> bool {
         let is_led = partition.leader.is_some();
         let in_sync = partition.isr.len();
@@ -95,7 +108,7 @@ fn overrides(configs: &[ConfigValue]) -> String {
     set.collect::<Vec<_>>().join(",")
 }
 
-/// `min.insync.replicas`, or Kafka's default of 1 if the config cannot be read.
+/// `min.insync.replicas`, or Kafka's default of 1.
 fn in_sync_min(configs: &[ConfigValue]) -> usize {
     let config = configs
         .iter()
