@@ -592,9 +592,10 @@ fn announce(dir: &LogDir, addresses: &[ListenerAddress], controller: &str, began
         shown.push(format!("controller on {controller}"));
     }
     tracing::info!(
-        "ready after {} ms: {}, data in {}",
+        "ready after {} ms: {}, data in {}, pid {}",
         began.elapsed().as_millis(),
         shown.join(", "),
-        dir.path().display()
+        dir.path().display(),
+        std::process::id()
     );
 }

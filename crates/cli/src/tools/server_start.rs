@@ -123,7 +123,7 @@ async fn follow(child: &mut Child, mut log: BufReader<File>) -> io::Result<Start
         let has_ended = child.try_wait()?.is_some();
         while log.read_until(b'\n', &mut line)? != 0 && line.ends_with(b"\n") {
             let text = String::from_utf8_lossy(&line).into_owned();
-            if text.contains("ready after ") && text.contains(" ms: ") {
+            if is_ready_line_of(&text, child.id()) {
                 return Ok(Start::Ready(console));
             }
             if let Some((_, rest)) = text.split_once("console at ") {
@@ -142,9 +142,31 @@ async fn follow(child: &mut Child, mut log: BufReader<File>) -> io::Result<Start
     Ok(Start::Slow)
 }
 
+/// Brokers that were started from one folder share the log. An older broker does not name its pid.
+fn is_ready_line_of(line: &str, pid: u32) -> bool {
+    let named = line.rsplit_once(", pid ").map(|(_, rest)| {
+        let mut numbers = rest.split(|it: char| !it.is_ascii_digit());
+        numbers.next().and_then(|it| it.parse().ok())
+    });
+    line.contains("ready after ")
+        && line.contains(" ms: ")
+        && named.is_none_or(|it| it == Some(pid))
+}
+
 fn unwritable(started: &StartedBrokers, error: &io::Error) -> String {
     format!(
         "cannot write to {}: {error}. Set LOG_DIR to a folder that can be written to",
         started.folder.display()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ready_line_of_another_broker_does_not_count() {
+        let line = "INFO ready after 5 ms: PLAINTEXT on h:1, data in d, pid 12\n";
+        assert_eq!([12, 1].map(|it| is_ready_line_of(line, it)), [true, false]);
+    }
 }
