@@ -409,15 +409,17 @@ fn warn_of_strangers(config: &Config) {
     }
 }
 
-/// Warns if a controller-only node lacks the replication factor, which people tend to set only on
-/// brokers.
+/// Warns if a node of a cluster lacks the replication factor. People tend to forget it on
+/// controller-only nodes, and on nodes that they add later.
 fn warn_of_unreplicated_topics(config: &Config) {
     let factor = config.settings.find("default.replication.factor");
-    if config.is_controller_only() && factor.is_some_and(|it| it.written().next().is_none()) {
+    let has_peers = 1 < odradek_config::quorum::controllers(&config.settings).len();
+    let is_unset = factor.is_some_and(|it| it.written().next().is_none());
+    if is_unset && (has_peers || config.is_controller_only()) {
         tracing::warn!(
-            "default.replication.factor is not set on this controller, so topics that are created \
-             without a factor get 1 replica, whatever the brokers set. Copy that key, \
-             num.partitions and min.insync.replicas from the brokers"
+            "default.replication.factor is not set on this node, so topics that it creates without \
+             a factor get 1 replica, whatever the others set. Set that key, num.partitions and \
+             min.insync.replicas alike on all nodes"
         );
     }
 }

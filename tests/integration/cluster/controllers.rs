@@ -284,7 +284,7 @@ async fn a_node_changes_its_roles_unless_its_partitions_would_be_offline() {
     site.relaunch(&mut node, 0, "controller");
     node.wait_until_ready();
     document(&node, "/v1/cluster", |it| it["brokers"][0].is_null());
-    node.wait_for_line("default.replication.factor is not set on this controller");
+    node.wait_for_line("default.replication.factor is not set on this node");
     node.kill();
     site.relaunch(&mut node, 0, BOTH);
     node.wait_until_ready();
