@@ -51,6 +51,11 @@ pub(super) fn add<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let effects = [
         (true, "The ACL applies at once, also to open connections."),
         (
+            true,
+            "With allow.everyone.if.no.acl.found=true, the first ACL of a resource closes it to \
+             all other clients.",
+        ),
+        (
             rule.permission == DENY,
             "A denial wins over every ACL that allows. It does not apply to super.users.",
         ),
@@ -114,6 +119,10 @@ pub(super) fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
         action,
     )
     .effect("The change applies at once, also to open connections.")
+    .effect(
+        "With allow.everyone.if.no.acl.found=true, a resource without any ACL is open to all \
+         clients.",
+    )
     .dangerous())
 }
 

@@ -205,7 +205,9 @@ pub(crate) async fn add_assigned(
 pub(crate) fn lag(positions: &[Position]) -> Figure {
     let committed = positions.iter().filter(|it| 0 <= it.offset);
     let lags = committed.map(|it| Figure::from(it.lag.map(|lag| lag.max(0))));
-    lags.reduce(Add::add).unwrap_or_default()
+    let is_unread = |it: &Position| it.offset < 0 && it.end != Some(0);
+    let total = lags.reduce(Add::add).unwrap_or_default();
+    total.at_least_if(positions.iter().any(is_unread))
 }
 
 async fn committed_offsets(

@@ -26,7 +26,7 @@ use crate::{
 pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let id = visit.params.required("group")?;
     let group = find(visit, id).await?;
-    let positions = groups::positions_of(&visit.admin, &group).await?;
+    let mut positions = groups::positions_of(&visit.admin, &group).await?;
     let report = visit
         .document::<documents::Group>(Document::Group(id.to_owned()))
         .await
@@ -60,6 +60,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         finding.into_iter().chain(given_up(&positions)).collect(),
     ));
     let report = report.ok();
+    let deletable = positions.iter().map(|it| it.topic.clone()).collect();
+    Box::pin(add_assigned(visit, &mut positions, report.as_ref())).await?;
     let assignor = report
         .iter()
         .map(|it| &it.protocol)
@@ -78,8 +80,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             Cell::text(format!("Broker {}", group.coordinator)),
         ),
     ]));
-    let offsets = offsets(visit, &group, positions, report.as_ref());
-    view.add(Block::Table(Box::pin(offsets).await?));
+    let offsets = offsets(visit, &group, &positions, deletable, report.as_ref());
+    view.add(Block::Table(offsets?));
     if let Some(report) = report {
         view.add(Block::Table(members(visit, &report)?));
         view.add(Block::Table(rebalances(visit, &report.rebalances)));
@@ -157,20 +159,28 @@ fn check_rights(
 }
 
 /// As in the tool, an assigned partition has a row before its first commit.
-async fn offsets(
+async fn add_assigned(
     visit: &Visit<'_>,
-    group: &groups::Group,
-    mut positions: Vec<Position>,
+    positions: &mut Vec<Position>,
     report: Option<&documents::Group>,
-) -> Result<Table, Problem> {
-    let mut deletable: BTreeSet<_> = positions.iter().map(|it| it.topic.clone()).collect();
+) -> Result<(), Problem> {
     let members = report.iter().flat_map(|it| &it.members);
     let assigned: BTreeSet<_> = members
         .flat_map(|it| it.assignment.iter().flatten())
         .filter(|(topic, _)| visit.sees_topic(topic))
         .flat_map(|(topic, partitions)| partitions.iter().map(|it| (topic.as_str(), *it)))
         .collect();
-    groups::add_assigned(&visit.admin, &mut positions, assigned.into_iter()).await?;
+    groups::add_assigned(&visit.admin, positions, assigned.into_iter()).await
+}
+
+/// `deletable` has the topics in which the group has offsets.
+fn offsets(
+    visit: &Visit<'_>,
+    group: &groups::Group,
+    positions: &[Position],
+    mut deletable: BTreeSet<String>,
+    report: Option<&documents::Group>,
+) -> Result<Table, Problem> {
     let offset = if group.is_share() {
         "#Start offset"
     } else {
@@ -187,7 +197,7 @@ async fn offsets(
     ];
     let mut table =
         Table::new("Offsets", &columns).when_empty("The group has no offsets in your topics.");
-    let page = Listing::new(visit, "page")?.page(&mut table, &positions);
+    let page = Listing::new(visit, "page")?.page(&mut table, positions);
     let rows = page.iter().map(|it| {
         let partition = it.partition.to_string();
         let offset = it.offset.to_string();
