@@ -283,3 +283,31 @@ async fn a_deleted_service_does_not_wait_for_the_requests_that_need_it() {
         assert!(world.service(name).is_object());
     }
 }
+
+#[tokio::test]
+async fn a_broker_keeps_the_port_of_its_service_until_it_restarts() {
+    let spec = |port: i32, is_paused: bool| {
+        let outside =
+            json!({ "name": "out", "port": port, "type": "nodePort", "nodePort": 30_000 });
+        let inside = json!({ "name": "in", "port": port + 100 });
+        json!({ "listeners": [outside, inside], "rollout": { "paused": is_paused } })
+    };
+    let world = World::new(spec(9094, false)).await;
+    let targets = || {
+        let target = |it| world.service(&format!("demo-kafka-out{it}"))["spec"]["ports"][0].take();
+        ["", "-0", "-1", "-2"].map(|it| target(it)["targetPort"].take())
+    };
+    let has_old_port = || {
+        let ports = world.service("demo-kafka")["spec"]["ports"].take();
+        let mut ports = ports.as_array().unwrap().iter();
+        ports.any(|it| it["port"] == 9194)
+    };
+    world.change(spec(9095, true));
+    assert!(world.reconcile().await.is_empty());
+    assert_eq!(targets(), ["plain-9094"; 4]);
+    assert!(has_old_port());
+    world.change(spec(9095, false));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(targets(), ["plain-9095"; 4]);
+    assert!(!has_old_port());
+}

@@ -6,6 +6,7 @@
 //! - `disruption_budget`: how many brokers may be evicted now
 //! - [`revision`]: the settings that brokers start with, and requests for a restart
 //! - `rollout`: keeps a change away from all brokers but the canary
+//! - `old_ports`: keeps a broker reachable until it restarts with a changed listener
 //! - `maintenance`: keeps a new CA away from all brokers until a maintenance window
 //! - `relay_support`: keeps the relay's bucket away from older images
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
@@ -36,6 +37,7 @@ mod drift;
 pub(crate) mod ephemeral;
 pub(crate) mod maintenance;
 pub(crate) mod members;
+mod old_ports;
 pub(crate) mod optional;
 pub mod placement;
 pub mod plan;

@@ -8,7 +8,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{build, revision};
+use super::{build, old_ports, revision};
 use crate::{
     cluster::{
         model::{
@@ -128,6 +128,7 @@ pub(super) fn manifests(
         map.map_or(Value::Null, |mut it| it.document["data"].take())
     };
     let mut wanted = build::manifests(cluster, target);
+    old_ports::keep(&mut wanted, cluster, observed, target.network());
     for Manifest {
         kind,
         name,

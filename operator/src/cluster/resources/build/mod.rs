@@ -53,7 +53,7 @@ pub use self::{
     secret::{ADMIN_TOKEN, CLUSTER_ID, secret},
 };
 use crate::{
-    cluster::model::{pod_revision::Startup, validate::ValidCluster},
+    cluster::model::{network::Network, pod_revision::Startup, validate::ValidCluster},
     kubernetes::manifest::Manifest,
 };
 
@@ -80,6 +80,14 @@ pub fn manifests(cluster: &ValidCluster, startup: &Startup) -> Vec<Manifest> {
     if cluster.pod_monitor {
         manifests.push(pod_monitor::pod_monitor(cluster));
     }
+    manifests
+}
+
+/// The objects of [`manifests`] through which clients reach the listeners of `network`.
+pub(crate) fn entrances(cluster: &ValidCluster, network: &Network) -> Vec<Manifest> {
+    let mut manifests = external::services(cluster, network);
+    manifests.push(service::bootstrap_service(cluster, network));
+    manifests.push(network_policy::network_policy(cluster, network));
     manifests
 }
 

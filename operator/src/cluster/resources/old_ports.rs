@@ -1,0 +1,124 @@
+//! Keeps a broker reachable at its old ports until it restarts with a changed listener. Pure.
+//!
+//! The Services of a listener that is removed, or gets another type, change at once.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::build;
+use crate::{
+    cluster::{
+        model::{names::POD_NAME, network::Network, validate::ValidCluster},
+        observe::{objects::Observed, pods::BrokerPod},
+    },
+    kubernetes::manifest::{Kind, Manifest},
+};
+
+/// Changes the objects that were built for `target`.
+pub(super) fn keep(
+    wanted: &mut [Manifest],
+    cluster: &ValidCluster,
+    observed: &Observed,
+    target: &Network,
+) {
+    let is_new = |pod| network_of(pod).is_some_and(|it| !target.needs_restart_of(it));
+    let brokers = observed.pods.iter().filter(|it| !it.is_controller_only());
+    let has_new_broker = brokers.clone().any(|pod| pod.ready && is_new(pod));
+    let mut networks: Vec<_> = brokers.clone().filter_map(network_of).collect();
+    networks.retain(|it| it.stage == target.stage && target.needs_restart_of(it));
+    networks.dedup();
+    for network in networks {
+        let old_objects = build::entrances(cluster, network);
+        if has_moved_node_port(&old_objects, wanted) {
+            continue;
+        }
+        for old in old_objects {
+            let is_same = |it: &&mut Manifest| it.kind == old.kind && it.name == old.name;
+            let Some(new) = wanted.iter_mut().find(is_same) else {
+                continue;
+            };
+            let old_spec = &old.document["spec"];
+            let spec = &mut new.document["spec"];
+            if old.kind == Kind::NetworkPolicy {
+                add_rules(spec, old_spec);
+            } else if old.name == cluster.names.bootstrap() {
+                add_ports(spec, old_spec);
+            } else {
+                let is_old = match spec["selector"][POD_NAME].as_str() {
+                    Some(name) => brokers
+                        .clone()
+                        .any(|it| it.name == name && network_of(it) == Some(network)),
+                    None => !has_new_broker,
+                };
+                if is_old && spec["type"] == old_spec["type"] {
+                    keep_port(spec, old_spec);
+                }
+            }
+        }
+    }
+}
+
+fn network_of(pod: &BrokerPod) -> Option<&Network> {
+    Some(pod.startup.as_ref()?.network())
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Whether a Service wants the node port of another. It cannot get it while the other keeps it.
+fn has_moved_node_port(old: &[Manifest], wanted: &[Manifest]) -> bool {
+    let owners = |all: &[Manifest]| -> BTreeMap<i64, String> {
+        let port = |it: &Manifest| it.document["spec"]["ports"][0]["nodePort"].as_i64();
+        let all = all.iter();
+        all.filter_map(|it| Some((port(it)?, it.name.clone())))
+            .collect()
+    };
+    let before = owners(old);
+    let mut after = owners(wanted).into_iter();
+    after.any(|(port, name)| before.get(&port).is_some_and(|it| *it != name))
+}
+
+/// The Service of an external listener has one port.
+fn keep_port(spec: &mut Value, old: &Value) {
+    let port = &mut spec["ports"][0];
+    // Only the Service behind a route has no protocol. The route names its new port.
+    if port["appProtocol"].is_null() {
+        port["targetPort"] = old["ports"][0]["targetPort"].clone();
+    } else {
+        *port = old["ports"][0].clone();
+    }
+}
+
+/// Adds the old port of each internal listener that has got another one.
+fn add_ports(spec: &mut Value, old: &Value) {
+    for port in items(&old["ports"]) {
+        let has_same = |field: &str| items(&spec["ports"]).any(|it| it[field] == port[field]);
+        if has_same("name")
+            && !has_same("port")
+            && let Some(ports) = spec["ports"].as_array_mut()
+        {
+            let mut port = port.clone();
+            // No listener has a hyphen in its name.
+            port["name"] = format!("was-{}", port["port"]).into();
+            ports.push(port);
+        }
+    }
+}
+
+/// Adds the old rules for the ports that no new rule names.
+fn add_rules(spec: &mut Value, old: &Value) {
+    for rule in items(&old["ingress"]) {
+        let named = || items(&spec["ingress"]).flat_map(|it| items(&it["ports"]));
+        let lacking = items(&rule["ports"]).filter(|port| named().all(|it| it != *port));
+        let lacking: Vec<_> = lacking.cloned().collect();
+        if let Some(rules) = spec["ingress"].as_array_mut()
+            && !lacking.is_empty()
+        {
+            let mut rule = rule.clone();
+            rule["ports"] = lacking.into();
+            rules.push(rule);
+        }
+    }
+}
