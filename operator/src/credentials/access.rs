@@ -43,6 +43,8 @@ pub struct Access {
     pub private_issuers: BTreeSet<String>,
     /// Whether all brokers have an authorizer. A broker without one refuses ACL requests.
     pub has_authorizer: bool,
+    /// Whether any broker has a listener without authentication, or will get one.
+    pub has_open_listener: bool,
 }
 
 impl Access {

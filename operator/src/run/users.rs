@@ -224,7 +224,13 @@ impl Group {
         }
         (&self.cluster_coverage, &self.user_coverage).hash(&mut hasher);
         let access = self.access.as_ref();
-        let access = access.map(|it| (&it.authority.0.bundle, it.has_authorizer));
+        let access = access.map(|it| {
+            (
+                &it.authority.0.bundle,
+                it.has_authorizer,
+                it.has_open_listener,
+            )
+        });
         (access, self.is_serving()).hash(&mut hasher);
         if let Some(status) = self.cluster.as_ref().and_then(|it| it.status.as_ref()) {
             let stalled = status.conditions.iter().find(|it| it.type_ == STALLED);

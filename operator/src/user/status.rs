@@ -15,7 +15,6 @@ use crate::{
     crd::{
         cluster::{KafkaCluster, KafkaClusterSpec},
         conditions::{ConditionStatus, Finding, Progress, READY, STALLED, conditions},
-        security::Authentication,
         user::{Credential, KafkaUser, KafkaUserStatus, Quotas},
         warnings::Warning,
     },
@@ -146,17 +145,15 @@ fn reads_groups(cluster: &KafkaClusterSpec) -> bool {
 }
 
 /// Whether the rights of users protect anything.
-pub(super) fn protection(cluster: &KafkaClusterSpec, has_authorizer: bool) -> Finding {
+pub(super) fn protection(has_authorizer: bool, has_open_listener: bool) -> Finding {
     if !has_authorizer {
         let message = "every client may do everything: ACLs apply only when the KafkaCluster sets \
                        spec.authorization.enabled and all brokers run with this setting";
         return Finding::new(PROTECTED, false, "NoAuthorizer", message);
     }
-    let mut listeners = cluster.listeners.iter();
-    if cluster.listeners.is_empty() || listeners.any(|it| it.authentication == Authentication::None)
-    {
-        let message = "the KafkaCluster has a listener without authentication: any client can \
-                       connect there, with the rights and quotas of User:ANONYMOUS";
+    if has_open_listener {
+        let message = "a broker has a listener without authentication: any client can connect \
+                       there, with the rights and quotas of User:ANONYMOUS";
         return Finding::new(PROTECTED, false, "OpenListener", message);
     }
     let message = "every listener authenticates its clients, and the brokers enforce ACLs";

@@ -311,6 +311,18 @@ async fn a_condition_says_if_the_rights_of_a_user_protect_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_user_is_not_protected_while_a_broker_still_has_an_open_listener() {
+    let mut open = protected();
+    open["listeners"][1]["authentication"] = json!("none");
+    let world = World::new(open).await;
+    world.put_user("alice", &writer("scram"));
+    world.change(json!({ "rollout": { "paused": true } }));
+    world.change(protected());
+    world.run_operator().await;
+    assert_eq!(world.user_reason("alice", "Protected"), "OpenListener");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_external_user_gets_acls_and_quotas_and_keeps_a_password_from_elsewhere() {
     let world = World::new(protected()).await;
     world.put_account("by-hand");

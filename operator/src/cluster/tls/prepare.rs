@@ -37,7 +37,10 @@ use crate::{
             write::Write,
         },
     },
-    crd::cluster::{KafkaCluster, KafkaClusterSpec},
+    crd::{
+        cluster::{KafkaCluster, KafkaClusterSpec},
+        security::Authentication,
+    },
     credentials::access::Access,
     kubernetes::{events::warn, manifest::Kind},
     pki::{
@@ -337,5 +340,9 @@ fn access(
         stored_authority,
         private_issuers: issuer::authorities(input).into_keys().collect(),
         has_authorizer: input.networks().all(|it| it.authorization.enabled),
+        has_open_listener: input
+            .networks()
+            .flat_map(|it| &it.listeners)
+            .any(|it| it.authentication == Authentication::None),
     }
 }

@@ -354,7 +354,10 @@ impl<B: Brokers> Pass<'_, B> {
             let mut warnings = status::warnings(user, &cluster.spec);
             warnings.extend(work.stored.as_ref().and_then(|it| it.warning.clone()));
             let mut findings = progress.findings();
-            findings.push(status::protection(&cluster.spec, has_authorizer));
+            findings.push(status::protection(
+                has_authorizer,
+                self.access.has_open_listener,
+            ));
             findings.push(warnings::finding(&warnings));
             writes.push((user, work.into_status(cluster), findings));
         }
