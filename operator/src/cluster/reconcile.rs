@@ -161,8 +161,9 @@ async fn checked_decision<B: Brokers>(
     };
     let cluster = &decision.cluster;
     let plan = &decision.plan;
-    let checked = match &decision.mistake {
-        Some(mistake) => Ok(Some(mistake.clone())),
+    let of_bucket = checks::removed_bucket(&context.brokers, cluster, observed).await;
+    let checked = match decision.mistake.clone().or(of_bucket) {
+        Some(mistake) => Ok(Some(mistake)),
         None => checks::configuration(&context.brokers, plan, &startup(cluster, observed)).await,
     };
     let Some(mistake) = checked.map_err(ReconcileError::Check)? else {

@@ -99,6 +99,9 @@ async fn only_a_cluster_with_a_bucket_has_its_keys_and_its_conditions() {
     );
     assert_eq!(world.shown("Restored"), "");
     world.change(json!({ "bucket": null }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(world.reason("Stalled"), "BucketInUse");
+    world.report(0..3, &json!({ "tiered_bytes": 0 }));
     assert_eq!(world.settle().await.len(), 3);
     assert_eq!(world.broker_property("tier.url"), None);
     assert_eq!(

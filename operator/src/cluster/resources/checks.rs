@@ -18,7 +18,7 @@ use crate::{
             pool_checks,
             validate::{ValidCluster, invalid},
         },
-        observe::{objects::Observed, pods::BrokerPod},
+        observe::{addresses::admin_address, objects::Observed, pods::BrokerPod},
     },
     kubernetes::manifest::Kind,
 };
@@ -72,6 +72,29 @@ pub(crate) fn late_restore(cluster: &ValidCluster, observed: &Observed) -> Resul
         ));
     }
     Ok(())
+}
+
+/// Refuses to take the bucket away from brokers that have records only there.
+pub(crate) async fn removed_bucket(
+    brokers: &impl Brokers,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Option<Obstacle> {
+    if cluster.startup.bucket().is_some() {
+        return None;
+    }
+    let has_bucket = |pod: &&BrokerPod| pod.startup.as_ref().and_then(Startup::bucket).is_some();
+    for pod in observed.pods.iter().filter(has_bucket) {
+        if let Some(address) = admin_address(pod).filter(|_| pod.ready)
+            && let Ok(Some(tier)) = brokers.tier(&address).await
+            && 0 < tier.tiered_bytes
+        {
+            let message = "some records of tiered topics are only in the bucket: put spec.bucket \
+                           back, and turn remote.storage.enable off on those topics first";
+            return Some(Obstacle::permanent("BucketInUse", message));
+        }
+    }
+    None
 }
 
 /// The mistake in the configuration that the plan writes, if any. The file of one broker is enough
