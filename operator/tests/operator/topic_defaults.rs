@@ -62,3 +62,18 @@ async fn durable_acks_come_and_go_without_a_restart() {
     world.settle().await;
     assert_eq!(world.reason("Stalled"), "InvalidSpecification");
 }
+
+#[tokio::test]
+async fn the_min_isr_of_a_higher_factor_applies_after_the_roll() {
+    const KEY: &str = "min.insync.replicas";
+    let world = World::new(json!({ "topicDefaults": { "replicationFactor": 2 } })).await;
+    let higher = json!({ "replicationFactor": 3 });
+    world.change(json!({ "topicDefaults": higher, "rollout": { "paused": true } }));
+    for _ in 0..3 {
+        assert!(world.reconcile().await.is_empty());
+    }
+    assert_eq!(world.brokers.defaults.lock()[KEY], "1");
+    world.change(json!({ "rollout": { "paused": false } }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(world.brokers.defaults.lock()[KEY], "2");
+}

@@ -48,6 +48,13 @@ async fn a_dynamic_key_is_set_and_removed_without_a_roll() {
     world.change(json!({ "image": "odradek:2" }));
     assert_eq!(world.settle().await.len(), 3);
     assert_eq!(*defaults.lock(), set_by_hand);
+
+    // A container that restarts in between reads a file with the key.
+    for value in [json!(1000), json!(null)] {
+        world.change(json!({ "config": { "log.retention.ms": value } }));
+        assert!(world.settle().await.is_empty());
+    }
+    assert_eq!(defaults.lock()["log.retention.ms"], "604800000");
 }
 
 #[tokio::test]

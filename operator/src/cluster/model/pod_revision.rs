@@ -118,6 +118,9 @@ pub struct Chosen {
     /// Dynamic keys that were in `spec.config` and are not any more.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed_keys: BTreeSet<String>,
+    /// How often such a key was specified again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returned_keys: Option<u32>,
     /// Whether the default of `min.insync.replicas` was specified earlier, or has changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_min_in_sync: bool,
@@ -182,6 +185,7 @@ impl Startup {
                 image: operator_image.to_owned(),
                 replication_factor: brokers.clamp(1, 3) as i32,
                 removed_keys: BTreeSet::new(),
+                returned_keys: None,
                 keeps_min_in_sync: false,
                 standalone_image: None,
                 ids: None,
@@ -248,6 +252,13 @@ impl Startup {
         }
         let mut chosen = earlier.chosen.clone();
         proven_image.clone_into(&mut chosen.image);
+        if self
+            .config()
+            .keys()
+            .any(|it| chosen.removed_keys.contains(it))
+        {
+            chosen.returned_keys = Some(chosen.returned_keys.unwrap_or(0).wrapping_add(1));
+        }
         chosen.removed_keys.extend(earlier.config().keys().cloned());
         chosen.removed_keys.retain(|key| {
             let may_be_stored = is_dynamic(key) || listener_keys::split(key).is_some();
@@ -276,8 +287,12 @@ impl Startup {
     /// Whether the operator sets `min.insync.replicas` as a dynamic default. It never stops again,
     /// because the last dynamic value would hide the value in the brokers' files.
     pub fn manages_min_in_sync(&self) -> bool {
-        self.chosen.keeps_min_in_sync
-            || self.specified.topic_defaults.min_in_sync_replicas.is_some()
+        self.chosen.keeps_min_in_sync || self.specifies_min_in_sync()
+    }
+
+    /// Whether the specification names the default of `min.insync.replicas`.
+    pub(crate) const fn specifies_min_in_sync(&self) -> bool {
+        self.specified.topic_defaults.min_in_sync_replicas.is_some()
     }
 
     /// Whether a broker that was started with `running` must restart. It need not if the

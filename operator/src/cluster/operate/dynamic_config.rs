@@ -162,9 +162,16 @@ fn differs(wanted: Option<&String>, present: Option<&String>) -> bool {
 fn wanted_defaults(startup: &Startup, observed: &Observed) -> Values {
     let min_in_sync = startup.min_in_sync_replicas();
     // An earlier operator may have begun a roll for this value.
-    let mut running = observed.pods.iter().filter_map(|pod| pod.startup.as_ref());
-    let is_managed =
-        startup.manages_min_in_sync() || running.any(|it| it.min_in_sync_replicas() != min_in_sync);
+    let running = observed.pods.iter().filter_map(|pod| pod.startup.as_ref());
+    let is_other = |it: &Startup| it.min_in_sync_replicas() != min_in_sync;
+    let is_managed = startup.manages_min_in_sync() || running.clone().any(is_other);
+    // A higher replication factor restarts the brokers. Topics with the old factor need their spare
+    // replica for that, so the min ISR that follows from the factor rises afterwards.
+    let restarting = running.filter(|it| it.replication_factor() != startup.replication_factor());
+    let min_in_sync = restarting
+        .filter(|_| !startup.specifies_min_in_sync())
+        .map(Startup::min_in_sync_replicas)
+        .fold(min_in_sync, i32::min);
     let min_in_sync = (
         "min.insync.replicas".to_owned(),
         Some(min_in_sync.to_string()),
@@ -204,7 +211,11 @@ fn specified(
         let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
         let is_rolled = running.all(|it| {
             it.is_some_and(|it| {
-                it.chosen.removed_keys.contains(key) && !startup.needs_restart_of(it)
+                // The container may have restarted with a file from the time when the key was back.
+                let has_stayed_away = it.chosen.returned_keys == startup.chosen.returned_keys;
+                it.chosen.removed_keys.contains(key)
+                    && has_stayed_away
+                    && !startup.needs_restart_of(it)
             })
         });
         (key.clone(), when_unset(key).filter(|_| !is_rolled))
