@@ -143,6 +143,12 @@ async fn no_broker_restarts_before_the_secret_of_its_certificate_exists() {
     let identity = super::handshakes::Company::new().issue(None, "kafka", &["kafka.test"]);
     world.put_certificate(super::handshakes::secret("mine", &identity));
     assert_eq!(world.settle().await.len(), 3);
+    let hosts = "*.demo-brokers.default.svc";
+    world.assert_says("Warning", "CertificateRefusedByClients", hosts);
+    let identity = super::handshakes::Company::new().issue(None, "kafka", &[hosts]);
+    world.put_certificate(super::handshakes::secret("mine", &identity));
+    assert!(world.settle().await.is_empty());
+    assert_ne!(world.reason("Warning"), "CertificateRefusedByClients");
 }
 
 #[tokio::test]

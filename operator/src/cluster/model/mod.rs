@@ -1,7 +1,7 @@
 //! The desired state of a cluster, as values. Pure.
 //!
 //! - [`validate`]: finds errors in a specification that the API server's rules cannot find
-//! - `quantities`, `reserved_keys`, `storage_checks`: the checks of single fields
+//! - `cipher_suites`, `quantities`, `reserved_keys`, `storage_checks`: the checks of single fields
 //! - [`additions`], [`metadata`]: what users add to pods, claims and Services
 //! - [`names`], [`zones`]: the names of objects, and the zone of each broker
 //! - [`pools`], `pool_checks`: the node pools, and their mistakes
@@ -24,6 +24,7 @@
 
 pub mod activity;
 pub mod additions;
+mod cipher_suites;
 pub mod discard;
 pub mod endpoint;
 pub mod endpoint_checks;

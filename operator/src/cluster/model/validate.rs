@@ -115,6 +115,9 @@ pub fn validate(
     pool_checks::check(&names, &pools).map_err(invalid)?;
     reserved_keys::check(&spec.config).map_err(invalid)?;
     field_keys::check(spec).map_err(invalid)?;
+    if spec.inter_broker_tls != Some(false) {
+        super::cipher_suites::check(&spec.config).map_err(invalid)?;
+    }
     relay::check(spec).map_err(invalid)?;
     let flush_messages = spec.config.get(FLUSH_MESSAGES);
     if spec.durable_acks && flush_messages.is_some_and(|it| it.to_string().trim() != "1") {

@@ -280,3 +280,26 @@ fn a_relay_bucket_needs_a_login_that_the_brokers_can_use() {
     check(&format!("{relay}, pod: {{serviceAccountName: a}}")).unwrap();
     assert_refused("config: {tier.relay.url: x}", "use spec.relayBucket");
 }
+
+#[test]
+fn cipher_suites_must_fit_the_keys_of_the_brokers() {
+    const RSA: &str = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384";
+    let config = |more: &str, protocols: &str| {
+        format!(
+            "config: {{ssl.cipher.suites: '{RSA}{more}', ssl.enabled.protocols: '{protocols}'}}"
+        )
+    };
+    let of_newest = ", TLS_AES_256_GCM_SHA384";
+    assert_refused(&config("", ""), "ECDSA");
+    assert_refused(&config(of_newest, "TLSv1.2"), "ECDSA");
+    check(&config(of_newest, "")).unwrap();
+    check(&config(
+        &format!(",{}", RSA.replace("RSA", "ECDSA")),
+        "TLSv1.2",
+    ))
+    .unwrap();
+    check(&format!(
+        "config: {{listener.name.out.ssl.cipher.suites: {RSA}}}"
+    ))
+    .unwrap();
+}

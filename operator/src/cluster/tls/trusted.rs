@@ -8,14 +8,18 @@ use odradek_security::tls::{TlsSettings, server::ClientAuth};
 use super::{findings::Findings, input::TlsInput};
 use crate::{
     cluster::{
-        model::{network::Network, obstacle::Obstacle},
+        model::{endpoint::Endpoint, network::Network, obstacle::Obstacle},
         resources::build::client_bundle,
     },
-    crd::{listener_options::TrustedCertificates, security::Listener},
+    crd::{
+        listener_options::TrustedCertificates,
+        security::{Listener, ListenerType},
+        warnings::Warning,
+    },
     kubernetes::{manifest::Kind, secret::entry},
     pki::{
         renewal::{CHAIN, KEY, has_certificate},
-        x509::only_certificates,
+        x509::{Certificate, only_certificates},
     },
 };
 
@@ -52,6 +56,7 @@ pub(super) fn check_mounts(input: &TlsInput<'_>, findings: &mut Findings) {
         let specified = specified.find(|it| it.name == listener.name);
         if let Some(name) = specified.and_then(|it| it.certificate_secret.as_ref()) {
             check_certificate(input, name, findings);
+            findings.warnings.extend(refusal(input, listener, name));
         }
     }
 }
@@ -80,6 +85,29 @@ fn check_certificate(input: &TlsInput<'_>, name: &str, findings: &mut Findings) 
     };
     let message = format!("brokers cannot use the certificateSecret {name}: {fault}");
     findings.block(Obstacle::permanent("InvalidCertificate", message));
+}
+
+/// Why clients refuse the `certificateSecret` of a listener. It is no obstacle, because they may
+/// have turned the verification off.
+fn refusal(input: &TlsInput<'_>, listener: &Listener, name: &str) -> Option<Warning> {
+    let chain = Certificate::read_all(&entry(input.object(Kind::Secret, name)?, CHAIN)?)?;
+    let leaf = chain.first()?;
+    let brokers = &input.brokers.specified;
+    let mut of_brokers = brokers.iter().filter_map(|id| {
+        let host = input
+            .wanted
+            .host(input.names, Endpoint::of_broker(listener, *id));
+        let is_internal = listener.type_ == ListenerType::Internal;
+        host.or_else(|| is_internal.then(|| input.names.host("*")))
+    });
+    let fault = if leaf.expires_at() <= input.renewal.now() {
+        "has expired: renew it".to_owned()
+    } else {
+        let host = of_brokers.find(|it| !leaf.names(it))?;
+        format!("does not cover {host}, which brokers advertise: add that SAN")
+    };
+    let message = format!("the certificate in the Secret {name} {fault}");
+    Some(Warning::new("CertificateRefusedByClients", message))
 }
 
 /// The CAs of a listener's `clientAuthority` as brokers get them, in PEM.
