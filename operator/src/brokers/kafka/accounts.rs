@@ -10,6 +10,7 @@ use odradek_client::{
         users::ScramAlteration,
     },
 };
+use odradek_protocol::acl::DENY;
 
 use super::KafkaBrokers;
 use crate::brokers::accounts::{Account, Accounts, Change, GROUP, account_of_user};
@@ -62,9 +63,20 @@ impl Accounts for KafkaBrokers {
     async fn change_accounts(
         &self,
         bootstrap: &str,
-        changes: BTreeMap<String, Vec<Change>>,
+        mut changes: BTreeMap<String, Vec<Change>>,
     ) -> Result<BTreeMap<String, Error>, Error> {
         let admin = self.admin(bootstrap)?;
+        // The first ACL of a resource ends `allow.everyone.if.no.acl.found` for all its users, so
+        // they get theirs in one request. After a failure, each user gets its own error below.
+        let grants: Vec<_> = changes.values().flat_map(|it| only_grants(it)).collect();
+        if !grants.is_empty() && admin.create_acls(&grants).await.is_ok() {
+            for own in changes
+                .values_mut()
+                .filter(|it| !only_grants(it).is_empty())
+            {
+                own.retain(|it| !matches!(it, Change::CreateAcls(_)));
+            }
+        }
         let mut failures = BTreeMap::new();
         for (user, changes) in changes {
             if let Err(error) = change(&admin, &user, changes).await {
@@ -73,6 +85,20 @@ impl Accounts for KafkaBrokers {
         }
         Ok(failures)
     }
+}
+
+/// The new ACLs of one user, unless one of them denies: that one must be in force first.
+fn only_grants(changes: &[Change]) -> Vec<AclBinding> {
+    let mut created = Vec::new();
+    for change in changes {
+        if let Change::CreateAcls(acls) = change {
+            created.extend_from_slice(acls);
+        }
+    }
+    if created.iter().any(|it| it.permission == DENY) {
+        created.clear();
+    }
+    created
 }
 
 async fn change(admin: &Admin, account: &str, changes: Vec<Change>) -> Result<(), Error> {
