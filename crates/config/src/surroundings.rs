@@ -114,8 +114,11 @@ impl Surroundings {
         let of_home = self.data_folder();
         let others = OTHER_FOLDERS.map(|(folder, _)| root.join(folder));
         let all = mounted.iter().chain([guess, other]).chain(&of_home);
+        // A volume may have moved between the two mount points of this image.
+        let moved = [root.join("var/lib/kafka"), apache.join("data")];
         let formatted = all
             .chain(&others)
+            .chain(&moved)
             .find(|it| it.join("meta.properties").exists());
         // Only a user mounts Bitnami's folder. The other one may be the image's anonymous volume.
         let on_volume = [&bitnami, &apache].into_iter().find(is_on_volume);
@@ -235,6 +238,19 @@ mod tests {
             surroundings.folder_of_image(root.path(), false, None),
             folder
         );
+        Ok(())
+    }
+
+    #[test]
+    fn a_volume_keeps_its_data_one_level_up_or_down() -> std::io::Result<()> {
+        for moved in ["var/lib/kafka", "var/lib/kafka/data/data"] {
+            let root = tempfile::tempdir()?;
+            let folder = root.path().join(moved);
+            fs::create_dir_all(&folder)?;
+            fs::write(folder.join("meta.properties"), "")?;
+            let found = Surroundings::default().folder_of_image(root.path(), false, None);
+            assert_eq!(found, folder);
+        }
         Ok(())
     }
 
