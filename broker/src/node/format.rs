@@ -153,6 +153,17 @@ pub enum FormatError {
          its records are not needed"
     )]
     Formatted(String),
+    /// The node would start in that other cluster, and not in the one that it is meant for.
+    #[error(
+        "{folder} is formatted already, for another cluster: {found}. Use that cluster id, or \
+         remove the folder if its records are not needed"
+    )]
+    FormattedForOther {
+        /// The data folder.
+        folder: String,
+        /// The id in the folder.
+        found: String,
+    },
     /// The cluster id cannot be stored as one line.
     #[error(
         "{0:?} is not a cluster id: write 1 to {CLUSTER_ID_BYTES_MAX} bytes without control \
@@ -297,10 +308,14 @@ pub(crate) fn format_on(
     let path = &config.storage.directory;
     let shown = path.display().to_string();
     if log_dir::is_formatted(&**disk, path) {
-        return if options.ignore_formatted {
-            Ok(format!("{shown} is formatted already."))
-        } else {
-            Err(FormatError::Formatted(shown))
+        let found = identity(&**disk, path).ok().flatten();
+        return match found.filter(|it| it.cluster_id != options.cluster_id) {
+            Some(found) => Err(FormatError::FormattedForOther {
+                folder: shown,
+                found: found.cluster_id,
+            }),
+            None if options.ignore_formatted => Ok(format!("{shown} is formatted already.")),
+            None => Err(FormatError::Formatted(shown)),
         };
     }
     if !is_cluster_id(&options.cluster_id) {

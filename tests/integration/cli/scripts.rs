@@ -237,6 +237,9 @@ fn a_folder_is_formatted_once_with_the_cluster_id_that_was_chosen() {
     assert!(error.contains("is formatted already"), "{error}");
     let again: Vec<_> = format.into_iter().chain(["--ignore-formatted"]).collect();
     assert_eq!(desk.run(&storage, &again).0, 0);
+    let other = again.iter().map(|it| if *it == id { "other" } else { it });
+    let (code, _, error) = desk.run(&storage, &other.collect::<Vec<_>>());
+    assert!(code == 1 && error.contains("another cluster"), "{error}");
 
     let start = script("kafka-server-start.sh");
     let (code, _, error) = desk.run(&start, &["-daemon", "server.properties"]);
