@@ -255,3 +255,28 @@ async fn a_slow_disk_does_not_work_for_a_client_that_has_given_up() {
     let _running = broker.run();
     assert_eq!(last.await.unwrap().unwrap().appended.base_offset, 2);
 }
+
+#[tokio::test]
+async fn a_nearly_full_disk_takes_markers() {
+    odradek_logged_errors::allow("the disk is nearly full");
+    let broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    append(&broker, 0, "kept").await;
+    broker.disk.memory.fail(0, std::io::ErrorKind::StorageFull);
+    for _ in 0..2 {
+        assert!(enqueue(&partition, records(&["x"])).await.unwrap().is_err());
+    }
+    let marker = EndTransactionMarker {
+        outcome: Outcome::Abort,
+        coordinator_epoch: 0,
+    };
+    let marker = BatchBuilder::end_transaction(7, 0, marker, 1_000_000);
+    let request = AppendRequest {
+        admission: Admission::Marker {
+            raises_epoch: false,
+        },
+        ..AppendRequest::new(marker.build().to_bytes())
+    };
+    let marked = partition.enqueue_append(request, RequiredAcks::All);
+    marked.await.unwrap().unwrap();
+}

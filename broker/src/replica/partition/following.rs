@@ -14,7 +14,11 @@ use std::{
 
 use bytes::Bytes;
 use odradek_metadata::loss::Cause;
-use odradek_protocol::{LeaderEpoch, messages::alter_partition::LogSummary};
+use odradek_protocol::{
+    LeaderEpoch,
+    messages::alter_partition::LogSummary,
+    records::{Batches, RecordBatch},
+};
 use odradek_replication::{
     Failure, ReplicaState,
     state::{
@@ -31,8 +35,12 @@ use parking_lot::MappedMutexGuard;
 use tokio::time::Instant;
 
 use super::{
-    Partition, busy::BUSY_FOR_MS, guarded_log::GuardedLog, space::DiskNearlyFull,
-    worklist::Worklist, writer::Answers,
+    Partition,
+    busy::BUSY_FOR_MS,
+    guarded_log::GuardedLog,
+    space::{AppendFor, DiskNearlyFull},
+    worklist::Worklist,
+    writer::Answers,
 };
 
 /// Why a follower's log was not changed.
@@ -175,12 +183,18 @@ impl Partition {
         records: Bytes,
     ) -> Result<(), FollowError> {
         let space = &self.services.space;
+        let is_marker = |it: RecordBatch| it.header().attributes.is_control();
+        let has_only_markers = || Batches::new(records.clone()).all(|it| it.is_ok_and(is_marker));
         let what = if self.state(ReplicaState::is_being_restored) {
-            super::space::AppendFor::Restore
+            AppendFor::Restore
         } else {
             self.append_for
         };
-        let admitted = space.admit(what, records.len() as u64);
+        let bytes = records.len() as u64;
+        let admitted = match space.admit(what, bytes) {
+            Err(_) if has_only_markers() => space.admit(AppendFor::TheBroker, bytes),
+            admitted => admitted,
+        };
         // This replica leaves the in-sync set, so that no commit waits for it.
         admitted.inspect_err(|_| self.update(ReplicaState::cannot_append))?;
         self.append_unchanged(epoch, log, records)

@@ -19,7 +19,7 @@ use std::{
 use odradek_protocol::LeaderEpoch;
 use odradek_replication::{Failure, ReplicaState, access::Access, state::mirror::Beginning};
 use odradek_storage::{
-    append::{AppendContext, AppendOrigin, AppendRequest},
+    append::{Admission, AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
     log::Log,
     writeback::DirtyRange,
@@ -34,6 +34,7 @@ use super::{
         refuse_all,
     },
     guarded_log::GuardedLog,
+    space::AppendFor,
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -252,7 +253,14 @@ impl Partition {
             return refuse_all(requests, &self.why_not_leader());
         }
         let bytes = requests.iter().map(|request| request.records.len() as u64);
-        if let Err(full) = self.services.space.admit(self.append_for, bytes.sum()) {
+        let is_marker = |it: &AppendRequest| matches!(it.admission, Admission::Marker { .. });
+        // Consumers cannot pass a transaction without its marker.
+        let what = if requests.iter().all(is_marker) {
+            AppendFor::TheBroker
+        } else {
+            self.append_for
+        };
+        if let Err(full) = self.services.space.admit(what, bytes.sum()) {
             self.update(ReplicaState::cannot_append);
             return refuse_all(requests, &full.into());
         }
