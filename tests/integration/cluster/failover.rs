@@ -5,8 +5,12 @@
 use std::time::{Duration, Instant};
 
 use odradek_client::{
-    Address, ClientConfig, Producer,
-    producer::{config::ProducerConfig, record::ProducerRecord},
+    Address, ClientConfig, Producer, TopicPartition,
+    admin::reassignments::Reassignment,
+    producer::{
+        config::{Acks, ProducerConfig},
+        record::ProducerRecord,
+    },
 };
 use odradek_harness::wait;
 use odradek_protocol::messages::metadata::{
@@ -16,7 +20,7 @@ use rustix::process::Signal;
 
 use super::{Cluster, NODES, operating::create};
 use crate::{
-    librdkafka::client::{send_all, values},
+    librdkafka::client::{read_to_end, send_all, values},
     raw::wire::Wire,
 };
 
@@ -71,6 +75,32 @@ async fn our_producer_finds_the_successor_while_it_dials_a_leader_that_hangs() {
     let leader = cluster.leader("hanging").await;
     cluster.broker(leader).signal(Signal::STOP);
     send().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn our_producer_follows_a_leader_without_acknowledgements() {
+    let cluster = Cluster::start();
+    create(&cluster, "moved", &[1]).await;
+    let client = ClientConfig::new(Address::parse_list(&cluster.bootstrap()).unwrap());
+    let producer = Producer::new(ProducerConfig {
+        acks: Acks::None,
+        idempotence: false,
+        ..ProducerConfig::new(client)
+    });
+    let send = async |value: &'static str| {
+        let sent = producer.send(ProducerRecord::new("moved", value)).await;
+        sent.unwrap().wait().await.unwrap();
+    };
+    send("before").await;
+    let moves = [(TopicPartition::new("moved", 0), Reassignment::To(vec![2]))].into();
+    let moved = cluster.admin().alter_reassignments(&moves).await;
+    assert!(moved.values().all(Result::is_ok), "{moved:?}");
+    cluster.wait_for("moved", |it| it.leader == Some(2)).await;
+    let deadline = Instant::now() + wait::PATIENCE;
+    while !read_to_end(cluster.broker(2), "moved", 0, &[]).contains(&"after".to_owned()) {
+        assert!(Instant::now() < deadline, "no record has arrived");
+        send("after").await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -83,12 +83,21 @@ pub(crate) async fn run(
     mut orders: mpsc::Receiver<Shipment>,
     returns: mpsc::Sender<Returned>,
 ) {
+    let mut unanswered_on: Option<Connection> = None;
     while let Some(shipment) = orders.recv().await {
+        // With `acks=0`, a broker that refuses a batch can only close the connection.
+        if unanswered_on.take().is_some_and(|it| it.lost().is_some()) {
+            let topics = cluster.image().topics.keys().cloned().collect();
+            refresh(&cluster, &Wanted::Named(topics)).await;
+        }
         let connected = tokio::select! {
             biased; // With an open connection, `wait_for_move` never starts.
             connected = cluster.connect(Target::Broker(shipment.broker)) => connected,
             moved = wait_for_move(&cluster, &shipment) => Err(moved),
         };
+        if terms.acks == 0 {
+            unanswered_on = connected.as_ref().ok().cloned();
+        }
         let sent = match connected {
             Ok(connection) => carry(connection, &terms, shipment, &returns).await,
             Err(error) => Err((shipment, error)),
@@ -122,9 +131,13 @@ async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
             };
         }
         sleep(cluster.config().retry_backoff.max(SLOW_DIAL)).await;
-        if let Err(error) = cluster.refresh(&wanted).await {
-            tracing::debug!(%error, "could not refresh the metadata");
-        }
+        refresh(cluster, &wanted).await;
+    }
+}
+
+async fn refresh(cluster: &Cluster, wanted: &Wanted) {
+    if let Err(error) = cluster.refresh(wanted).await {
+        tracing::debug!(%error, "could not refresh the metadata");
     }
 }
 
