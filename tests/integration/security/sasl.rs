@@ -343,3 +343,20 @@ fn the_user_of_add_scram_logs_in_to_a_new_cluster() {
         (say(&mut wire, &proof).error_code == ErrorCode::None).then_some(())
     });
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_with_a_position_is_told_that_its_login_is_refused() {
+    use odradek_client::{
+        ClientConfig, Consumer, TopicPartition, consumer::config::ConsumerConfig,
+    };
+
+    let port = port::unused();
+    let _broker = broker(port, &[]);
+    let wrong = super::properties(&login(port, "PLAIN", "alice", "old"));
+    let client = ClientConfig::from_properties(wrong).unwrap();
+    let mut consumer = Consumer::new(ConsumerConfig::new(client));
+    consumer.assign(&[TopicPartition::new("t", 0)]).unwrap();
+    consumer.seek("t", 0, 0).unwrap();
+    let polled = consumer.poll(odradek_harness::wait::PATIENCE).await;
+    assert!(polled.is_err_and(|it| !it.retriable()));
+}

@@ -258,8 +258,26 @@ impl Fetcher {
                 self.staleness.answered(Instant::now());
                 if let Err(error) = refreshed {
                     tracing::debug!(%error, "could not refresh the metadata");
+                    self.report(&error, |_| true);
+                }
+                for (topic, code) in &self.cluster.image().failed_topics {
+                    if let Err(error) = Error::check(format!("read {topic}"), *code, None) {
+                        self.report(&error, |it| it.topic == *topic);
+                    }
                 }
             }
+        }
+    }
+
+    /// Lets the next poll return a refusal that no retry ends, such as that of a wrong password.
+    fn report(&self, error: &Error, concerns: impl Fn(&TopicPartition) -> bool) {
+        if error.retriable() || !matches!(error, Error::Connect(_) | Error::Refused { .. }) {
+            return;
+        }
+        let mut assignment = self.shared.assignment.lock();
+        if let Some((_, assigned)) = assignment.iter_mut().find(|it| concerns(it.0)) {
+            assigned.error = Some(error.clone());
+            self.shared.arrived.notify_one();
         }
     }
 
@@ -289,6 +307,9 @@ impl Fetcher {
                     }
                 }
                 tracing::debug!(broker = id, %error, "fetch failed");
+                if !is_about_the_session(error.code()) {
+                    self.report(&error, |it| asked.contains_key(it));
+                }
                 return;
             }
         };

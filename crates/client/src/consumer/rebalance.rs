@@ -204,6 +204,13 @@ impl Consumer {
 
     /// Reads only these partitions. New ones begin at the group's committed offset.
     fn read_only(&self, partitions: &BTreeSet<TopicPartition>) {
+        if let Some(group) = self
+            .group
+            .as_ref()
+            .filter(|_| !self.owned().is_subset(partitions))
+        {
+            group.commits.note_revocation();
+        }
         let start = Whereabouts::Unknown(Start::Committed);
         let each = partitions.iter().cloned();
         let each = each.map(|partition| (partition, start));

@@ -1,9 +1,17 @@
 //! Sends commits one after the other, so that an older one never overwrites a newer one.
 //!
-//! **Invariant:** one commit is in flight at a time, and commits are sent in the order of the
-//! calls.
+//! **Invariants:**
+//! - One commit is in flight at a time, and commits are sent in the order of the calls.
+//! - A commit is not sent in a later generation if partitions were given up since its call. It
+//!   would overwrite the offsets of their next owner.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+};
 
 use odradek_protocol::ErrorCode;
 use tokio::{
@@ -27,11 +35,16 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 #[derive(Debug, Clone)]
 pub(crate) struct Commits {
     queue: mpsc::Sender<Job>,
+    link: Arc<Link>,
+    /// How often the consumer has given up partitions.
+    revocations: Arc<AtomicU64>,
 }
 
 #[derive(Debug)]
 struct Job {
     offsets: Offsets,
+    /// The generation and the revocations at the call.
+    called_in: (i32, u64),
     outcome: oneshot::Sender<Result<(), Error>>,
 }
 
@@ -84,13 +97,29 @@ impl PendingCommit {
 }
 
 impl Commits {
+    /// Notes that the consumer has given up partitions.
+    pub(crate) fn note_revocation(&self) {
+        self.revocations.fetch_add(1, Relaxed);
+    }
+
+    fn job(&self, offsets: Offsets, outcome: oneshot::Sender<Result<(), Error>>) -> Job {
+        Job {
+            offsets,
+            called_in: (
+                self.link.identity().generation,
+                self.revocations.load(Relaxed),
+            ),
+            outcome,
+        }
+    }
+
     /// Queues a commit after the earlier ones, and waits for its result.
     pub(crate) async fn commit(&self, offsets: Offsets) -> Result<(), Error> {
         if offsets.is_empty() {
             return Ok(());
         }
         let (outcome, awaited) = oneshot::channel();
-        let job = Job { offsets, outcome };
+        let job = self.job(offsets, outcome);
         self.queue.send(job).await.map_err(|_| Error::Closed)?;
         awaited.await.unwrap_or(Err(Error::Closed))
     }
@@ -101,7 +130,7 @@ impl Commits {
             return PendingCommit::known(Ok(()));
         }
         let (outcome, awaited) = oneshot::channel();
-        match self.queue.try_send(Job { offsets, outcome }) {
+        match self.queue.try_send(self.job(offsets, outcome)) {
             Ok(()) => PendingCommit {
                 outcome: Outcome::Awaited(awaited),
             },
@@ -118,6 +147,7 @@ impl Commits {
 pub(crate) struct Committer {
     coordinator: Arc<CoordinatorLink>,
     link: Arc<Link>,
+    revocations: Arc<AtomicU64>,
     instance_id: Option<String>,
     queue: mpsc::Receiver<Job>,
 }
@@ -129,19 +159,25 @@ impl Committer {
         instance_id: Option<String>,
     ) -> (Commits, Self) {
         let (sender, queue) = mpsc::channel(WAITING_MAX);
+        let commits = Commits {
+            queue: sender,
+            link: Arc::clone(&link),
+            revocations: Arc::default(),
+        };
         let committer = Self {
             coordinator,
             link,
+            revocations: Arc::clone(&commits.revocations),
             instance_id,
             queue,
         };
-        (Commits { queue: sender }, committer)
+        (commits, committer)
     }
 
     /// Sends commits until all senders are dropped.
     pub(crate) async fn run(mut self) {
         while let Some(job) = self.queue.recv().await {
-            let outcome = self.commit(&job.offsets).await;
+            let outcome = self.commit(&job).await;
             if let Err(error) = &outcome {
                 tracing::debug!(group = self.coordinator.name(), %error, "commit failed");
             }
@@ -150,11 +186,11 @@ impl Committer {
         }
     }
 
-    async fn commit(&self, offsets: &Offsets) -> Result<(), Error> {
+    async fn commit(&self, job: &Job) -> Result<(), Error> {
         let cluster = self.coordinator.cluster();
         let timeout = cluster.config().api_timeout;
         // A final result is wrapped in `Ok`, so that it is not retried.
-        let attempt = async || match self.attempt_in_current_epoch(offsets).await {
+        let attempt = async || match self.attempt_in_current_epoch(job).await {
             Err(error) if offsets::may_succeed_later(&error) => Err(error),
             outcome => Ok(outcome),
         };
@@ -162,10 +198,10 @@ impl Committer {
     }
 
     /// Repeats a commit whose member epoch was outdated, until a heartbeat has brought the new one.
-    async fn attempt_in_current_epoch(&self, offsets: &Offsets) -> Result<(), Error> {
+    async fn attempt_in_current_epoch(&self, job: &Job) -> Result<(), Error> {
         let mut failures = 0;
         loop {
-            match self.attempt(offsets).await {
+            match self.attempt(job).await {
                 Err(error) if error.code() == Some(ErrorCode::StaleMemberEpoch) => failures += 1,
                 outcome => return outcome,
             }
@@ -173,13 +209,20 @@ impl Committer {
         }
     }
 
-    async fn attempt(&self, offsets: &Offsets) -> Result<(), Error> {
+    async fn attempt(&self, job: &Job) -> Result<(), Error> {
         let identity = self.link.identity();
         let is_member = self.link.is_subscribed();
         if is_member && identity.generation == NO_GENERATION {
             let group = self.coordinator.name().to_owned();
             return Err(Error::NotAMember { group });
         }
+        if job.called_in.0 != identity.generation
+            && job.called_in.1 != self.revocations.load(Relaxed)
+        {
+            let group = self.coordinator.name().to_owned();
+            return Err(Error::Rebalancing { group });
+        }
+        let offsets = &job.offsets;
         let instance_id = self.instance_id.as_deref().filter(|_| is_member);
         let outcome = offsets::commit(&self.coordinator, &identity, instance_id, offsets).await;
         if is_member && outcome.as_ref().is_err_and(|error| !error.retriable()) {
