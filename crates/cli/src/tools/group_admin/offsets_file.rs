@@ -105,6 +105,8 @@ fn add(
     let (group, topic, partition, offset) = match *fields.as_slice() {
         // Excel's line `sep=;` names the delimiter.
         [] | ["sep="] => return Ok(()),
+        // `--export` prints such lines among its rows, as Kafka's tool does.
+        [remark] if remark.starts_with("Warn: ") => return Ok(()),
         [topic, partition, offset] => (only, topic, partition, offset),
         [group, topic, partition, offset] => (Some(unguarded(group)), topic, partition, offset),
         _ => return Err(Fault::Form(quoted(written))),
@@ -195,6 +197,10 @@ mod tests {
         let text = written(&several, true);
         assert_eq!(text, "a,t,0,3\na,t,1,4\n\"a,\"\"b\"\"\",u,0,0\n");
         assert_eq!(parse(&text, None), Ok(several));
+        assert_eq!(
+            parse("\nWarn: Partition 2 is empty.\n", None),
+            Ok(Plans::new())
+        );
         let one = plans(&[("g", "t", 0, 3)]);
         assert_eq!(written(&one, false), "t,0,3\n");
         assert_eq!(parse("t,0,3\n", Some("g")), Ok(one));

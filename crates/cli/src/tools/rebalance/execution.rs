@@ -27,6 +27,9 @@ use crate::{
     tools::{joined, log_dirs, reason},
 };
 
+/// How often the metadata must lack the target of an ended move before it counts as cancelled.
+const CHECKS_MAX: usize = 10;
+
 /// The time between two progress checks.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -143,6 +146,15 @@ impl<'a> Execution<'a> {
             known.partition(|(at, _)| under_way.contains_key(at));
         self.moving = moving;
         for (at, it) in arrived {
+            if !self.is_on_target(&it).await? {
+                // A cancellation also ends the throttle, so no further move may begin.
+                output::error(&format!(
+                    "the move of {at} was cancelled, so no other one begins"
+                ));
+                self.refused += 1;
+                self.left.clear();
+                continue;
+            }
             output::line(&format!("{at} is on {}", joined(&it.to)));
             self.arrived_bytes += it.copied_bytes();
             self.arrived.insert(at);
@@ -155,6 +167,24 @@ impl<'a> Execution<'a> {
         }
         self.watch().await;
         sleep(LOOK_INTERVAL).await;
+        Ok(false)
+    }
+
+    /// Whether a move that has ended was completed. The asked broker may lag behind the controller.
+    async fn is_on_target(&self, ended: &Move<'_>) -> Result<bool, Error> {
+        for _ in 0..CHECKS_MAX {
+            let described = self
+                .admin
+                .describe_topics(&[ended.topic.to_owned()])
+                .await?;
+            let mut topics = described.iter().filter_map(|it| it.1.as_ref().ok());
+            let partition = topics.find_map(|it| it.partitions.get(&ended.index));
+            // A deleted topic needs no move.
+            if partition.is_none_or(|it| ended.to.iter().all(|id| it.replicas.contains(id))) {
+                return Ok(true);
+            }
+            sleep(LOOK_INTERVAL).await;
+        }
         Ok(false)
     }
 
