@@ -171,6 +171,11 @@ async fn send_to_each(
             stored => stored,
         };
         let stored = stored.map_err(|error| match notices.join(" ").as_str() {
+            done if matches!(error, odradek_client::Error::TimedOut { .. }) => {
+                let doubt = "The record may have been written all the same: look before you send \
+                             it again.";
+                Problem::unavailable(format!("{done} {doubt} Cause: {error}").trim_start())
+            }
             "" => error.into(),
             done => Problem::conflict(format!("{done} The next partition failed: {error}")),
         })?;
