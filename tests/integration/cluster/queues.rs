@@ -114,7 +114,10 @@ async fn a_last_attempt_is_the_only_record_of_its_member_on_all_brokers() {
     }
     // The pause ends even if its broker cannot end it.
     cluster.broker_mut(first.1).kill();
-    assert_eq!(there.take(), [(1..2, 2)]);
+    let last = wait::until("the pause ends", || {
+        Some(there.take()).filter(|it| !it.is_empty())
+    });
+    assert_eq!(last, [(1..2, 2)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
