@@ -5,8 +5,9 @@
 use std::time::{Duration, Instant};
 
 use odradek_client::{
-    Address, ClientConfig, Producer, TopicPartition,
+    Address, ClientConfig, Consumer, Producer, TopicPartition,
     admin::reassignments::Reassignment,
+    consumer::config::{ConsumerConfig, OffsetReset},
     producer::{
         config::{Acks, ProducerConfig},
         record::ProducerRecord,
@@ -101,6 +102,25 @@ async fn our_producer_follows_a_leader_without_acknowledgements() {
         assert!(Instant::now() < deadline, "no record has arrived");
         send("after").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn our_consumer_reads_its_other_partitions_while_one_is_offline() {
+    let mut cluster = Cluster::start();
+    create(&cluster, "offline", &[1]).await;
+    create(&cluster, "online", &[2]).await;
+    send_all(&cluster.producer(), "online", None, &values("v", 1)).await;
+    let servers = Address::parse_list(&cluster.broker(2).bootstrap()).unwrap();
+    let mut client = ClientConfig::new(servers);
+    client.api_timeout = Duration::from_hours(1);
+    cluster.broker_mut(1).kill();
+    let mut consumer = Consumer::new(ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        ..ConsumerConfig::new(client)
+    });
+    let partitions = ["offline", "online"].map(|it| TopicPartition::new(it, 0));
+    consumer.assign(&partitions).unwrap();
+    assert_eq!(consumer.poll(wait::PATIENCE).await.unwrap().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,6 +71,12 @@ where
         found
     }
 
+    /// Like [`Self::put`] without retries, so that an offline partition delays no other.
+    pub(crate) async fn try_put(&self, cluster: &Cluster) -> ByPartition<Result<T, Error>> {
+        let wanted: Vec<_> = self.wanted.iter().collect();
+        self.put_once(cluster, &wanted).await
+    }
+
     /// Asks the leader of each partition once.
     async fn put_once(
         &self,

@@ -63,18 +63,45 @@ pub(crate) async fn list_offsets(
     wanted: &ByPartition<OffsetSpec>,
     isolation_level: i8,
 ) -> FoundOffsets {
+    question(cluster, wanted, isolation_level)
+        .put(cluster)
+        .await
+}
+
+/// Like [`list_offsets`], without retries.
+pub(crate) async fn try_list_offsets(
+    cluster: &Cluster,
+    wanted: &ByPartition<OffsetSpec>,
+    isolation_level: i8,
+) -> FoundOffsets {
+    question(cluster, wanted, isolation_level)
+        .try_put(cluster)
+        .await
+}
+
+type Asked<'a> = [(&'a crate::TopicPartition, &'a OffsetSpec)];
+
+fn question<'a>(
+    cluster: &Cluster,
+    wanted: &'a ByPartition<OffsetSpec>,
+    isolation_level: i8,
+) -> Question<
+    'a,
+    OffsetSpec,
+    impl Fn(&Asked<'_>) -> ListOffsetsRequest + use<>,
+    impl Fn(ListOffsetsResponse) -> FoundOffsets + use<>,
+> {
     let timeout_ms = cluster.config().request_timeout.as_millis();
     let timeout_ms = timeout_ms.try_into().unwrap_or(i32::MAX);
-    let question = Question {
+    Question {
         what: "find offsets",
         wanted,
-        ask: |partitions: &[(&crate::TopicPartition, &OffsetSpec)]| ListOffsetsRequest {
+        ask: move |partitions: &Asked<'_>| ListOffsetsRequest {
             isolation_level,
             ..request(partitions, timeout_ms)
         },
         read: found,
-    };
-    question.put(cluster).await
+    }
 }
 
 fn request(

@@ -106,8 +106,8 @@ impl Positions {
         }
         drop(assignment);
         self.ask_coordinator(questions.committed);
-        self.ask_leaders(questions.unknown);
-        self.ask_new_leaders(questions.in_doubt);
+        by_leader(questions.unknown, image).for_each(|it| self.ask_leaders(it));
+        by_leader(questions.in_doubt, image).for_each(|it| self.ask_new_leaders(it));
     }
 
     fn question(
@@ -185,15 +185,12 @@ impl Positions {
 
     /// Sends `ListOffsets` requests to the leaders.
     fn ask_leaders(&self, asked: Asked<OffsetSpec>) {
-        if asked.is_empty() {
-            return;
-        }
         let cluster = Arc::clone(&self.cluster);
         let isolation = self.config.isolation.code();
         let answers = self.answers.0.clone();
         tokio::spawn(async move {
             let wanted = asked.iter().map(|(place, _, spec)| (place.clone(), *spec));
-            let mut found = offsets::list_offsets(&cluster, &wanted.collect(), isolation).await;
+            let mut found = offsets::try_list_offsets(&cluster, &wanted.collect(), isolation).await;
             let each = asked.into_iter().map(|(place, turn, spec)| {
                 let outcome = found.remove(&place).unwrap_or_else(|| missing(&place));
                 (place, turn, spec, outcome)
@@ -204,9 +201,6 @@ impl Positions {
 
     /// Asks new leaders whether they have the records that were read from the previous leaders.
     fn ask_new_leaders(&self, asked: Asked<InDoubt>) {
-        if asked.is_empty() {
-            return;
-        }
         let cluster = Arc::clone(&self.cluster);
         let answers = self.answers.0.clone();
         tokio::spawn(async move {
@@ -219,7 +213,7 @@ impl Positions {
                 ask: validation::question,
                 read: validation::answers,
             };
-            let mut found = question.put(&cluster).await;
+            let mut found = question.try_put(&cluster).await;
             let each = asked.into_iter().map(|(place, turn, in_doubt)| {
                 let outcome = found.remove(&place).unwrap_or_else(|| missing(&place));
                 (place, turn, in_doubt, outcome)
@@ -368,6 +362,17 @@ impl Positions {
     fn pause(&self) -> Duration {
         self.config.client.retry_backoff
     }
+}
+
+/// Each leader is asked apart, so that one that hangs delays no other.
+fn by_leader<T>(asked: Asked<T>, image: &ClusterImage) -> impl Iterator<Item = Asked<T>> {
+    let mut groups = BTreeMap::<_, Asked<T>>::new();
+    for it in asked {
+        let partition = image.partition(&it.0.topic, it.0.partition);
+        let leader = partition.and_then(|it| it.leader);
+        groups.entry(leader).or_default().push(it);
+    }
+    groups.into_values()
 }
 
 fn missing<T>(place: &TopicPartition) -> Result<T, Error> {

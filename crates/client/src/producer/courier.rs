@@ -209,7 +209,10 @@ pub(crate) fn result_of<'a>(
         .responses
         .iter()
         // A response has either the name or the id, depending on its version.
-        .filter(|topic| *topic.name == **name || topic.name.is_empty() && topic.topic_id == item.topic_id)
+        .filter(|topic| match topic.name.as_str() {
+            "" => topic.topic_id == item.topic_id,
+            named => *named == **name,
+        })
         .flat_map(|topic| &topic.partition_responses)
         .find(|result| result.index == *partition)?;
     let hint = LeaderHint::read(&result.current_leader, &response.node_endpoints);
