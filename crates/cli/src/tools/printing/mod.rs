@@ -91,10 +91,16 @@ impl Printer {
     pub(crate) async fn run(mut self, admin: &Admin, mut reader: impl Reader) -> Outcome {
         let mut signals = EndSignals::listen();
         let result = self.print_all(admin, &mut reader, &mut signals).await;
+        let second_signal = async {
+            if !matches!(result, Ok(Outcome::Signalled(_))) {
+                signals.next().await;
+            }
+            signals.next().await
+        };
         let closed = tokio::select! {
             closed = reader.close() => closed,
-            // Another signal exits without waiting.
-            _ = signals.next() => Ok(()),
+            // It exits without waiting for the commit.
+            signal = second_signal => return signal,
         };
         if let Err(error) = &closed {
             output::error(&format!("ERROR {error}"));
