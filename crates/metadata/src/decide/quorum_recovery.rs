@@ -72,9 +72,9 @@ fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
     let is_compared = RECOVERY <= level && 1 < partition.replicas.len();
     if is_compared {
         next.elr.clear();
+        // An overruled replica may have rejoined since, so every log counts.
         next.recovery = Recovery {
             last_known_elr: last_complete(partition),
-            overruled: partition.recovery().overruled.clone(),
             ..Recovery::default()
         }
         .boxed();
@@ -136,6 +136,21 @@ mod tests {
         assert_eq!(cluster.state(1).0, Some(1));
         // The only replica may have moved to another broker, which then has the records.
         assert_eq!(cluster.partition(1).losses[0].cause, Cause::UncleanElection);
+    }
+
+    #[test]
+    fn no_replica_stays_overruled() {
+        let cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        let mut partition = cluster.partition(0).clone();
+        partition.recovery = Recovery {
+            overruled: vec![BrokerId(2), BrokerId(3)],
+            ..Recovery::default()
+        }
+        .boxed();
+        assert_eq!(
+            without_leader(&partition, DURABILITY).recovery().overruled,
+            []
+        );
     }
 
     #[test]
