@@ -63,9 +63,7 @@ pub(crate) async fn list_offsets(
     wanted: &ByPartition<OffsetSpec>,
     isolation_level: i8,
 ) -> FoundOffsets {
-    question(cluster, wanted, isolation_level)
-        .put(cluster)
-        .await
+    ask(cluster, wanted, isolation_level, true).await
 }
 
 /// Like [`list_offsets`], without retries.
@@ -74,33 +72,30 @@ pub(crate) async fn try_list_offsets(
     wanted: &ByPartition<OffsetSpec>,
     isolation_level: i8,
 ) -> FoundOffsets {
-    question(cluster, wanted, isolation_level)
-        .try_put(cluster)
-        .await
+    ask(cluster, wanted, isolation_level, false).await
 }
 
-type Asked<'a> = [(&'a crate::TopicPartition, &'a OffsetSpec)];
-
-fn question<'a>(
+async fn ask(
     cluster: &Cluster,
-    wanted: &'a ByPartition<OffsetSpec>,
+    wanted: &ByPartition<OffsetSpec>,
     isolation_level: i8,
-) -> Question<
-    'a,
-    OffsetSpec,
-    impl Fn(&Asked<'_>) -> ListOffsetsRequest + use<>,
-    impl Fn(ListOffsetsResponse) -> FoundOffsets + use<>,
-> {
+    may_retry: bool,
+) -> FoundOffsets {
     let timeout_ms = cluster.config().request_timeout.as_millis();
     let timeout_ms = timeout_ms.try_into().unwrap_or(i32::MAX);
-    Question {
+    let question = Question {
         what: "find offsets",
         wanted,
-        ask: move |partitions: &Asked<'_>| ListOffsetsRequest {
+        ask: |partitions: &[(&crate::TopicPartition, &OffsetSpec)]| ListOffsetsRequest {
             isolation_level,
             ..request(partitions, timeout_ms)
         },
         read: found,
+    };
+    if may_retry {
+        question.put(cluster).await
+    } else {
+        question.try_put(cluster).await
     }
 }
 

@@ -6,11 +6,7 @@ use tokio::time::Instant;
 
 use super::{
     Consumer,
-    group::{
-        Group,
-        committer::{Offsets, PendingCommit},
-        offsets,
-    },
+    group::{Group, committer::PendingCommit, offsets},
     record::ConsumerRecord,
 };
 use crate::{TopicPartition, admin::group_offsets::CommittedOffset, error::Error};
