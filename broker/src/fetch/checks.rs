@@ -6,7 +6,7 @@ use std::{cmp::Ordering, sync::Arc};
 
 use odradek_protocol::{ErrorCode, LeaderEpoch};
 use odradek_replication::{
-    Purpose,
+    Purpose, ReplicaState,
     log::{Comparison, compare},
 };
 use odradek_storage::leader_epoch::EpochEnd;
@@ -89,9 +89,15 @@ fn refusal(partition: &Partition, reader: Reader, offset: i64) -> ErrorCode {
 /// Whether this replica answers a fetch from `offset`. This broker led the partition at the lookup,
 /// but may have lost it during a long poll.
 fn serves(partition: &Partition, reader: Reader, nearest: &Nearest, offset: i64) -> bool {
+    // A follower that is cut off may never learn that it has left the ISR.
+    let waits_in_vain = || {
+        let following = partition.state(ReplicaState::following);
+        following.is_some_and(|it| nearest.lost_leaders.contains(&it.leader))
+            && partition.high_watermark() <= offset
+    };
     let purpose = match reader {
         Reader::Follower(_) => Purpose::Replication,
-        _ if nearest.reads_followers && !is_evicted(partition, offset) => {
+        _ if nearest.reads_followers && !is_evicted(partition, offset) && !waits_in_vain() => {
             Purpose::NearestFetch(offset)
         }
         _ => Purpose::Fetch(offset),

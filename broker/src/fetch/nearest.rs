@@ -11,6 +11,8 @@ use odradek_protocol::BrokerId;
 pub(crate) struct Nearest {
     /// Whether this broker may answer for partitions that it only follows.
     pub(crate) reads_followers: bool,
+    /// The leaders from which this broker gets no records now.
+    pub(crate) lost_leaders: Arc<[BrokerId]>,
     /// The other brokers in the consumer's rack. Empty if this broker is in that rack.
     nearer: Arc<[BrokerId]>,
 }
@@ -33,6 +35,7 @@ impl Nearest {
         };
         Self {
             reads_followers: true,
+            lost_leaders: Arc::default(),
             nearer,
         }
     }

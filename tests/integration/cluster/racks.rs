@@ -77,6 +77,21 @@ async fn consumers_read_from_the_replica_in_their_rack_and_from_the_leader_when_
     read(&mut own, 5).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_without_the_selector_serves_the_consumers_that_its_leader_sends() {
+    let cluster = Cluster::start_with(&[(2, "replica.selector.class", "")]);
+    super::operating::create(&cluster, "near", &[1, 2]).await;
+    send_all(&cluster.producer(), "near", None, &values("v", 20)).await;
+    let servers = Address::parse_list(&cluster.bootstrap()).unwrap();
+    let mut own = Consumer::new(ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        rack: "rack-2".to_owned(),
+        ..ConsumerConfig::new(ClientConfig::new(servers))
+    });
+    own.assign(&[TopicPartition::new("near", 0)]).unwrap();
+    read(&mut own, 20).await;
+}
+
 async fn read(consumer: &mut Consumer, count: usize) {
     let mut read = 0;
     let all = async {

@@ -140,13 +140,20 @@ fn reader(ctx: &RequestContext, request: &FetchRequest) -> Result<Reader, ErrorC
 /// Decides which replicas may serve a consumer.
 fn nearest(ctx: &RequestContext, request: &FetchRequest) -> Nearest {
     let config = &ctx.services.config;
-    if !config.replication.is_rack_aware || request.rack_id.is_empty() {
-        let mut nearest = Nearest::default();
+    let mut nearest = Nearest::default();
+    if request.rack_id.is_empty() {
         nearest.reads_followers = ctx.is_scrub(request);
         return nearest;
     }
-    let image = ctx.services.metadata.image();
-    Nearest::new(&image, config.node_id, &request.rack_id)
+    if config.replication.is_rack_aware {
+        let image = ctx.services.metadata.image();
+        nearest = Nearest::new(&image, config.node_id, &request.rack_id);
+    }
+    // The selector of the leader has sent the consumer here, even if this broker has none yet.
+    nearest.reads_followers = true;
+    let lost = ctx.services.replicas.lost_leaders.lost().into_iter();
+    nearest.lost_leaders = lost.map(|(leader, _)| leader).collect();
+    nearest
 }
 
 /// Adds the current leader to each partition for which the client asked the wrong broker or used an
