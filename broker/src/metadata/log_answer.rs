@@ -16,10 +16,11 @@ use crate::peer::quorum_messages::{decode_id, encode_chunk, encode_entry};
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Answers with entries, or with a part of the newest snapshot if the log no longer has the
-/// entries. `voter` is `None` if this broker does not vote. Cancellation safe.
+/// entries. `voter` is `None` if this broker does not vote. `witness` is the reader, if its
+/// position can prove that this voter was restored. Cancellation safe.
 pub(crate) async fn answer(
     voter: Option<&Quorum>,
-    reader: BrokerId,
+    witness: Option<BrokerId>,
     request: &MetadataLogRequest,
 ) -> MetadataLogResponse {
     let Some(voter) = voter else {
@@ -40,7 +41,9 @@ pub(crate) async fn answer(
         };
     }
     let from = request.start_index.max(0).cast_unsigned();
-    voter.check_witness(reader.0, from).await;
+    if let Some(reader) = witness {
+        voter.check_witness(reader.0, from).await;
+    }
     let wait = Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into());
     match timeout(wait, voter.committed().read(from, bytes_max)).await {
         Ok(Ok(Committed::Entries { entries, .. })) => MetadataLogResponse {

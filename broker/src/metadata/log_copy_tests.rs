@@ -82,7 +82,7 @@ impl Voter {
     }
 
     async fn answer(&self, request: &MetadataLogRequest) -> MetadataLogResponse {
-        log_answer::answer(Some(&self.quorum), BrokerId(2), request).await
+        log_answer::answer(Some(&self.quorum), Some(BrokerId(2)), request).await
     }
 
     fn image(&self) -> MetadataImage {
@@ -177,7 +177,7 @@ async fn answers_that_do_not_fit_change_nothing() {
     copy.take(answer.clone()).unwrap();
     let before = images.borrow().clone();
     assert!(matches!(copy.take(answer), Err(CopyError::OutOfOrder)));
-    let refusal = log_answer::answer(None, BrokerId(2), &copy.request(0)).await;
+    let refusal = log_answer::answer(None, None, &copy.request(0)).await;
     let refused = copy.take(refusal);
     assert!(matches!(
         refused,

@@ -7,6 +7,8 @@
 //! <log.dirs>/metadata-position
 //!     INDEX CRC32C
 //! ```
+//! The CRC also covers the cluster id, so the index of another cluster does not count.
+//!
 //! **Invariant:** the index is never too high. It may be some seconds old.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -27,6 +29,7 @@ const WRITE_PAUSE: Duration = Duration::from_secs(10);
 pub(crate) struct ReadPosition {
     disk: Arc<dyn Disk>,
     path: PathBuf,
+    cluster_id: String,
     /// The index of the first entry that has not been read; durable.
     pub(super) end: u64,
 }
@@ -36,14 +39,21 @@ impl ReadPosition {
     pub(crate) fn read(dir: &LogDir) -> Self {
         let disk = Arc::clone(dir.disk());
         let path = dir.path().join(FILE_NAME);
-        let end = parse(&read_file(&*disk, &path).unwrap_or_default()).unwrap_or(0);
-        Self { disk, path, end }
+        let cluster_id = dir.identity().cluster_id.clone();
+        let file = read_file(&*disk, &path).unwrap_or_default();
+        let end = parse(&cluster_id, &file).unwrap_or(0);
+        Self {
+            disk,
+            path,
+            cluster_id,
+            end,
+        }
     }
 
     /// Writes the file when this broker has read more. May be cancelled.
     pub(crate) async fn keep(mut self, quorum: KnownQuorum, pool: Arc<DiskPool>) {
         while let Some(status) = quorum.wait_for(|it| self.end < it.applied_end).await {
-            let text = text(status.applied_end);
+            let text = text(&self.cluster_id, status.applied_end);
             let disk = Arc::clone(&self.disk);
             let path = self.path.clone();
             let writing = pool.run(move || write_file_atomically(&*disk, &path, text.as_bytes()));
@@ -57,14 +67,15 @@ impl ReadPosition {
     }
 }
 
-fn text(end: u64) -> String {
-    format!("{end} {:08x}\n", crc32c::crc32c(&end.to_be_bytes()))
+fn text(cluster_id: &str, end: u64) -> String {
+    let covered = [cluster_id.as_bytes(), &end.to_be_bytes()].concat();
+    format!("{end} {:08x}\n", crc32c::crc32c(&covered))
 }
 
-fn parse(bytes: &[u8]) -> Option<u64> {
+fn parse(cluster_id: &str, bytes: &[u8]) -> Option<u64> {
     let stored = str::from_utf8(bytes).ok()?;
     let end = stored.split_once(' ')?.0.parse().ok()?;
-    (stored == text(end)).then_some(end)
+    (stored == text(cluster_id, end)).then_some(end)
 }
 
 #[cfg(test)]
@@ -72,13 +83,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_wrong_bit_gives_another_index() {
-        let file = text(4711).into_bytes();
-        assert_eq!(parse(&file), Some(4711));
+    fn no_wrong_bit_and_no_other_cluster_gives_another_index() {
+        let file = text("ours", 4711).into_bytes();
+        assert_eq!(parse("ours", &file), Some(4711));
+        assert_eq!(parse("other", &file), None);
         for bit in 0..file.len() * 8 {
             let mut corrupt = file.clone();
             corrupt[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(parse(&corrupt), None, "bit {bit}");
+            assert_eq!(parse("ours", &corrupt), None, "bit {bit}");
         }
     }
 }

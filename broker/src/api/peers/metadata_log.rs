@@ -1,9 +1,6 @@
 //! MetadataLog: a broker that does not vote reads the committed metadata log.
 
-use odradek_protocol::{
-    BrokerId,
-    messages::metadata_log::{MetadataLogRequest, MetadataLogResponse},
-};
+use odradek_protocol::messages::metadata_log::{MetadataLogRequest, MetadataLogResponse};
 
 use crate::{api::context::RequestContext, metadata::log_answer};
 
@@ -12,7 +9,12 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: MetadataLogRequest,
 ) -> MetadataLogResponse {
-    let reader = ctx.connection.broker.get();
-    let reader = reader.map_or(BrokerId(-1), |it| it.node_id);
-    log_answer::answer(ctx.services.metadata.voter(), reader, &request).await
+    let image = ctx.services.metadata.image();
+    // While another process has the reader's id, the reader may be a clone with its own history.
+    let witness = ctx.connection.broker.get().filter(|reader| {
+        let known = image.brokers.get(&reader.node_id);
+        known.is_none_or(|it| it.fenced || it.incarnation_id == reader.incarnation_id)
+    });
+    let witness = witness.map(|it| it.node_id);
+    log_answer::answer(ctx.services.metadata.voter(), witness, &request).await
 }
