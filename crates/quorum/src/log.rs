@@ -260,8 +260,14 @@ impl QuorumLog {
 
     /// Writes the segments again that another program has deleted, such as a job that cleans up
     /// `*.log` files. It would hit all voters at once, and only the open files have the entries.
+    /// The log fails if a file is lost that it cannot write again.
     pub(crate) fn restore_deleted_segments(&mut self) -> Result<(), LogError> {
         self.check_usable()?;
+        match self.check_files() {
+            // A call that fails proves no loss.
+            Err(LogError::Io { source, .. }) if source.kind() != io::ErrorKind::NotFound => {}
+            checked => self.require(checked)?,
+        }
         for at in 0..self.segments.len() {
             if let Some(name) = self.segments[at].copy_if_deleted(&*self.disk, &self.directory)? {
                 self.publish(&name)?;
@@ -272,6 +278,15 @@ impl QuorumLog {
             }
         }
         Ok(())
+    }
+
+    /// Fails if the next start would lack a file, or a part of a segment.
+    fn check_files(&self) -> Result<(), LogError> {
+        let snapshot = self.snapshots.last().map(|it| self.directory.join(it));
+        for path in snapshot.as_deref().into_iter().chain([self.state.path()]) {
+            self.disk.stat(path).context("find", path)?;
+        }
+        self.segments.iter().try_for_each(Segment::check_length)
     }
 
     /// Writes a snapshot; durable on return.

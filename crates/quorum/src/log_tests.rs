@@ -335,3 +335,23 @@ fn a_segment_that_is_deleted_under_the_open_log_is_written_again() {
     drop(log);
     assert_eq!(open(&disk).unwrap().read(0..4).unwrap(), entries(1, 0..4));
 }
+
+#[test]
+fn a_log_fails_if_another_program_truncates_a_segment_or_deletes_its_state() {
+    for is_truncated in [true, false] {
+        let disk = disk();
+        let mut log = open(&disk).unwrap();
+        log.append(&entries(1, 0..2)).unwrap();
+        log.restore_deleted_segments().unwrap();
+        if is_truncated {
+            let file = disk.open(&only_segment(&disk), odradek_disk::OpenMode::Write);
+            file.unwrap().set_len(0).unwrap();
+            log.append(&entries(1, 2..3)).unwrap();
+        } else {
+            let state = Path::new(DIRECTORY).join("quorum-state");
+            disk.remove_file(&state).unwrap();
+        }
+        assert!(log.restore_deleted_segments().is_err());
+        assert!(log.failure().is_some());
+    }
+}

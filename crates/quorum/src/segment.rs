@@ -327,6 +327,19 @@ impl Segment {
         Ok(Some(name))
     }
 
+    /// Fails if another program has made the file shorter.
+    pub(crate) fn check_length(&self) -> Result<(), LogError> {
+        let len = self.file.len().context("measure", &self.path)?;
+        if self.file_len <= len {
+            return Ok(());
+        }
+        Err(LogError::Corrupt {
+            path: self.path.clone(),
+            position: len,
+            what: "another program has truncated the file".to_owned(),
+        })
+    }
+
     /// Makes everything written to this segment durable.
     pub(crate) fn sync(&self) -> Result<(), LogError> {
         self.file.sync_data().context("sync", &self.path)
