@@ -435,3 +435,30 @@ fn a_hole_that_is_written_off_gets_its_abort_markers_back() {
     let marker = crate::replay::transaction_marker(&batch).unwrap();
     assert_eq!((marker.producer_id, marker.outcome), (1, Outcome::Abort));
 }
+
+#[test]
+fn a_hole_that_is_written_off_gets_the_commit_markers_of_earlier_records_back() {
+    let place = LogFixture::new(LogConfig::default());
+    let mut log = place.open();
+    for producer_id in 1..=3 {
+        write(&mut log, producer_id, 0);
+    }
+    log.roll(NOW_MS).unwrap();
+    write(&mut log, 1, 1);
+    end(&mut log, 1, Outcome::Commit);
+    log.roll(NOW_MS).unwrap();
+    write(&mut log, 1, 2);
+    end(&mut log, 1, Outcome::Abort);
+    end(&mut log, 2, Outcome::Abort);
+    log.close_clean(NOW_MS).unwrap();
+    std::fs::remove_file(place.file("00000000000000000003.log")).unwrap();
+
+    let mut log = place.open();
+    assert!(log.write_off_hole(&(3..5), NOW_MS).unwrap());
+    let markers = [3, 4].map(|offset| {
+        let bytes = crate::test_support::bytes_of(&slice_of(log.view(), offset..offset + 1));
+        let batch = odradek_protocol::records::RecordBatch::parse(&bytes).unwrap();
+        crate::replay::transaction_marker(&batch).map(|it| (it.producer_id, it.outcome))
+    });
+    assert_eq!(markers, [Some((1, Outcome::Commit)), None]);
+}

@@ -17,9 +17,9 @@ use crate::{
     cleaner::{output::Output, swap::finish_swap},
     damage::empty_header,
     error::{IoError, LogError, ReadError},
-    index::transaction::AbortedTransaction,
     log::Log,
     positions::BatchStart,
+    producer_state::ProducerSummary,
     read::LogView,
     segment::CLEANED_SUFFIX,
     segments::Segments,
@@ -36,11 +36,33 @@ impl LogView {
             _ => None,
         }
     }
+
+    /// The producers whose transaction was open at `offset`, and is neither open nor aborted now.
+    /// None if the state at that offset is lost too.
+    fn committed_after(&self, offset: i64) -> Vec<i64> {
+        let Ok(before) = self.state_at(offset) else {
+            return Vec::new();
+        };
+        let aborted = self.aborted_transactions(&(offset..offset + 1));
+        let open = self.open_transactions();
+        let is_committed = |it: &ProducerSummary| {
+            let is_same = |id, start| id == it.producer_id && start < offset;
+            it.transaction_start.is_some()
+                && !aborted
+                    .iter()
+                    .any(|it| is_same(it.producer_id, it.first_offset))
+                && !open
+                    .iter()
+                    .any(|it| is_same(it.producer_id, it.transaction_start.unwrap_or(0)))
+        };
+        let committed = before.producers().filter(is_committed);
+        committed.map(|it| it.producer_id).collect()
+    }
 }
 
 impl Log {
     /// Fills a part of a hole durably with a segment of batches without records, so that readers
-    /// and compaction can pass it. Its abort markers are written again.
+    /// and compaction can pass it. Its transaction markers are written again.
     /// Returns `false` unless all `offsets` are in one hole.
     pub fn write_off_hole(&mut self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, LogError> {
         self.check_writable()?;
@@ -48,6 +70,7 @@ impl Log {
         self.flush(now_ms)?;
         let state = &*self.state;
         let view = self.view();
+        let mut committed = view.committed_after(offsets.start);
         let _no_cleaning = state.exclude_cleaning();
         let mut flushing = state.flushing.lock();
         let _deleted = finish_swap(state, &mut flushing)?;
@@ -72,11 +95,16 @@ impl Log {
             let next = epoch_end.map_or(filled_to, |it| it.end_offset.clamp(offset + 1, filled_to));
             let epoch = epoch.map_or(-1, |it| it.0);
             let batch = match aborted.iter().find(|it| offset <= it.last_offset) {
-                Some(it) if it.last_offset == offset => abort_marker(it, epoch, timestamp),
-                later => {
-                    let next = later.map_or(next, |it| it.last_offset.min(next));
-                    empty_batch(&(offset..next), epoch, timestamp)
+                Some(it) if it.last_offset == offset => {
+                    marker(Outcome::Abort, it.producer_id, offset, epoch, timestamp)
                 }
+                later => match committed.pop() {
+                    Some(id) => marker(Outcome::Commit, id, offset, epoch, timestamp),
+                    None => {
+                        let next = later.map_or(next, |it| it.last_offset.min(next));
+                        empty_batch(&(offset..next), epoch, timestamp)
+                    }
+                },
             };
             output.push(&batch, &self.config)?;
             offset = batch.header().next_offset();
@@ -122,16 +150,22 @@ fn empty_batch(offsets: &Range<i64>, epoch: i32, timestamp: i64) -> RecordBatch 
     RecordBatch::parse(&header.encode().to_vec().into()).expect("the header is a whole batch")
 }
 
-/// Without its marker, consumers would take the producer's next transaction for aborted too. They
-/// look at no epoch in it.
-fn abort_marker(aborted: &AbortedTransaction, epoch: i32, timestamp: i64) -> RecordBatch {
+/// Without its marker, consumers or new replicas would join a transaction to the producer's next
+/// one. They look at no producer epoch in it.
+fn marker(
+    outcome: Outcome,
+    producer_id: i64,
+    offset: i64,
+    epoch: i32,
+    timestamp: i64,
+) -> RecordBatch {
     let marker = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome,
         coordinator_epoch: 0,
     };
-    let batch = BatchBuilder::end_transaction(aborted.producer_id, 0, marker, timestamp).build();
+    let batch = BatchBuilder::end_transaction(producer_id, 0, marker, timestamp).build();
     let header = BatchHeader {
-        base_offset: aborted.last_offset,
+        base_offset: offset,
         partition_leader_epoch: epoch,
         ..*batch.header()
     };
