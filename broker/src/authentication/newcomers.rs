@@ -1,8 +1,9 @@
 //! Limits the number and the lifetime of unauthenticated connections.
 //!
 //! An unfinished handshake costs an attacker nothing, and the broker some kilobytes. When there are
-//! too many, the address with the most connections loses its oldest one. So a flood from a few
-//! addresses does not disturb clients elsewhere, however slow their network is.
+//! too many, the address with the most connections loses an old one. So a flood from a few
+//! addresses does not disturb clients elsewhere, however slow their network is. The very oldest
+//! stay, because in a crowd of real clients they are about to finish.
 
 use std::{
     cmp::Reverse,
@@ -19,13 +20,16 @@ use tokio_util::sync::CancellationToken;
 /// The TLS handshakes that may compute before the requests of connected clients get a turn.
 const HANDSHAKES_AT_ONCE: usize = 4;
 
+/// One in this many connections of an address is too old to be evicted.
+const SPARED_PART: usize = 32;
+
 /// The connections that share one limit.
 #[derive(Debug)]
 pub(crate) struct Newcomers {
     count_max: usize,
     time_max: Duration,
     waiting: Mutex<Waiting>,
-    /// A permit for each step of a TLS handshake. A signature takes about a millisecond.
+    /// A permit for the first step of a TLS handshake. A signature takes about a millisecond.
     pub(crate) handshake_turns: Semaphore,
 }
 
@@ -89,8 +93,9 @@ impl Waiting {
             let (oldest, _) = places.first_key_value()?;
             Some((places.len(), Reverse(*oldest), *address))
         });
-        let (_, Reverse(number), address) = candidates.max()?;
-        Some((address, number))
+        let (count, _, address) = candidates.max()?;
+        let number = self.by_address[&address].keys().nth(count / SPARED_PART)?;
+        Some((address, *number))
     }
 
     fn remove(&mut self, address: IpAddr, number: u64) {
@@ -140,6 +145,15 @@ mod tests {
         drop(places);
         let waiting = newcomers.waiting.lock();
         assert_eq!((waiting.count, waiting.by_address.len()), (0, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_head_of_a_crowd_keeps_its_places() {
+        let newcomers = Newcomers::new(64, TIME_MAX);
+        let enter = |_| newcomers.enter([10, 0, 0, 1].into());
+        let places: Vec<_> = (0..1000).map(enter).collect();
+        let evicted = [0, 1, 2].map(|it| places[it].evicted.is_cancelled());
+        assert_eq!(evicted, [false, false, true]);
     }
 
     #[tokio::test(start_paused = true)]

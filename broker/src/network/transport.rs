@@ -93,10 +93,15 @@ impl Transport {
         let Some(tls) = &self.tls else {
             return Ok(Vec::new());
         };
+        self.socket.readable().await?;
         loop {
-            let turn = turns.acquire().await;
-            // All tasks that are ready run first, so a crowd of new clients cannot stall them.
-            tokio::task::yield_now().await;
+            let mut turn = None;
+            // Once the signature is paid for, the rest must not wait behind newer clients.
+            if tls.lock().session.protocol_version().is_none() {
+                turn = Some(turns.acquire().await);
+                // All tasks that are ready run first, so a crowd of new clients cannot stall them.
+                tokio::task::yield_now().await;
+            }
             let step = tls.lock().shake_hands(&self.socket);
             drop(turn);
             match step {
