@@ -6,7 +6,7 @@
 //! - [`DiskPool::run`] is for work that a client's request caused, such as a lookup in an index or
 //!   a cold read. At most *threads - 1* such jobs are queued or running; further callers wait as
 //!   futures, in the order in which they came, and cost no thread. So however many clients read
-//!   old data, one thread is always left for appends, and for one job that only reads memory.
+//!   old data, one thread is always left for appends.
 //!
 //! All other work has threads that clients cannot occupy:
 //!
@@ -59,15 +59,18 @@ pub(crate) enum Work {
     Flush,
     /// Opening, truncating and deleting logs, retention, and the first append to a log.
     Upkeep,
+    /// Reads of requests that the page cache probably serves. A wrong guess delays no append.
+    Cached,
 }
 
 impl Work {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::Replication,
         Self::Priority,
         Self::Checkpoint,
         Self::Flush,
         Self::Upkeep,
+        Self::Cached,
     ];
 
     const fn thread_name(self) -> &'static str {
@@ -77,6 +80,7 @@ impl Work {
             Self::Checkpoint => "disk-checkpoint",
             Self::Flush => "disk-flush",
             Self::Upkeep => "disk-upkeep",
+            Self::Cached => "disk-cached",
         }
     }
 }
@@ -159,6 +163,7 @@ impl DiskPool {
             Work::Flush => flushes_max,
             // This work needs more CPU for each sync than a flush does.
             Work::Upkeep => self.io_threads.max(flushes_max / 4),
+            Work::Cached => 1,
         }
     }
 
@@ -197,15 +202,15 @@ impl DiskPool {
         self.run_request(false, job).await
     }
 
-    /// Like [`run`](Self::run). A job whose data `is_cached` does not block, so it may pass the
-    /// jobs that wait for the disk, and use the thread that is left for appends.
+    /// Like [`run`](Self::run). A job whose data `is_cached` rarely blocks, so it may pass the
+    /// jobs that wait for the disk, on a thread of its own.
     pub(crate) async fn run_request<T, F>(&self, is_cached: bool, job: F) -> Result<T, JobLost>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        let permit = self.permit(is_cached).await.ok_or(JobLost)?;
-        let done = Self::submit_to(&self.jobs, move || {
+        let (permit, queue) = self.permit(is_cached).await.ok_or(JobLost)?;
+        let done = Self::submit_to(queue, move || {
             let result = job();
             drop(permit);
             result
@@ -327,7 +332,7 @@ impl DiskPool {
         }
     }
 
-    async fn permit(&self, is_cached: bool) -> Option<OwnedSemaphorePermit> {
+    async fn permit(&self, is_cached: bool) -> Option<(OwnedSemaphorePermit, &Arc<JobQueue>)> {
         struct Waiting<'a>(&'a AtomicUsize);
         impl Drop for Waiting<'_> {
             fn drop(&mut self) {
@@ -340,9 +345,11 @@ impl DiskPool {
             biased; // The simulation must be repeatable.
             permit = Arc::clone(&self.request_permits).acquire_owned() => {
                 self.requests_started.fetch_add(1, Ordering::Relaxed);
-                permit.ok()
+                Some((permit.ok()?, &self.jobs))
             }
-            permit = Arc::clone(&self.cached_permit).acquire_owned(), if is_cached => permit.ok(),
+            permit = Arc::clone(&self.cached_permit).acquire_owned(), if is_cached => {
+                Some((permit.ok()?, self.queue(Work::Cached)))
+            }
         }
     }
 
@@ -478,6 +485,25 @@ mod tests {
                 pool.spawn_as(work, block.clone());
             }
         }
+    }
+
+    #[tokio::test]
+    async fn reads_that_are_taken_for_cached_leave_a_thread_for_appends() {
+        use futures_util::FutureExt as _;
+
+        let _errors = ErrorCheck::begin();
+        let pool = pool(2);
+        let (_release, blocked) = mpsc::channel::<()>();
+        let blocked = Arc::new(Mutex::new(blocked));
+        let block = move || _ = blocked.lock().recv();
+        for _ in 0..2 {
+            assert!(
+                pool.run_request(true, block.clone())
+                    .now_or_never()
+                    .is_none()
+            );
+        }
+        assert_eq!(pool.submit(|| 1).await, Ok(1));
     }
 
     #[tokio::test]
