@@ -271,7 +271,9 @@ impl LogView {
                     segment, origin, file, start, end, hot,
                 )));
             }
-            let Some(start) = find_start(segment, &wanted, request.offset, is_follower)? else {
+            let kept_from = self.state.local_start().min(request.offset);
+            let start = find_start(segment, &wanted, request.offset, kept_from, is_follower)?;
+            let Some(start) = start else {
                 check_no_hole(segment)?;
                 continue;
             };
@@ -325,11 +327,13 @@ fn slice(
     }
 }
 
-/// The batch that holds the wanted offset, or the next one after it.
+/// The batch that holds the wanted offset, or the next one after it. Damage below `kept_from` is no
+/// error, because those records are deleted.
 fn find_start(
     segment: &Segment,
     wanted: &Wanted,
     offset: i64,
+    kept_from: i64,
     is_follower: bool,
 ) -> Result<Option<BatchAt>, ReadError> {
     if let Some(served) = segment.positions.was_served(wanted) {
@@ -346,9 +350,16 @@ fn find_start(
     }
     let mut passed = None;
     let found = loop {
-        match walk.next_batch()? {
-            Some(batch) if batch.header.last_offset() < offset => passed = Some(batch),
-            found => break found,
+        match walk.next_batch() {
+            Ok(Some(batch)) if batch.header.last_offset() < offset => passed = Some(batch),
+            Ok(found) => break found,
+            Err(error @ ReadError::Corrupt { .. }) => {
+                if kept_from <= walk.next_offset() || kept_from < walk.skip_damage()?.offsets.end {
+                    return Err(error);
+                }
+                passed = None;
+            }
+            Err(error) => return Err(error),
         }
     };
     // A wrong length or last offset looks like a gap after its batch.

@@ -7,8 +7,12 @@ use odradek_protocol::{
 };
 
 use crate::{
-    error::ReadError, index::time::TimeEntry, read::LogView, scan::BatchAt, segment::Segment,
-    verify::check_no_hole,
+    error::ReadError,
+    index::time::TimeEntry,
+    read::LogView,
+    scan::BatchAt,
+    segment::Segment,
+    verify::{CheckedWalk, check_no_hole},
 };
 
 /// The queries of `ListOffsets`.
@@ -160,6 +164,14 @@ fn first_record(
     offset_min: Offset,
 ) -> Result<Option<TimestampOffset>, ReadError> {
     let mut walk = segment.walk_to(from)?;
+    // Deleted records may be corrupt.
+    if segment.base_offset() < offset_min.0
+        && let Ok(Some(kept)) = CheckedWalk::headers(segment, offset_min.0)?.seek(offset_min.0)
+        && walk.position() < kept.position
+        && kept.header.base_offset <= offset_min.0
+    {
+        walk.move_to(kept.position);
+    }
     while let Some(at) = walk.next_batch()? {
         let header = &at.header;
         if header.last_offset() < offset_min.0 {

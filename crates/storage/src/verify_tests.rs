@@ -9,7 +9,9 @@ use crate::{
     config::LogConfig,
     log::Log,
     log_dir::PreviousStop,
+    read::{Located, ReadRequest},
     test_support::{LogFixture, NOW_MS, batch, from_client, read_from, request},
+    timestamps::TimestampQuery,
 };
 
 /// Batches of one record, with gaps before them, behind them, on both sides and on none.
@@ -146,6 +148,37 @@ fn a_rebuilt_index_does_not_vouch_for_a_batch_that_overlaps_the_next() {
     fs::remove_file(file(&place, "index")).unwrap();
     let (log, _) = place.try_open(PreviousStop::Clean, END).unwrap();
     assert_eq!(log.view().find_damage(&(0..END)).unwrap(), Some(6));
+}
+
+#[test]
+fn corrupt_records_that_are_deleted_hide_no_others() {
+    let place = LogFixture::new(LogConfig::default());
+    let mut log = place.open();
+    copy(&mut log, &Vec::from_iter(0..9));
+    log.roll(NOW_MS).unwrap();
+    let mut log = reopened(&place, log);
+    let mut bytes = fs::read(file(&place, "log")).unwrap();
+    bytes[2 * BATCH_BYTES..4 * BATCH_BYTES].fill(0);
+    fs::write(file(&place, "log"), bytes).unwrap();
+    let first_read = |log: &Log, offset| {
+        log.view().locate_on_disk(&ReadRequest {
+            offset,
+            upper_offset: 9,
+            max_bytes: 4_000,
+            at_least_one: true,
+        })
+    };
+
+    log.advance_log_start(3).unwrap();
+    assert!(first_read(&log, 3).unwrap_err().is_damage());
+
+    log.advance_log_start(4).unwrap();
+    let found = first_read(&log, 4).unwrap();
+    assert!(matches!(found, Located::Slice(it) if it.position == 4 * BATCH_BYTES as u64));
+    let by_time = log
+        .view()
+        .offset_for_timestamp(TimestampQuery::AtOrAfter(0));
+    assert_eq!(by_time.unwrap().unwrap().offset, 4);
 }
 
 #[test]
