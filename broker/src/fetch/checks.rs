@@ -4,7 +4,7 @@
 
 use std::{cmp::Ordering, sync::Arc};
 
-use odradek_protocol::{ErrorCode, LeaderEpoch};
+use odradek_protocol::{BrokerId, ErrorCode, LeaderEpoch};
 use odradek_replication::{
     Purpose, ReplicaState,
     log::{Comparison, compare},
@@ -41,7 +41,13 @@ pub(super) fn admit(
         return Err(code);
     }
     if !serves(partition, reader, nearest, offset) {
-        return Err(refusal(partition, reader, offset));
+        // Some clients stay with a follower that answers with an error.
+        reading.nearer = leader_with_history(partition, reader, nearest, offset);
+        if reading.nearer.is_none() {
+            return Err(refusal(partition, reader, offset));
+        }
+        reading.note_offsets(partition, reader);
+        return Ok(None);
     }
     reading.diverging = divergence(partition, wanted, reader)?;
     if reading.diverging.is_some() {
@@ -75,6 +81,20 @@ fn first_offset(partition: &Partition, reader: Reader) -> i64 {
         Reader::Follower(_) => partition.local_start().0,
         _ => partition.log_start(),
     }
+}
+
+/// The leader, if a consumer asks this follower for an offset that may be in the history.
+fn leader_with_history(
+    partition: &Partition,
+    reader: Reader,
+    nearest: &Nearest,
+    offset: i64,
+) -> Option<BrokerId> {
+    let is_client = matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted);
+    let leader = partition.state(ReplicaState::following)?.leader;
+    let is_reached = !nearest.lost_leaders.contains(&leader);
+    (is_client && nearest.reads_followers && is_reached && is_evicted(partition, offset))
+        .then_some(leader)
 }
 
 /// The error for an offset that this replica does not serve.

@@ -3,7 +3,13 @@
 use std::thread;
 
 use odradek_harness::wait::PATIENCE;
-use odradek_protocol::messages::list_offsets::{EARLIEST_TIMESTAMP, MAX_TIMESTAMP};
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        fetch::FetchResponse,
+        list_offsets::{EARLIEST_TIMESTAMP, MAX_TIMESTAMP},
+    },
+};
 use rdkafka::producer::Producer as _;
 
 use super::{
@@ -22,7 +28,7 @@ use crate::{
         GROUP, coordinator, initialize,
         member::{ACCEPT, Member, RELEASE},
     },
-    raw::wire::Wire,
+    raw::{fetch, wire::Wire},
     records::list_offsets::offset_at,
 };
 
@@ -124,6 +130,20 @@ fn a_topic_is_tiered_and_relayed_at_one_url_and_a_backfill_delays_no_producer() 
     });
     assert_eq!(committed(&zones, "t"), numbers(0..20));
     wait_for_backup(zones.broker(1));
+}
+
+#[test]
+fn a_follower_names_its_leader_for_the_records_that_only_the_bucket_has() {
+    let settings = [QUICK, &[("tier.url", URL), ("tier.relay.url", "")]].concat();
+    let zones = with_topic(&settings, TIERED);
+    let mut wire = Wire::connect(zones.broker(2));
+    let mut request = fetch::request(topic_id(&mut wire, "t"), vec![fetch::asked(0, 0)]);
+    request.rack_id = "rack-2".to_owned();
+    eventually("the follower has deleted the first record", || {
+        let response: FetchResponse = wire.call(fetch::VERSION, &request);
+        let answer = fetch::only_partition(&response);
+        answer.error_code == ErrorCode::None && answer.preferred_read_replica == 1
+    });
 }
 
 #[test]
