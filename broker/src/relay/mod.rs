@@ -25,7 +25,7 @@ mod object;
 mod report;
 mod upload;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use odradek_admin_api::RelayStatus;
 use odradek_config::Config;
@@ -35,13 +35,13 @@ use odradek_replication::relay::Bypass;
 use odradek_tier::{relay::garbage::Garbage, store::Store};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::sync::mpsc;
 
 use self::{download::Downloader, report::Report};
 use crate::{
     disk::DiskPool,
     machine::{Machine, tasks::Tasks},
-    metadata::{MetadataHandle, hand_over::NOTICE_TIME_MAX},
+    metadata::MetadataHandle,
     replica::{RelayEndpoint, Replicas},
 };
 
@@ -49,9 +49,6 @@ use crate::{
 /// between two listings that look for orphaned objects.
 const OBJECT_LIFETIME_WAITS: u32 = 10;
 const SWEEP_INTERVAL_WAITS: u32 = 30;
-
-/// The time from the end of the wait for a planned election until the old leader learns its result.
-const ELECTION_TIME: Duration = Duration::from_secs(1);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -150,9 +147,7 @@ impl Relay {
 
     /// Sends all records directly, until a planned leader election has ended or timed out.
     pub(crate) async fn prepare_for_election(&self) {
-        self.replicas
-            .outbox()
-            .hand_over_until(Instant::now() + NOTICE_TIME_MAX + ELECTION_TIME);
+        self.replicas.bypass_relay_for_election();
         self.drain().await;
     }
 

@@ -6,13 +6,23 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 use super::{partition::Partition, replicas::Replicas};
+use crate::metadata::hand_over::NOTICE_TIME_MAX;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The time for the direct fetch after a download has been given up.
 const FETCH_TIME: Duration = Duration::from_secs(2);
 
+/// The time from the end of the wait for an election until the old leader learns its result.
+const ELECTION_TIME: Duration = Duration::from_secs(1);
+
 impl Replicas {
+    /// Sends all records directly, until an election that is about to begin has ended or timed out.
+    pub(crate) fn bypass_relay_for_election(&self) {
+        self.outbox()
+            .hand_over_until(Instant::now() + NOTICE_TIME_MAX + ELECTION_TIME);
+    }
+
     /// Waits, with a timeout, until the ISR of each of `partitions` that has used the relay has the
     /// records appended so far. A follower may still download after its topic has become direct.
     pub(crate) async fn drain_relay(&self, partitions: Vec<Arc<Partition>>) {
