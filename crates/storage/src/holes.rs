@@ -94,17 +94,14 @@ impl Log {
             let epoch_end = epoch.and_then(|it| view.end_offset_for_epoch(it));
             let next = epoch_end.map_or(filled_to, |it| it.end_offset.clamp(offset + 1, filled_to));
             let epoch = epoch.map_or(-1, |it| it.0);
-            let batch = match aborted.iter().find(|it| offset <= it.last_offset) {
-                Some(it) if it.last_offset == offset => {
-                    marker(Outcome::Abort, it.producer_id, offset, epoch, timestamp)
-                }
-                later => match committed.pop() {
-                    Some(id) => marker(Outcome::Commit, id, offset, epoch, timestamp),
-                    None => {
-                        let next = later.map_or(next, |it| it.last_offset.min(next));
-                        empty_batch(&(offset..next), epoch, timestamp)
-                    }
-                },
+            let next_abort = aborted.iter().find(|it| offset <= it.last_offset);
+            let batch = if let Some(abort) = next_abort.filter(|it| it.last_offset == offset) {
+                marker(Outcome::Abort, abort.producer_id, offset, epoch, timestamp)
+            } else if let Some(producer_id) = committed.pop() {
+                marker(Outcome::Commit, producer_id, offset, epoch, timestamp)
+            } else {
+                let next = next_abort.map_or(next, |it| it.last_offset.min(next));
+                empty_batch(&(offset..next), epoch, timestamp)
             };
             output.push(&batch, &self.config)?;
             offset = batch.header().next_offset();

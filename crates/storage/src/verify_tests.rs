@@ -154,7 +154,7 @@ fn a_rebuilt_index_does_not_vouch_for_a_batch_that_overlaps_the_next() {
 fn corrupt_records_that_are_deleted_hide_no_others() {
     let place = LogFixture::new(LogConfig::default());
     let mut log = place.open();
-    copy(&mut log, &Vec::from_iter(0..9));
+    copy(&mut log, &(0..9).collect::<Vec<_>>());
     log.roll(NOW_MS).unwrap();
     let mut log = reopened(&place, log);
     let mut bytes = fs::read(file(&place, "log")).unwrap();

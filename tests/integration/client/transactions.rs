@@ -259,7 +259,7 @@ async fn a_transaction_leaves_no_offset_to_a_new_topic_of_the_same_name() {
     });
     let topics = ["from".to_owned()];
     consumer.subscribe(&topics).unwrap();
-    let records = consumer.poll(Duration::from_secs(60)).await.unwrap();
+    let records = consumer.poll(Duration::from_mins(1)).await.unwrap();
     let positions = [records[0].position_after()].into();
 
     let mut transaction = producer.begin().await.unwrap();
@@ -314,6 +314,6 @@ async fn a_consumer_that_starts_at_the_end_gets_all_of_an_open_transaction() {
     assert_eq!(wait::until("a position", || consumer.position("t", 0)), 0);
     let _ = transaction.send(record("t", 0, "credit")).await.unwrap();
     transaction.commit().await.unwrap();
-    let records = consumer.poll(Duration::from_secs(60)).await.unwrap();
+    let records = consumer.poll(Duration::from_mins(1)).await.unwrap();
     assert_eq!(records[0].offset, 0);
 }
