@@ -18,12 +18,13 @@ pub(crate) struct Nearest {
 }
 
 impl Nearest {
-    /// For a consumer in `rack` that asks the broker `me`. Use the default for consumers without a
-    /// rack.
-    pub(crate) fn new(image: &MetadataImage, me: BrokerId, rack: &str) -> Self {
+    /// For a consumer in `rack` that asks the broker `me` on `listener`. Use the default for
+    /// consumers without a rack.
+    pub(crate) fn new(image: &MetadataImage, me: BrokerId, rack: &str, listener: &str) -> Self {
         let is_near = |id: &BrokerId| {
-            let broker = image.brokers.get(id);
-            broker.is_some_and(|broker| broker.rack.as_deref() == Some(rack))
+            image.brokers.get(id).is_some_and(|broker| {
+                broker.rack.as_deref() == Some(rack) && broker.endpoint(listener).is_some()
+            })
         };
         let nearer = if is_near(&me) {
             Arc::default()
@@ -49,7 +50,7 @@ impl Nearest {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use odradek_metadata::records::RegisterBrokerRecord;
+    use odradek_metadata::records::{BrokerEndpoint, RegisterBrokerRecord};
 
     use super::*;
 
@@ -61,12 +62,22 @@ mod tests {
                 broker_id,
                 rack: Some(rack.to_owned()),
                 fenced,
+                endpoints: vec![BrokerEndpoint {
+                    listener: "OLD".to_owned(),
+                    ..Default::default()
+                }],
                 ..Default::default()
             };
             image.apply(broker.into(), 1).unwrap();
         }
-        let nearer = |rack| Nearest::new(&image, BrokerId(1), rack).nearer().to_vec();
+        let nearer = |rack| {
+            Nearest::new(&image, BrokerId(1), rack, "OLD")
+                .nearer()
+                .to_vec()
+        };
         assert_eq!(nearer("b"), [BrokerId(2)]);
         assert_eq!((nearer("a"), nearer("c")), (Vec::new(), Vec::new()));
+        let on_new_listener = Nearest::new(&image, BrokerId(1), "b", "NEW");
+        assert_eq!(on_new_listener.nearer(), []);
     }
 }

@@ -147,7 +147,8 @@ fn nearest(ctx: &RequestContext, request: &FetchRequest) -> Nearest {
     }
     if config.replication.is_rack_aware {
         let image = ctx.services.metadata.image();
-        nearest = Nearest::new(&image, config.node_id, &request.rack_id);
+        let listener = &ctx.connection.listener;
+        nearest = Nearest::new(&image, config.node_id, &request.rack_id, listener);
     }
     // The selector of the leader has sent the consumer here, even if this broker has none yet.
     nearest.reads_followers = true;
