@@ -18,7 +18,7 @@
 //! - [`unrecovered`]: the logs whose recovery the next start must continue.
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
-//! - [`relay_drain`]: waits for the followers of relayed partitions.
+//! - [`hand_over`]: waits for the followers of relayed partitions.
 //! - [`hung_disk`]: whether the disk answers.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //! - [`loss_reports`]: tells the controller which committed records are gone.
@@ -38,6 +38,7 @@ mod deletions;
 mod fault_tests;
 mod flow;
 mod gauges;
+mod hand_over;
 mod hung_disk;
 #[cfg(test)]
 mod leadership_tests;
@@ -50,7 +51,6 @@ mod offline_tests;
 mod partition;
 #[cfg(test)]
 mod probed_disk;
-mod relay_drain;
 mod replicas;
 mod replication;
 #[cfg(test)]

@@ -39,7 +39,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "manager",
             "apply background gauges loss_reports",
             "replication",
-            "cuts relay_drain unrecovered",
+            "cuts hand_over unrecovered",
             "replicas",
             "checkpoints",
             "catalog deletions",
