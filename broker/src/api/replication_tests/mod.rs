@@ -582,3 +582,17 @@ async fn a_hanging_write_of_a_follower_commits_nothing_and_stops_no_network_thre
     cluster.disk(2).hold_writes(false);
     timeout(SOON, committed).await.unwrap().unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_that_only_follows_notices_that_its_disk_hangs() {
+    logged_errors::allow("the disk has not answered");
+    let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    cluster.disk(2).hold_writes(true);
+    enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
+    until(|| cluster.replicas(2).hung_disk.is_hung()).await;
+    cluster.disk(2).hold_writes(false);
+    until(|| !cluster.replicas(2).hung_disk.is_hung()).await;
+}

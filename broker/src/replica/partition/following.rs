@@ -131,6 +131,14 @@ impl Partition {
         Ok(self.lock_as_follower(epoch)?.adopt_producers(state)?)
     }
 
+    /// Runs a follower's append, so that it is noticed if the disk hangs.
+    pub(crate) fn watch_copy<T>(&self, append: impl FnOnce() -> T) -> T {
+        *self.copying_since.lock() = Some(Instant::now());
+        let result = append();
+        *self.copying_since.lock() = None;
+        result
+    }
+
     /// Call this before [`append_fetched`](Self::append_fetched), if the response has records.
     pub(crate) fn prepare_copy(
         &self,

@@ -17,7 +17,10 @@ impl Partition {
         let journal = self.view.awaited_ticket();
         let journal = journal.and_then(|_| self.services.journal.busy_since());
         let appends = queues.iter().filter_map(|it| it.stuck_since());
-        appends.chain(journal).min()
+        appends
+            .chain(journal)
+            .chain(*self.copying_since.lock())
+            .min()
     }
 
     /// Sets the replication throttles that apply to this partition.

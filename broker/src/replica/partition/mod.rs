@@ -227,9 +227,12 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     is_relayed: AtomicBool,
-    was_ever_relayed: AtomicBool,
+    /// The end of the records that were acknowledged without waiting for their commit.
+    acknowledged_end: AtomicI64,
     /// See [`PartitionRelay::direct_for`](relaying::PartitionRelay::direct_for).
     direct_until_ms: AtomicI64,
+    /// When the running append of a follower began.
+    copying_since: Mutex<Option<Instant>>,
     recent: Recent,
     rereads: Mutex<Rereads>,
     purge_hold: Mutex<PurgeHold>,
@@ -283,8 +286,9 @@ impl Partition {
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
             is_relayed: AtomicBool::new(false),
-            was_ever_relayed: AtomicBool::new(false),
+            acknowledged_end: AtomicI64::new(0),
             direct_until_ms: AtomicI64::new(i64::MIN),
+            copying_since: Mutex::default(),
             recent: Recent::default(),
             rereads: Mutex::default(),
             purge_hold: Mutex::default(),

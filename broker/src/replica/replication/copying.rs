@@ -244,7 +244,7 @@ fn append_job(
         if let Some(producers) = producers {
             partition.adopt_producers(epoch, *producers)?;
         }
-        append(&partition, epoch, fetched)
+        partition.watch_copy(|| append(&partition, epoch, fetched))
     }
 }
 
