@@ -23,6 +23,8 @@ pub struct Assignment {
     pub partition_epoch: PartitionEpoch,
     /// Whether this replica is in sync or eligible (ELR).
     pub is_electable: bool,
+    /// Whether a reassignment adds this replica.
+    pub is_arriving: bool,
     /// Whether an election may have lost records, and no leader has looked yet.
     pub has_unsettled_loss: bool,
     /// The records that a leader has deleted.
@@ -77,6 +79,7 @@ impl Assignment {
         let is_me = registered.is_some_and(|it| Some(it.broker_epoch) == me.broker_epoch);
         let me = me.broker;
         let moving = partition.moving.as_deref();
+        let is_arriving = |id| moving.is_some_and(|moving| !moving.from.contains(id));
         let others = partition.replicas.iter().filter(|id| **id != me).map(|id| {
             let broker = image.brokers.get(id);
             let live = broker.filter(|it| it.is_active());
@@ -85,7 +88,7 @@ impl Assignment {
                 in_sync: partition.isr.contains(id),
                 is_electable: partition.elr.contains(id),
                 is_unverified: partition.recovery().unverified.contains(id),
-                is_arriving: moving.is_some_and(|moving| !moving.from.contains(id)),
+                is_arriving: is_arriving(id),
                 is_given_up: broker.is_none() || live.is_none() && image.duty(*id) == Duty::Leaving,
                 live_epoch: live.map(|it| it.broker_epoch),
             }
@@ -95,6 +98,7 @@ impl Assignment {
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
             is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
+            is_arriving: is_arriving(&me),
             has_unsettled_loss: !partition.losses.iter().all(Loss::is_settled),
             committed_start: CommittedStart::from(&partition.log_start),
             in_sync: partition.isr.len(),

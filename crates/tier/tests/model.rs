@@ -165,6 +165,7 @@ impl World {
             partition_epoch: PartitionEpoch(0),
             is_electable: true,
             in_sync: 1,
+            is_arriving: false,
             has_unsettled_loss: false,
             committed_start: CommittedStart::default(),
             trust: Trust::Unverified,

@@ -180,6 +180,14 @@ impl Partition {
         }
         appended?;
         advanced?;
+        // The leader lets a follower join as soon as it reports the high watermark.
+        if told.high_watermark <= log_end
+            && self.view.recovery_point() < told.high_watermark
+            && self.state(ReplicaState::flushes_to_join)
+            && !self.flush_before_answering(log, &[], self.services.clock.now_ms())
+        {
+            return Err(LogAppendError::Offline.into());
+        }
         self.note_flush_ms(log);
         Ok(log_end)
     }

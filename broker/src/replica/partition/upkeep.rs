@@ -72,6 +72,7 @@ impl Partition {
         let config = self.cleaning.config();
         let may_flush = config.flush_messages < i64::MAX || config.flush_ms < i64::MAX;
         may_flush && !self.view.uses_journal()
+            || !self.is_leader() && self.state(ReplicaState::flushes_to_join)
     }
 
     /// Counts the unflushed bytes, hands them to the writeback, and notes if the disk was full.

@@ -133,6 +133,12 @@ impl ReplicaState {
         matches!(self.role, Role::Disputing).then_some(self.leader_epoch)
     }
 
+    /// Whether this replica must have the committed records on its disk before it reports them.
+    /// When it joins the ISR, a reassignment deletes the replicas that have flushed them long ago.
+    pub const fn flushes_to_join(&self) -> bool {
+        self.is_arriving && !self.is_electable
+    }
+
     /// How many committed records this follower lacks, according to its leader's last response.
     pub fn lag(&self) -> i64 {
         (self.source_high_watermark - self.log_end).max(0)

@@ -72,6 +72,7 @@ fn led_by(leader: i32) -> Assignment {
         partition_epoch: PartitionEpoch(0),
         is_electable: leader == 1,
         in_sync: 1,
+        is_arriving: false,
         has_unsettled_loss: false,
         committed_start: CommittedStart::default(),
         trust: Trust::Unverified,
