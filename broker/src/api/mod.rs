@@ -71,6 +71,7 @@ use crate::{coordinator::share_state::wire, quota::Meter};
 pub(crate) use api_versions::served;
 use authorize::AccessDecision;
 use context::{ConnectionInfo, RequestContext, Services};
+pub(crate) use records::produce_head::{ProduceWait, produce_wait};
 pub(crate) use request::{Kind, Request, request_bytes_max};
 
 /// The future response to one request. It yields `None` if the request expects no response.

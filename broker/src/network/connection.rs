@@ -25,7 +25,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{self, CloseConnection, EncodedResponse, Request, context::ConnectionInfo},
+    api::{self, CloseConnection, EncodedResponse, ProduceWait, Request, context::ConnectionInfo},
     authentication::newcomers::LoginSlot,
     diagnostics::error_chain::ErrorChain,
     network::{
@@ -252,13 +252,24 @@ impl Connection {
                 return Ok(());
             }
             let may_start = |kind| self.pipeline.may_start(kind, budgets);
-            self.reader.waits_for_disk = self.info.waits_for_disk.load(Ordering::Relaxed);
-            let frame = self.reader.take_frame(resources, may_start)?;
+            // The head shows only the first topic, so the previous request counts too.
+            let wait = |head: &[u8]| {
+                if self.info.waits_for_disk.load(Ordering::Relaxed) {
+                    ProduceWait::SlowDisk
+                } else if resources.budgets.produce.has_plenty() {
+                    ProduceWait::Nothing
+                } else {
+                    api::produce_wait(head, &services.replicas)
+                }
+            };
+            let frame = self.reader.take_frame(resources, may_start, wait)?;
             let has_waiting = &self.info.has_waiting_request;
             has_waiting.store(self.reader.is_behind(), Ordering::Relaxed);
             let Some(frame) = frame else {
                 return Ok(());
             };
+            let queued_ms = frame.queued.as_millis() as u64;
+            self.info.queued_ms.store(queued_ms, Ordering::Relaxed);
             let request = match &self.info.sasl {
                 Some(sasl) if sasl.expects_bare_message() => Request::bare_sasl(frame.bytes),
                 _ => Request::parse(&frame.bytes)?,

@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use crate::{
-    api::{self, Kind},
+    api::{self, Kind, ProduceWait},
     network::{
         Resources,
         budgets::{FREE_REQUEST_BYTES, Until},
@@ -47,6 +47,8 @@ pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
     /// To be kept until the response is sent.
     pub(crate) reservation: Option<Reservation>,
+    /// How long it has waited for memory.
+    pub(crate) queued: Duration,
 }
 
 impl Frame {
@@ -78,6 +80,7 @@ impl Frame {
                 _reservation: of_bytes,
             }),
             reservation,
+            queued: Duration::ZERO,
         }
     }
 }
@@ -94,9 +97,6 @@ pub(crate) enum Input {
 /// Collects the frames of one connection.
 #[derive(Default)]
 pub(crate) struct FrameReader {
-    /// Whether the connection's records wait for their turn at a slow disk. They keep their memory
-    /// for that time, so they must leave room for the topics that do not wait.
-    pub(crate) waits_for_disk: bool,
     /// A temporary limit on the request size, in addition to the usual one.
     bytes_max: Option<usize>,
     ahead: Option<ReadAhead>,
@@ -127,6 +127,7 @@ enum Stage {
     /// It waits for memory.
     Queued {
         reserving: BoxFuture<'static, Reservation>,
+        since: Instant,
         until: Until,
         len: usize,
     },
@@ -140,7 +141,8 @@ struct Body {
     len: usize,
     reserved: Option<(Reservation, Until)>,
     pace: Pace,
-    was_queued: bool,
+    /// How long it has waited for memory, if it had to.
+    queued: Option<Duration>,
 }
 
 /// Bytes that were read, and belong to no [`Body`] yet.
@@ -182,20 +184,25 @@ impl FrameReader {
     }
 
     /// The next frame, if all its bytes have arrived. `may_start` tells whether a request of that
-    /// kind could start now. Once it has agreed, the frame no longer depends on it.
+    /// kind could start now. Once it has agreed, the frame no longer depends on it. `wait` gets
+    /// the head of a Produce request.
     pub(crate) fn take_frame(
         &mut self,
         resources: &Resources,
         may_start: impl FnOnce(Kind) -> bool,
+        wait: impl FnOnce(&[u8]) -> ProduceWait,
     ) -> Result<Option<Frame>, FrameError> {
         if matches!(self.stage, Stage::Unseen | Stage::Head(_) | Stage::Behind) {
-            self.stage = self.admit(resources, may_start)?;
+            self.stage = self.admit(resources, may_start, wait)?;
         }
         match mem::take(&mut self.stage) {
             Stage::Body(body) if body.buffer.filled().len() == body.len => {
                 self.rating
-                    .note(body.len, body.pace.duration(), body.was_queued);
-                return Ok(Some(Frame::new(body.buffer, body.reserved)));
+                    .note(body.len, body.pace.duration(), body.queued.is_some());
+                return Ok(Some(Frame {
+                    queued: body.queued.unwrap_or_default(),
+                    ..Frame::new(body.buffer, body.reserved)
+                }));
             }
             stage => self.stage = stage,
         }
@@ -213,6 +220,7 @@ impl FrameReader {
         &mut self,
         resources: &Resources,
         may_start: impl FnOnce(Kind) -> bool,
+        wait: impl FnOnce(&[u8]) -> ProduceWait,
     ) -> Result<Stage, FrameError> {
         let Some(head) = self.ahead.as_ref().map(ReadAhead::bytes) else {
             return Ok(Stage::Unseen);
@@ -232,7 +240,13 @@ impl FrameReader {
         let Some(need) = resources.budgets.need(kind, len) else {
             return Ok(self.begin_body(len, None, resources));
         };
-        let rated = if self.waits_for_disk && kind == Kind::Produce {
+        // Records keep their memory while they wait, so they must leave room for those that do not.
+        let wait = (kind == Kind::Produce).then(|| wait(&head[LENGTH_PREFIX_LEN..]));
+        let priority_max = match wait {
+            Some(ProduceWait::Coordinator) => Priority::Unrated,
+            _ => need.priority_max,
+        };
+        let rated = if wait == Some(ProduceWait::SlowDisk) {
             Priority::Slow
         } else if len <= head.len() {
             Priority::Small
@@ -243,7 +257,7 @@ impl FrameReader {
         let priority = if is_unproven {
             Priority::Slow
         } else {
-            rated.min(need.priority_max)
+            rated.min(priority_max)
         };
         Ok(match need.budget.try_reserve(need.bytes, priority) {
             Some(reservation) => self.begin_body(len, Some((reservation, need.until)), resources),
@@ -256,6 +270,7 @@ impl FrameReader {
             },
             None => Stage::Queued {
                 reserving: Box::pin(Arc::clone(need.budget).reserve(need.bytes, priority)),
+                since: Instant::now(),
                 until: need.until,
                 len,
             },
@@ -281,7 +296,10 @@ impl FrameReader {
             len,
             reserved,
             pace: Pace::begin(Instant::now()),
-            was_queued: matches!(self.stage, Stage::Queued { .. }),
+            queued: match self.stage {
+                Stage::Queued { since, .. } => Some(since.elapsed()),
+                _ => None,
+            },
         })
     }
 
@@ -317,6 +335,7 @@ impl FrameReader {
                 };
                 self.stage = Stage::Queued {
                     reserving: Box::pin(Arc::clone(budget).reserve(*bytes, priority)),
+                    since: Instant::now(),
                     until: *until,
                     len: *len,
                 };
@@ -326,6 +345,7 @@ impl FrameReader {
                 reserving,
                 until,
                 len,
+                ..
             } => {
                 let reserved = (reserving.await, *until);
                 let len = *len;

@@ -27,6 +27,10 @@ fn produce_frame(len: usize) -> Vec<u8> {
         .collect()
 }
 
+const fn no_wait(_: &[u8]) -> ProduceWait {
+    ProduceWait::Nothing
+}
+
 fn resources(budget_bytes: usize) -> Resources {
     Resources {
         budgets: Budgets::for_test(budget_bytes),
@@ -54,7 +58,7 @@ async fn next_frame(
     resources: &Resources,
 ) -> Option<Frame> {
     loop {
-        if let Some(frame) = reader.take_frame(resources, |_| true).unwrap() {
+        if let Some(frame) = reader.take_frame(resources, |_| true, no_wait).unwrap() {
             return Some(frame);
         }
         if timeout(LONG, reader.fill(socket, resources))
@@ -83,7 +87,7 @@ async fn read_until(
             .unwrap();
         assert!(
             reader
-                .take_frame(resources, |_| may_start)
+                .take_frame(resources, |_| may_start, no_wait)
                 .unwrap()
                 .is_none()
         );
@@ -127,13 +131,18 @@ async fn bytes_that_come_one_at_a_time_make_a_frame() {
     let resources = resources(usize::MAX);
     let mut reader = FrameReader::default();
     for byte in produce_frame(40) {
-        assert!(reader.take_frame(&resources, |_| true).unwrap().is_none());
+        assert!(
+            reader
+                .take_frame(&resources, |_| true, no_wait)
+                .unwrap()
+                .is_none()
+        );
         client.write_all(&[byte]).await.unwrap();
         assert_eq!(reader.fill(&server, &resources).await.unwrap(), Input::More);
     }
     assert_eq!(
         reader
-            .take_frame(&resources, |_| true)
+            .take_frame(&resources, |_| true, no_wait)
             .unwrap()
             .unwrap()
             .bytes
@@ -171,7 +180,7 @@ async fn illegal_lengths_are_refused_as_soon_as_they_are_known() {
         let mut reader = FrameReader::default();
         client.write_all(&sent).await.unwrap();
         let refused = loop {
-            match reader.take_frame(&resources, |_| true) {
+            match reader.take_frame(&resources, |_| true, no_wait) {
                 Ok(frame) => assert!(frame.is_none()),
                 Err(error) => break error,
             }
@@ -287,7 +296,12 @@ async fn between_two_requests_no_buffer_is_held() {
         });
         drop(next_frame(&mut reader, &server, &resources).await.unwrap());
         client = sender.await.unwrap();
-        assert!(reader.take_frame(&resources, |_| true).unwrap().is_none());
+        assert!(
+            reader
+                .take_frame(&resources, |_| true, no_wait)
+                .unwrap()
+                .is_none()
+        );
         assert!(!reader.is_amid_frame());
         assert_eq!(resources.budgets.used_bytes(), 0);
     }
@@ -312,4 +326,22 @@ async fn entries_that_the_metadata_log_keeps_do_not_stop_the_next_ones() {
         kept.push(next_frame(&mut reader, &server, &resources).await.unwrap());
     }
     assert_eq!(resources.budgets.used_bytes(), 0);
+}
+
+#[tokio::test]
+async fn records_that_will_wait_leave_memory_for_those_that_will_not() {
+    for wait in [ProduceWait::Coordinator, ProduceWait::SlowDisk] {
+        let resources = resources(64 * 1024);
+        let mut kept = Vec::new();
+        let mut admit = async |wait| {
+            let (mut client, server) = connected().await;
+            let mut reader = FrameReader::default();
+            client.write_all(&produce_frame(1000)).await.unwrap();
+            reader.fill(&server, &resources).await.unwrap();
+            let frame = reader.take_frame(&resources, |_| true, |_| wait).unwrap();
+            frame.map(|it| kept.push(it)).is_some()
+        };
+        while admit(wait).await {}
+        assert!(admit(ProduceWait::Nothing).await, "{wait:?}");
+    }
 }

@@ -149,6 +149,11 @@ impl MemoryBudget {
         self.bytes_max <= self.used_bytes()
     }
 
+    /// Whether so little is in use that the priority of the next transfer does not matter.
+    pub(crate) fn has_plenty(&self) -> bool {
+        self.used_bytes() < self.bytes_max / 4
+    }
+
     /// The number of transfers that wait for a reservation.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)

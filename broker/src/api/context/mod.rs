@@ -16,7 +16,10 @@ pub(super) mod turns;
 use std::{
     fmt,
     net::SocketAddr,
-    sync::{Arc, LazyLock, OnceLock, atomic::AtomicBool},
+    sync::{
+        Arc, LazyLock, OnceLock,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 
 use odradek_config::Config;
@@ -288,6 +291,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) has_waiting_request: AtomicBool,
     /// Whether a topic of the last Produce request was waiting for its turn at a slow disk.
     pub(crate) waits_for_disk: AtomicBool,
+    /// How long the request that starts now has waited for memory. Only the connection writes this.
+    pub(crate) queued_ms: AtomicU64,
     /// Ends the wait of the connection's fetch, because other requests need its memory.
     pub(crate) end_poll: Notify,
     /// How long the client has to wait because of a quota.
@@ -329,6 +334,7 @@ impl ConnectionInfo {
             saturation: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),
             waits_for_disk: AtomicBool::new(false),
+            queued_ms: AtomicU64::new(0),
             end_poll: Notify::new(),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),

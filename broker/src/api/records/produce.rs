@@ -12,7 +12,10 @@
 //! independently. With `acks=0` there is no response, so an error closes the connection, as in
 //! Kafka.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use odradek_metadata::topic_name;
@@ -52,7 +55,7 @@ use crate::{
 };
 
 /// From this version on, topics are named by id (KIP-516).
-const TOPIC_IDS_FROM: i16 = 13;
+pub(super) const TOPIC_IDS_FROM: i16 = 13;
 /// From this version on, clients may send zstd (KIP-110).
 const ZSTD_FROM: i16 = 7;
 
@@ -63,9 +66,10 @@ pub(in crate::api) fn start(
     ctx: RequestContext,
     request: ProduceRequest,
 ) -> impl Future<Output = Result<Option<ProduceResponse>, CloseConnection>> + Send {
-    let acks = check_request(&request);
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let deadline = Instant::now() + timeout;
+    let waited = Duration::from_millis(ctx.connection.queued_ms.load(Ordering::Relaxed));
+    let acks = check_request(&request, timeout, waited);
+    let deadline = Instant::now() + timeout.saturating_sub(waited);
     note_request(&ctx, &request);
     let started = Started::new(&ctx, request, acks);
     async move {
@@ -99,10 +103,16 @@ pub(in crate::api) fn start(
     }
 }
 
-/// Validates `acks`. An error applies to the whole request.
-fn check_request(request: &ProduceRequest) -> Result<RequiredAcks, ErrorCode> {
+/// Validates `acks`. An error applies to the whole request. One that has `waited` for memory during
+/// its whole timeout is not written, because its producer has left or sends it again.
+fn check_request(
+    request: &ProduceRequest,
+    timeout: Duration,
+    waited: Duration,
+) -> Result<RequiredAcks, ErrorCode> {
     match request.acks {
         0 => Ok(RequiredAcks::None),
+        1 | -1 if !timeout.is_zero() && timeout <= waited => Err(ErrorCode::RequestTimedOut),
         1 => Ok(RequiredAcks::Leader),
         -1 => Ok(RequiredAcks::All),
         _ => Err(ErrorCode::InvalidRequiredAcks),
@@ -223,7 +233,7 @@ fn enqueue_all(
         .collect();
     let waits = topics.iter().any(StartedTopic::waits_for_disk);
     let flag = &ctx.connection.waits_for_disk;
-    flag.store(waits, std::sync::atomic::Ordering::Relaxed);
+    flag.store(waits, Ordering::Relaxed);
     topics
 }
 
@@ -591,7 +601,8 @@ mod tests {
                 acks,
                 ..Default::default()
             };
-            assert_eq!(check_request(&request), expected, "acks={acks}");
+            let checked = check_request(&request, Duration::ZERO, Duration::ZERO);
+            assert_eq!(checked, expected, "acks={acks}");
         }
     }
 
@@ -627,6 +638,22 @@ mod tests {
         assert_eq!(refused, [3]);
         let message = response.error_message.unwrap_or_default();
         assert!(message.contains("record 3 has no key"), "{message}");
+    }
+
+    #[test]
+    fn a_request_that_has_waited_for_memory_beyond_its_timeout_is_not_written() {
+        let is_refused = |acks, timeout, waited| {
+            let request = ProduceRequest {
+                acks,
+                ..Default::default()
+            };
+            let [timeout, waited] = [timeout, waited].map(Duration::from_secs);
+            check_request(&request, timeout, waited) == Err(ErrorCode::RequestTimedOut)
+        };
+        assert!(is_refused(1, 30, 30) && is_refused(-1, 30, 31));
+        assert!(!is_refused(1, 30, 29));
+        assert!(!is_refused(0, 30, 31), "nobody would send it again");
+        assert!(!is_refused(1, 0, 31), "the producer has named no timeout");
     }
 
     #[test]
