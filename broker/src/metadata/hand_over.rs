@@ -1,5 +1,5 @@
-//! Tells leaders of a planned election, so that their relayed records reach the followers first.
-//! The next leader would lack them, although `acks=1` has acknowledged them.
+//! Tells leaders of a planned election, so that the followers first get the records that `acks=1`
+//! has acknowledged.
 //!
 //! **Invariant:** the controller writes a planned election only after the old leader's answer, or
 //! after a time limit. It checks the records themselves, so no kind of request can miss that.
@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use odradek_connection::Address;
-use odradek_metadata::{BrokerImage, MetadataImage, features::ZONES, records::Record, relay};
+use odradek_metadata::{BrokerImage, MetadataImage, features::ZONES, records::Record};
 use odradek_protocol::{BrokerId, messages::peer_hello::HAND_OVER};
 use tokio::time::timeout;
 
@@ -54,7 +54,7 @@ impl Announcer {
                 tracing::warn!(
                     broker = %broker.id,
                     error = %ErrorChain(&error),
-                    "cannot announce an election, so relayed records with acks=1 may be lost: \
+                    "cannot announce an election, so records with acks=1 may be lost: \
                      check inter.broker.listener.name and its security on this controller"
                 );
             }
@@ -62,8 +62,8 @@ impl Announcer {
     }
 }
 
-/// The leaders that `records` replace although they work, and that may have relayed records. A
-/// replica that leaves the ISR and keeps its place has failed.
+/// The leaders that `records` replace although they work. A replica that leaves the ISR and keeps
+/// its place has failed.
 pub(super) fn replaced_leaders(image: &MetadataImage, records: &[Record]) -> Leaders {
     let replaced = records.iter().filter_map(|record| {
         let Record::Partition(next) = record else {
@@ -78,7 +78,7 @@ pub(super) fn replaced_leaders(image: &MetadataImage, records: &[Record]) -> Lea
             .brokers
             .get(&id)
             .filter(|_| next.leader != id.0 && is_planned)?;
-        (broker.is_active() && relay::may_relay(broker)).then_some(id)
+        broker.is_active().then_some(id)
     });
     replaced
         .filter(|_| ZONES <= image.metadata_version())

@@ -378,7 +378,7 @@ impl Node {
         if config.is_controller_only() {
             return OwnRegistration::new(metadata, identity).sign_off().await;
         }
-        self.services.relay.prepare_to_stop().await;
+        self.services.replicas.prepare_to_stop().await;
         let leaving = timeout(HAND_OVER_MAX, self.heartbeats.leave_to_stop());
         if leaving.await.is_err() {
             tracing::warn!(

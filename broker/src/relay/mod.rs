@@ -139,22 +139,6 @@ impl Relay {
         downloader
     }
 
-    /// Sends all records directly from now on.
-    pub(crate) async fn prepare_to_stop(&self) {
-        self.replicas.outbox().close(Bypass::HandOver);
-        self.drain().await;
-    }
-
-    /// Sends all records directly, until a planned leader election has ended or timed out.
-    pub(crate) async fn prepare_for_election(&self) {
-        self.replicas.bypass_relay_for_election();
-        self.drain().await;
-    }
-
-    async fn drain(&self) {
-        self.replicas.drain_relay(self.replicas.online()).await;
-    }
-
     /// The totals since the start, and the present problems.
     pub(crate) fn status(&self) -> RelayStatus {
         self.report.status(disagreement(&self.metadata.image()))

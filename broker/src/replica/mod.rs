@@ -18,7 +18,7 @@
 //! - [`unrecovered`]: the logs whose recovery the next start must continue.
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
-//! - [`hand_over`]: waits for the followers of relayed partitions.
+//! - [`hand_over`]: waits for the followers before a planned election.
 //! - [`hung_disk`]: whether the disk answers.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //! - [`loss_reports`]: tells the controller which committed records are gone.
@@ -81,7 +81,7 @@ pub(crate) use loss_reports::report_losses;
 pub(crate) use manager::Manager;
 pub(crate) use partition::{
     Partition,
-    append_queue::{AppendError, AppendReply},
+    append_queue::{AppendError, AppendReply, InLog},
     examination::RepairOutcome,
     following::FollowError,
     mirroring::MirrorError,

@@ -129,6 +129,7 @@ impl Replicas {
                 flow,
                 writeback,
                 parked: Arc::default(),
+                hands_over_until_ms: Arc::new(i64::MIN.into()),
                 wakeups: Arc::default(),
                 flush_deadlines: Arc::default(),
                 journal: Arc::new(JournalSyncs::new(Arc::clone(&logs.context.journal))),

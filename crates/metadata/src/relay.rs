@@ -2,9 +2,9 @@
 //! `replication.path=bucket`) in the cluster metadata: whether it has an object store, and whether
 //! its `default.replication.path` is `bucket`.
 //!
-//! The controller uses the first to decide which leaders it must notify before a planned election.
-//! The second lets brokers warn of differing defaults. Both are flags among the supported features
-//! in the broker's registration. No cluster finalizes them, and they need no new metadata record.
+//! A controller of an older build uses the first to decide which leaders it notifies of a planned
+//! election. The second lets brokers warn of differing defaults. Both are flags among the supported
+//! features in the broker's registration. No cluster finalizes them, and they need no new record.
 
 use odradek_protocol::BrokerId;
 
@@ -31,12 +31,6 @@ pub fn features(has_store: bool, is_default: bool) -> [BrokerFeature; 2] {
 fn flag(broker: &BrokerImage, name: &str) -> Option<bool> {
     let entry = broker.features.iter().find(|it| it.name == name)?;
     Some(0 < entry.max_level)
-}
-
-/// Whether this broker may have acknowledged records that have yet to reach its followers through
-/// object storage.
-pub fn may_relay(broker: &BrokerImage) -> bool {
-    broker.rack.is_some() && flag(broker, HAS_STORE) != Some(false)
 }
 
 /// A warning, if the running brokers have different values of `default.replication.path`.

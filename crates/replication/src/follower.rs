@@ -175,6 +175,11 @@ impl Follower {
     /// Forgets the last fetch, because the follower's log will change.
     pub(crate) const fn forget_log(&mut self) {
         self.log = None;
+        self.fell_behind();
+    }
+
+    /// The follower does not keep up, until a later fetch shows that it has caught up.
+    pub(crate) const fn fell_behind(&mut self) {
         self.last_fetch = None;
         self.unreached = None;
         self.complete_at = None;

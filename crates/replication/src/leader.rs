@@ -293,6 +293,19 @@ impl Leader {
         in_sync.all(|follower| Some(end) <= follower.log_end())
     }
 
+    /// Lets the in-sync followers whose logs end below `end` count as too slow, the shortest log
+    /// first. The ISR keeps `min.insync.replicas`, and a follower that can take over.
+    pub(crate) fn drop_followers_below(&mut self, end: i64) {
+        let spare = self.in_sync().saturating_sub(self.min_in_sync.max(2));
+        let in_sync = self.followers.iter_mut().filter(|it| it.replica.in_sync);
+        let mut behind: Vec<_> = in_sync.filter(|it| it.log_end() < Some(end)).collect();
+        behind.sort_by_key(|it| it.log_end());
+        behind
+            .into_iter()
+            .take(spare)
+            .for_each(Follower::fell_behind);
+    }
+
     /// Chooses among the in-sync followers on `brokers` that have `offset`. Returns the follower
     /// with the longest log.
     pub fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {

@@ -116,6 +116,22 @@ fn progress_belongs_to_a_broker_and_outlives_a_change_of_the_others() {
 }
 
 #[test]
+fn a_planned_election_drops_the_shortest_logs_but_keeps_a_successor_and_the_minimum() {
+    for (min_in_sync, end, proposed) in [
+        (1, 5, None),
+        (1, 6, Some(vec![2])),
+        (1, 9, Some(vec![2])),
+        (3, 9, None),
+    ] {
+        let mut case = Case::new(&[(2, true), (3, true)], min_in_sync);
+        case.fetches(2, 7);
+        case.fetches(3, 5);
+        case.leader.drop_followers_below(end);
+        assert_eq!(case.proposes(1), proposed, "{min_in_sync} {end}");
+    }
+}
+
+#[test]
 fn a_slow_follower_is_to_leave_and_counts_until_the_metadata_says_so() {
     let mut case = Case::new(&[(2, true), (3, true)], 1);
     case.fetches(2, 9);

@@ -51,7 +51,7 @@ pub(in crate::api) async fn handle(
             let _ = ctx.connection.life_line.set(line);
         }
         if hello.purpose == HAND_OVER {
-            ctx.services.relay.prepare_for_election().await;
+            ctx.services.replicas.prepare_for_election().await;
         }
         let all = &ctx.services.inbound;
         is_working = all.is_working(hello.silent_connection_id);

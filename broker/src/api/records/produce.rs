@@ -50,7 +50,7 @@ use crate::{
         error_code,
     },
     diagnostics::error_chain::ErrorChain,
-    replica::{AppendError, AppendReply, Drains, Partition, PartitionError, RequiredAcks},
+    replica::{AppendError, AppendReply, Drains, InLog, Partition, PartitionError, RequiredAcks},
     telemetry::traffic::{Cause, Traffic},
 };
 
@@ -58,6 +58,9 @@ use crate::{
 pub(super) const TOPIC_IDS_FROM: i16 = 13;
 /// From this version on, clients may send zstd (KIP-110).
 const ZSTD_FROM: i16 = 7;
+
+/// How often a delayed answer for `acks=1` checks that there still is a commit to wait for.
+const HAND_OVER_LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Enqueues the records and returns the future of the response.
 ///
@@ -478,8 +481,30 @@ impl Enqueued {
                 Err(_) => return Err(ErrorCode::RequestTimedOut.into()),
             }
         }
+        if acks == Ok(RequiredAcks::Leader) {
+            outlast_hand_over(&self.partition, &in_log, deadline).await?;
+        }
         Ok(appended)
     }
+}
+
+/// Delays the answer for `acks=1` while a planned election could lose the records.
+async fn outlast_hand_over(
+    partition: &Partition,
+    records: &InLog,
+    deadline: Instant,
+) -> Result<(), ErrorCode> {
+    while !partition.acknowledge_early(records)
+        && let Some(committed) = partition.committed(records)
+    {
+        let until = Instant::now() + HAND_OVER_LOOK_INTERVAL;
+        match timeout_at(until, committed).await {
+            Ok(committed) => return committed.map_err(|_| ErrorCode::NotLeaderOrFollower),
+            Err(_) if deadline <= until => return Err(ErrorCode::RequestTimedOut),
+            Err(_) => {}
+        }
+    }
+    Ok(())
 }
 
 fn respond(index: i32, appended: Result<Appended, Refusal>) -> PartitionProduceResponse {
@@ -607,6 +632,22 @@ mod tests {
     }
 
     #[test]
+    fn a_request_that_has_waited_for_memory_beyond_its_timeout_is_not_written() {
+        let is_refused = |acks, timeout, waited| {
+            let request = ProduceRequest {
+                acks,
+                ..Default::default()
+            };
+            let [timeout, waited] = [timeout, waited].map(Duration::from_secs);
+            check_request(&request, timeout, waited) == Err(ErrorCode::RequestTimedOut)
+        };
+        assert!(is_refused(1, 30, 30) && is_refused(-1, 30, 31));
+        assert!(!is_refused(1, 30, 29));
+        assert!(!is_refused(0, 30, 31), "nobody would send it again");
+        assert!(!is_refused(1, 0, 31), "the producer has named no timeout");
+    }
+
+    #[test]
     fn zstd_is_recognised_and_bytes_that_are_no_batch_are_left_to_the_log() {
         let batch = |codec| {
             BatchBuilder::new()
@@ -638,22 +679,6 @@ mod tests {
         assert_eq!(refused, [3]);
         let message = response.error_message.unwrap_or_default();
         assert!(message.contains("record 3 has no key"), "{message}");
-    }
-
-    #[test]
-    fn a_request_that_has_waited_for_memory_beyond_its_timeout_is_not_written() {
-        let is_refused = |acks, timeout, waited| {
-            let request = ProduceRequest {
-                acks,
-                ..Default::default()
-            };
-            let [timeout, waited] = [timeout, waited].map(Duration::from_secs);
-            check_request(&request, timeout, waited) == Err(ErrorCode::RequestTimedOut)
-        };
-        assert!(is_refused(1, 30, 30) && is_refused(-1, 30, 31));
-        assert!(!is_refused(1, 30, 29));
-        assert!(!is_refused(0, 30, 31), "nobody would send it again");
-        assert!(!is_refused(1, 0, 31), "the producer has named no timeout");
     }
 
     #[test]

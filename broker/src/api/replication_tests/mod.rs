@@ -4,6 +4,7 @@
 mod absence;
 mod cluster;
 mod damage;
+mod hand_over;
 mod log_start;
 mod messages;
 mod mirror;

@@ -5,6 +5,7 @@
 //! - [`shared_state`]: the state under its lock; [`effects`]: carries out its decisions.
 //! - [`guarded_log`]: the log, which removes records only for a permit.
 //! - [`append_queue`]: the appends that wait; [`writer`]: writes them to the log.
+//! - [`acknowledged`]: the records with `acks=1` that a planned election must keep.
 //! - [`leading`]: the leader's view of its followers; [`following`]: appends and truncations that
 //!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
@@ -32,6 +33,7 @@
 //! - An append belongs to the leader epoch that accepted it. In a later epoch it is neither written
 //!   nor acknowledged.
 
+mod acknowledged;
 pub(super) mod append_queue;
 mod busy;
 pub(super) mod cleaning;
@@ -167,6 +169,8 @@ pub(crate) struct PartitionServices {
     pub(crate) busy: Arc<busy::BusyPartitions>,
     /// The records that wait for the relay.
     pub(crate) outbox: Arc<outbox::Outbox>,
+    /// The end of the time in which leaders here may be replaced, on the monotonic clock.
+    pub(crate) hands_over_until_ms: Arc<AtomicI64>,
     /// Partitions that need a task to copy their leader.
     pub(crate) to_follow: Arc<Worklist<Partition>>,
     /// Partitions that this broker leads, and whose in-sync set may have to change.

@@ -99,7 +99,8 @@ impl Outbox {
     /// Prepares a leader election: sends all records directly until the given time, including those
     /// that are being uploaded.
     pub(crate) fn hand_over_until(&self, until: Instant) {
-        self.state.lock().hands_over_until = Some(until);
+        let known = &mut self.state.lock().hands_over_until;
+        *known = Some(until).max(*known);
     }
 
     /// Sends new records directly for the rest of this process.

@@ -29,20 +29,12 @@ impl PartitionRelay<'_> {
         let is_relayed = path != Path::Direct;
         let partition = self.partition;
         partition.is_relayed.store(is_relayed, Ordering::Release);
-        partition
-            .was_ever_relayed
-            .fetch_or(is_relayed, Ordering::Release);
-        self.partition.update(|it| it.set_path(path));
+        partition.update(|it| it.set_path(path));
     }
 
     /// Whether the topic is relayed. It is not for a follower in its leader's rack.
     pub(crate) fn is_relayed(self) -> bool {
         self.partition.is_relayed.load(Ordering::Acquire)
-    }
-
-    /// Whether this replica has had the bucket as its path since it was opened.
-    pub(crate) fn was_ever_relayed(self) -> bool {
-        self.partition.was_ever_relayed.load(Ordering::Acquire)
     }
 
     /// Takes this partition out of the relay, because one of its producers is saturated.

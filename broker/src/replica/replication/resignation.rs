@@ -64,12 +64,8 @@ async fn carry_all(
     }
     let open = resigning.iter();
     let open = open.filter_map(|it| replicas.replica_by_id(it.topic_id, it.index).ok());
-    let led: Vec<_> = open.filter(|it| it.is_leader()).collect();
-    // A leader with a corrupt record still accepts new ones.
-    if led.iter().any(|it| it.relay().is_relayed()) {
-        replicas.bypass_relay_for_election();
-    }
-    replicas.drain_relay(led).await;
+    let led = open.filter(|it| it.is_leader()).collect();
+    replicas.prepare_to_resign(led).await;
     let topics = topics
         .into_iter()
         .map(|(topic_id, partitions)| TopicRequest {

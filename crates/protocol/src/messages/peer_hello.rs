@@ -27,7 +27,7 @@ pub const SHARE_GROUPS: i8 = 7;
 /// The connection carries requests to and from the coordinators of mirrors.
 pub const MIRRORS: i8 = 8;
 /// The controller is about to replace leaders on the receiver. The response comes when their
-/// followers have the relayed records.
+/// followers have the acknowledged records.
 pub const HAND_OVER: i8 = 9;
 
 message! {

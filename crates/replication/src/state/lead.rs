@@ -198,6 +198,14 @@ impl ReplicaState {
         }
     }
 
+    /// A planned election must not choose a follower that lacks records below `end`.
+    pub fn drop_followers_below(&mut self, end: i64) {
+        if let Some(leader) = self.leading_in(self.leader_epoch) {
+            leader.drop_followers_below(end);
+            self.effects.push(Effect::CheckIsr);
+        }
+    }
+
     /// The in-sync set to send to the controller; `None` if the current set is right, or the leader
     /// waits for the metadata. An unanswered proposal is returned again. A follower that has lacked
     /// records for longer than `lag_max` must leave.

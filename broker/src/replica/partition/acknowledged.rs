@@ -1,0 +1,54 @@
+//! The records that a leader acknowledges before their commit, with `acks=1`.
+//!
+//! **Invariant:** an acknowledgement notes its offset and then looks for a hand-over. A hand-over
+//! begins and then reads the offsets. So at least one of the two sees the other.
+
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
+
+use super::{Partition, PartitionServices, append_queue::InLog};
+
+impl PartitionServices {
+    /// Lets `acks=1` wait for the commit during this time, because leaders may be replaced.
+    pub(in crate::replica) fn hand_over_for(&self, duration: Duration) {
+        let until_ms = self.clock.monotonic_ms() + duration.as_millis() as i64;
+        self.hands_over_until_ms.fetch_max(until_ms, SeqCst);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        self.clock.monotonic_ms() < self.hands_over_until_ms.load(SeqCst)
+    }
+}
+
+impl Partition {
+    /// Call this before `records` are acknowledged without a commit. If the leader may be about to
+    /// be replaced, the result is `false`, and the acknowledgement must wait.
+    pub(crate) fn acknowledge_early(&self, records: &InLog) -> bool {
+        // Below `min.insync.replicas` there is no commit to wait for.
+        let may = || !self.services.is_handing_over() || self.is_under_min_isr();
+        if !may() {
+            return false;
+        }
+        let end = records.appended.last_offset + 1;
+        self.acknowledged_end.fetch_max(end, SeqCst);
+        may()
+    }
+
+    /// Whether this replica leads, and an in-sync follower may lack an acknowledged record.
+    pub(in crate::replica) fn isr_lacks_acknowledged(&self) -> bool {
+        let end = self.acknowledged_end();
+        self.high_watermark() < end
+            && self.state(|it| it.leading().is_some_and(|it| !it.isr_has_reached(end)))
+    }
+
+    /// Proposes an ISR without the followers that lack one, as far as the ISR can spare them.
+    pub(in crate::replica) fn drop_followers_without_acknowledged(&self) {
+        let end = self.acknowledged_end();
+        self.update(|it| it.drop_followers_below(end));
+    }
+
+    /// A truncation may have removed such records of an earlier epoch.
+    fn acknowledged_end(&self) -> i64 {
+        let end = self.acknowledged_end.load(SeqCst);
+        end.min(self.view.log_end_offset())
+    }
+}
