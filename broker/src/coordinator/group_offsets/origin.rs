@@ -5,6 +5,9 @@ use odradek_protocol::{LeaderEpoch, Uuid};
 
 use super::CommittedOffset;
 
+/// Twice the default `max.poll.interval.ms`, within which a member of a group fetches again.
+const NOTICE_TIME_MS: i64 = 600_000;
+
 /// Where a committed offset comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
@@ -96,6 +99,23 @@ impl CommittedOffset {
     }
 }
 
+/// The leader epoch of the last loss that a new commit comes after, or 0. A running consumer may
+/// commit its position in the lost records before it notices the loss, and its leader epoch shows
+/// that. Some clients repeat an old epoch forever, so that counts only for [`NOTICE_TIME_MS`].
+pub(crate) fn loss_epoch_of_commit(
+    losses: &[Loss],
+    leader_epoch: Option<LeaderEpoch>,
+    now_ms: i64,
+) -> i32 {
+    let is_unnoticed = |loss: &Loss| {
+        leader_epoch.is_some_and(|it| it.0 < loss.leader_epoch)
+            && (!loss.is_settled() || now_ms < loss.time_ms.saturating_add(NOTICE_TIME_MS))
+    };
+    let mut losses = losses.iter().filter(|it| it.reuses_offsets());
+    let last = losses.rfind(|it| !is_unnoticed(it));
+    last.map_or(0, |it| it.leader_epoch)
+}
+
 /// The last leader epoch of a partition that may yet turn out to have lost its end. A consumer that
 /// gets it with its offset asks the next leader whether the log was truncated (KIP-320).
 fn epoch_before_possible_loss(partition: &PartitionImage) -> Option<LeaderEpoch> {
@@ -138,5 +158,24 @@ mod tests {
         assert!(is_kept(Origin::Copied, TopicState::Writable, 99));
         assert!(!is_kept(Origin::Copied, TopicState::Writable, 100));
         assert!(!is_kept(Origin::Moved(1), TopicState::Draining, 0));
+    }
+
+    #[test]
+    fn a_position_from_before_a_loss_stays_one_when_it_is_committed_after_the_loss() {
+        let loss = |leader_epoch, time_ms| Loss {
+            leader_epoch,
+            first_offset: 50,
+            time_ms,
+            ..Loss::default()
+        };
+        let losses = [loss(3, 0), loss(8, NOTICE_TIME_MS)];
+        let of_commit = |epoch: Option<i32>, now_ms| {
+            loss_epoch_of_commit(&losses, epoch.map(LeaderEpoch), now_ms)
+        };
+        let soon = NOTICE_TIME_MS + 1;
+        assert_eq!(of_commit(Some(7), soon), 3);
+        assert_eq!(of_commit(Some(8), soon), 8);
+        assert_eq!(of_commit(None, soon), 8, "a reset by a tool");
+        assert_eq!(of_commit(Some(7), 2 * NOTICE_TIME_MS), 8);
     }
 }

@@ -18,6 +18,7 @@ use super::{CommittedOffset, Origin, tombstone};
 use crate::{
     coordinator::{
         Coordinator,
+        group_offsets::origin::loss_epoch_of_commit,
         shard::{Shard, ShardState},
         state_log::{Appending, InTransaction, Marker, StateLogError, StateRecord},
     },
@@ -198,10 +199,9 @@ impl Coordinator {
                 return Err(PositionError::MetadataTooLarge);
             }
             let origin = Origin::of_commit(&image, topic.id);
-            let loss = topic
-                .partition(position.partition)
-                .and_then(|it| it.last_lost_end());
-            let loss_epoch = loss.map_or(0, |it| it.leader_epoch);
+            let loss_epoch = topic.partition(position.partition).map_or(0, |it| {
+                loss_epoch_of_commit(&it.losses, position.leader_epoch, now_ms)
+            });
             // A record with an expiry time has no place for these two.
             let expire_timestamp_ms = commit
                 .retention_ms
