@@ -17,6 +17,11 @@ pub const fn may_have_forgotten(current: LeaderEpoch, last: LeaderEpoch) -> bool
     current.0 < last.0 || EPOCHS_SKIPPED / 2 <= current.0 - last.0
 }
 
+/// Whether `epoch` began in the forgotten time, if the partition has skipped to `current`.
+pub(crate) fn is_forgotten(current: LeaderEpoch, epoch: i32) -> bool {
+    (EPOCHS_SKIPPED / 2..EPOCHS_SKIPPED).contains(&current.0.saturating_sub(epoch))
+}
+
 /// The first epoch of a partition that is added to `topic`. It skips as many epochs as the other
 /// partitions have, because the forgotten metadata may have had this partition already.
 pub(crate) fn first_epoch_in(topic: &TopicImage) -> LeaderEpoch {

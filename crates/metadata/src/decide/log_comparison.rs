@@ -10,12 +10,18 @@
 //! its volume may be an old snapshot. So absent replicas are dispensable only when as many logs
 //! have been compared as a commit needs. The other logs may be behind, because their brokers may
 //! have failed first. An empty one proves nothing, because its disk may be new.
+//!
+//! After a recovery of the quorum, the last known ISR may be outdated. No replica is dispensable
+//! then, and a log with a forgotten leader epoch is newer than that ISR.
 
 use std::ops::Range;
 
 use odradek_protocol::{BrokerId, messages::alter_partition::LogSummary};
 
-use crate::image::{MetadataImage, PartitionImage};
+use crate::{
+    epoch_skip::is_forgotten,
+    image::{MetadataImage, PartitionImage},
+};
 
 /// The reported logs of one partition.
 #[derive(Debug)]
@@ -113,7 +119,8 @@ impl<'a> LogComparison<'a> {
     pub(super) fn synced_choice(&self, enough: usize) -> Option<BrokerId> {
         let witnesses = self.readable();
         let witnesses = witnesses.filter(|(id, log)| self.is_synced(*id) || 0 < log.log_end);
-        let is_waiting = self.expects_report() || witnesses.count() < enough;
+        let is_waiting =
+            self.is_isr_in_doubt() || self.expects_report() || witnesses.count() < enough;
         let ranked = self.ranked();
         let (best, log) = ranked.first().filter(|_| !is_waiting)?;
         (self.image.is_active(*best) && self.has_committed(log) && self.covers_synced(*best))
@@ -221,6 +228,16 @@ impl<'a> LogComparison<'a> {
             || self.partition.last_known_leader == Some(id)
     }
 
+    /// A recovery of the quorum adds a loss, which only the next leader settles.
+    fn is_isr_in_doubt(&self) -> bool {
+        self.partition.losses.iter().any(|it| !it.is_settled())
+    }
+
+    fn is_newer_than_metadata(&self, log: &LogSummary) -> bool {
+        let current = self.partition.leader_epoch;
+        self.is_isr_in_doubt() && last_epoch(log).is_some_and(|it| is_forgotten(current, it))
+    }
+
     fn is_eligible(&self, id: BrokerId) -> bool {
         self.partition.elr.contains(&id)
     }
@@ -267,7 +284,9 @@ impl<'a> LogComparison<'a> {
             ))
         });
         let mut sound = logs.iter().filter(|(_, log)| self.has_committed(log));
-        let is_base = |id, log| self.was_complete(id) && !self.is_outvoted(log);
+        let is_base = |id, log| {
+            self.is_newer_than_metadata(log) || self.was_complete(id) && !self.is_outvoted(log)
+        };
         if let Some(&(_, base)) = sound.find(|(id, log)| is_base(*id, log)) {
             logs.sort_by_key(|(id, log)| {
                 let strays = !is_base(*id, log) && contradicts(log, base);

@@ -139,6 +139,24 @@ mod tests {
     }
 
     #[test]
+    fn the_old_isr_neither_ends_the_wait_nor_outranks_a_later_leader() {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        cluster.report(0, &[1, 2]);
+        cluster.commit(recover_quorum(&cluster.image));
+        // The survivor has missed that broker 3 rejoined, was elected, and replaced the last
+        // records of the others. A power loss has taken its high watermark back.
+        let old = || log(&[(0, 0)], 60, 40);
+        let logs = [old(), old(), log(&[(0, 0), (7, 50)], 90, 40)];
+        for (broker, log) in (1..).zip(logs) {
+            assert_eq!(cluster.partition(0).leader, None, "before broker {broker}");
+            cluster.restart(broker);
+            cluster.unfence(broker);
+            cluster.report_synced_log(0, broker, log, true);
+        }
+        assert_eq!(cluster.state(0).0, Some(3));
+    }
+
+    #[test]
     fn no_replica_stays_overruled() {
         let cluster = Cluster::new(3, &[&[1, 2, 3]]);
         let mut partition = cluster.partition(0).clone();
