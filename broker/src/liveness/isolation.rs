@@ -31,8 +31,8 @@ use crate::{
     telemetry::log_limiter::LogLimiter,
 };
 
-/// A controller resigns at most once in this time for brokers that do not vote. They may be unable
-/// to reach any controller, and must then be fenced.
+/// A controller resigns at most once in this time for its disk, or for brokers that do not vote.
+/// These may be unable to reach any controller, and must then be fenced.
 const RESIGNATION_INTERVAL: Duration = Duration::from_mins(1);
 
 /// See the module's documentation.
@@ -153,7 +153,8 @@ impl Isolation {
         loop {
             sleep(self.session_timeout / 6).await;
             let waited = self.metadata.health().disk_wait();
-            if waited < self.session_timeout {
+            // If all controllers have slow disks, each would resign before its first commit.
+            if waited < self.session_timeout || self.has_just_resigned() {
                 continue;
             }
             let voters = self.voters();
@@ -165,6 +166,7 @@ impl Isolation {
             {
                 let seconds = waited.as_secs();
                 tracing::warn!("the controller resigns: its disk has not answered for {seconds} s");
+                *self.resigned_at.lock() = Some(Instant::now());
                 return voter.resign(successor.key).await;
             }
         }
@@ -192,6 +194,11 @@ impl Isolation {
             verdict = timeout(self.session_timeout, verdict) => verdict.ok(),
             _ = moved => None,
         }
+    }
+
+    fn has_just_resigned(&self) -> bool {
+        let resigned_at = *self.resigned_at.lock();
+        resigned_at.is_some_and(|at| at.elapsed() < RESIGNATION_INTERVAL)
     }
 
     fn voters(&self) -> Vec<Member> {
@@ -235,17 +242,13 @@ impl Isolation {
                 + usize::from(image.controllers.contains_key(&BrokerId(me.node_id))),
             unheard_brokers: unheard.len(),
         };
-        let has_just_resigned = self
-            .resigned_at
-            .lock()
-            .is_some_and(|at| at.elapsed() < RESIGNATION_INTERVAL);
         let successor = answering
             .iter()
             .filter(|it| it.key != me)
             .max_by_key(|it| it.log_end);
         let brokers: Vec<_> = unheard.iter().map(|id| id.0).collect();
         match (
-            census.action(has_just_resigned),
+            census.action(self.has_just_resigned()),
             self.metadata.voter().zip(successor),
         ) {
             (Action::Fence, _) => return BTreeSet::new(),
