@@ -78,8 +78,6 @@ pub struct Memory {
 impl Memory {
     pub(super) fn new(settings: &Settings) -> Self {
         let budget = settings.number(BUDGET_KEY);
-        let machine = settings.machine;
-        let hard_limit = machine.limit_bytes.unwrap_or(machine.ram_bytes);
         Self {
             budget,
             other_requests: OTHER_REQUESTS.of(budget),
@@ -93,9 +91,21 @@ impl Memory {
             producer_state: PRODUCER_STATE.of(budget),
             batch_positions: BATCH_POSITIONS.of(budget),
             tier_transfers: TIER_TRANSFERS.of(budget),
-            tls_connections_max: (hard_limit / BYTES_PER_TLS_CONNECTION) as usize,
+            tls_connections_max: (hard_limit(settings) / BYTES_PER_TLS_CONNECTION) as usize,
         }
     }
+}
+
+/// The memory beyond which the process is killed.
+fn hard_limit(settings: &Settings) -> u64 {
+    let machine = settings.machine;
+    machine.limit_bytes.unwrap_or(machine.ram_bytes)
+}
+
+/// The largest batch that may be decompressed in one piece. To rewrite it takes up to four times
+/// as much memory.
+pub(super) fn decompressed_bytes_max(settings: &Settings) -> u64 {
+    (hard_limit(settings) / 16).max(4 * MIB as u64)
 }
 
 /// Computes a default from the cores and the memory budget.

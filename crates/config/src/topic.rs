@@ -378,6 +378,7 @@ pub fn check_together(overrides: &ConfigMap) -> Result<(), TopicConfigError> {
 #[derive(Debug, Clone)]
 pub struct TopicDefaults {
     values: BTreeMap<&'static str, String>,
+    decompressed_bytes_max: u64,
 }
 
 impl TopicDefaults {
@@ -386,7 +387,10 @@ impl TopicDefaults {
             .iter()
             .map(|key| (key.name, key.default(settings)))
             .collect();
-        Self { values }
+        Self {
+            values,
+            decompressed_bytes_max: crate::sizing::decompressed_bytes_max(settings),
+        }
     }
 
     /// The default of a topic key; `None` when no topic key has that name.
@@ -444,6 +448,7 @@ impl TopicDefaults {
             segment_index_bytes: topic.number("segment.index.bytes"),
             index_interval_bytes: topic.number("index.interval.bytes"),
             max_message_bytes: topic.number("max.message.bytes"),
+            decompressed_bytes_max: self.decompressed_bytes_max,
             compression: topic.compression(),
             timestamp_type: match topic.text("message.timestamp.type") {
                 "LogAppendTime" => TimestampType::LogAppendTime,
@@ -574,7 +579,11 @@ mod tests {
         let whole = config.retention();
         assert_eq!((local.ms, local.bytes), (whole.ms, whole.bytes));
         let tiering = Tiering::default();
-        assert_eq!(LogConfig { tiering, ..config }, LogConfig::default());
+        let kafkas = LogConfig {
+            decompressed_bytes_max: config.decompressed_bytes_max,
+            ..LogConfig::default()
+        };
+        assert_eq!(LogConfig { tiering, ..config }, kafkas);
     }
 
     #[test]

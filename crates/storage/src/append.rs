@@ -11,7 +11,7 @@ use odradek_protocol::{
         BatchError, Batches, RecordBatch, RecordRules, TimestampType,
         batch::NO_TIMESTAMP,
         recompress::{RecompressError, recompress},
-        validate_records,
+        validate_records_within,
     },
 };
 use smallvec::{SmallVec, smallvec};
@@ -167,7 +167,14 @@ fn check_client(
     let rules = RecordRules {
         require_keys: config.cleanup_compact,
     };
-    let stats = validate_records(&batch, rules).map_err(AppendError::InvalidRecord)?;
+    // Only compaction needs all records of a batch in memory.
+    let bytes_max = if config.cleanup_compact {
+        config.decompressed_bytes_max
+    } else {
+        u64::MAX
+    };
+    let stats =
+        validate_records_within(&batch, rules, bytes_max).map_err(AppendError::InvalidRecord)?;
     if batch.header().attributes.timestamp_type() == TimestampType::LogAppendTime {
         return Err(AppendError::ClaimsLogAppendTime);
     }

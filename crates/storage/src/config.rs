@@ -3,7 +3,9 @@
 //! The names are Kafka's, with `.` written as `_`. Defaults are Kafka's defaults. Settings that
 //! other modules use (`min.insync.replicas`, …) are not here.
 
-use odradek_protocol::records::{TimestampType, recompress::TargetCompression};
+use odradek_protocol::records::{
+    TimestampType, compression::decompress::DECOMPRESSED_BYTES_MAX, recompress::TargetCompression,
+};
 
 /// The configuration of one log. Replaced as a whole by [`Log::update_config`].
 ///
@@ -23,6 +25,9 @@ pub struct LogConfig {
     pub index_interval_bytes: u32,
     /// `max.message.bytes`: the largest batch accepted, as it arrives and as it is stored.
     pub max_message_bytes: u32,
+    /// The largest batch that is decompressed in one piece, as compaction must do. It follows from
+    /// the memory of the machine, and has no key.
+    pub decompressed_bytes_max: u64,
     /// `compression.type` and its level; `None` (`producer`) keeps the codec of each batch.
     pub compression: Option<TargetCompression>,
     /// `message.timestamp.type`.
@@ -125,6 +130,7 @@ impl Default for LogConfig {
             segment_index_bytes: 10 << 20,
             index_interval_bytes: 4096,
             max_message_bytes: (1 << 20) + 12,
+            decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
             compression: None,
             timestamp_type: TimestampType::CreateTime,
             timestamp_before_max_ms: i64::MAX,

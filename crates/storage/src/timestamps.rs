@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use odradek_protocol::{
     LeaderEpoch, Offset,
-    records::{BatchError, BatchRecords, RecordBatch},
+    records::{BatchError, RecordBatch, find_record},
 };
 
 use crate::{
@@ -203,14 +203,10 @@ pub fn record_in(
     timestamp: i64,
     offset_min: Offset,
 ) -> Option<TimestampOffset> {
-    let records = BatchRecords::read(batch).ok()?;
-    let found = records
-        .iter()
-        .map_while(Result::ok)
-        .find(|record| timestamp <= record.timestamp && offset_min.0 <= record.offset)?;
-    Some(TimestampOffset {
-        offset: found.offset,
-        timestamp: found.timestamp,
+    let is_wanted = |offset, time| timestamp <= time && offset_min.0 <= offset;
+    find_record(batch, is_wanted).map(|(offset, timestamp)| TimestampOffset {
+        offset,
+        timestamp,
         leader_epoch: LeaderEpoch::from_wire(batch.header().partition_leader_epoch),
     })
 }

@@ -135,7 +135,7 @@ impl Letters {
             .last()
             .filter(|it| offset < it.header().next_offset())
         {
-            return Ok((BatchRecords::read(batch).ok(), batch.header().next_offset()));
+            return Ok((self.decompress(batch), batch.header().next_offset()));
         }
         match chunk
             .damaged
@@ -146,6 +146,10 @@ impl Letters {
                 Err(LetterError::Unreadable)
             }
         }
+    }
+
+    fn decompress(&self, batch: &RecordBatch) -> Option<BatchRecords> {
+        BatchRecords::read_within(batch, self.source.config().decompressed_bytes_max).ok()
     }
 
     fn read_history(&self, offset: i64) -> Result<(Option<BatchRecords>, i64), LetterError> {
@@ -162,7 +166,7 @@ impl Letters {
         };
         let bytes = cold_cache::bytes_of(&slice).map_err(|_| LetterError::Unreadable)?;
         let batch = Batches::new(bytes).find_map(Result::ok);
-        let records = batch.and_then(|it| BatchRecords::read(&it).ok());
+        let records = batch.and_then(|it| self.decompress(&it));
         Ok((records, slice.end_offset.unwrap_or(offset + 1)))
     }
 

@@ -28,6 +28,8 @@ pub use batch::{
 };
 pub use builder::BatchBuilder;
 pub use compression::Compression;
-pub use record::{BatchRecords, Record};
+pub use record::{BatchRecords, Record, find_record};
 pub use rewrite::BatchRewriter;
-pub use validate::{RecordError, RecordRules, RecordStats, validate_records};
+pub use validate::{
+    RecordError, RecordRules, RecordStats, validate_records, validate_records_within,
+};

@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use super::batch::{BatchHeader, RecordBatch, TimestampType};
 use super::compression::Compression;
-use super::compression::decompress::{DECOMPRESSED_BYTES_MAX, DecompressError, decompress_shared};
+use super::compression::decompress::{
+    DECOMPRESSED_BYTES_MAX, DecompressError, decompress_shared, with_stream,
+};
 use super::encoding::{MalformedRecord, SliceSource, Source, read_head, read_header, skip_headers};
 
 /// One record; key, value and headers are borrowed from the batch.
@@ -81,6 +83,38 @@ impl<'a> IntoIterator for &'a BatchRecords {
     }
 }
 
+/// The first offset and timestamp of a record for which `is_wanted` is true. Needs no memory for
+/// the decompressed batch. The search ends at an unreadable record.
+pub fn find_record(
+    batch: &RecordBatch,
+    mut is_wanted: impl FnMut(i64, i64) -> bool,
+) -> Option<(i64, i64)> {
+    let header = batch.header();
+    let codec = header.attributes.compression();
+    with_stream(codec, batch.body(), DECOMPRESSED_BYTES_MAX, |stream| {
+        for _ in 0..header.record_count {
+            let head = read_head(stream).ok()?;
+            skip_headers(stream, &head).ok()?;
+            let offset = header.base_offset.saturating_add(head.offset_delta.into());
+            let timestamp = timestamp_of(header, head.timestamp_delta).ok()?;
+            if is_wanted(offset, timestamp) {
+                return Some((offset, timestamp));
+            }
+        }
+        None
+    })
+}
+
+fn timestamp_of(header: &BatchHeader, delta: i64) -> Result<i64, MalformedRecord> {
+    match header.attributes.timestamp_type() {
+        TimestampType::LogAppendTime => Ok(header.max_timestamp),
+        TimestampType::CreateTime => header
+            .base_timestamp
+            .checked_add(delta)
+            .ok_or(MalformedRecord::TimestampDelta { delta }),
+    }
+}
+
 /// Iterates over the records of a batch.
 #[derive(Debug, Clone)]
 pub struct RecordIter<'a> {
@@ -100,15 +134,7 @@ impl<'a> RecordIter<'a> {
             source: SliceSource::new(at_headers.field(headers_len)?),
             left: head.header_count,
         };
-        let delta = head.timestamp_delta;
-        let timestamp = match self.header.attributes.timestamp_type() {
-            TimestampType::LogAppendTime => self.header.max_timestamp,
-            TimestampType::CreateTime => self
-                .header
-                .base_timestamp
-                .checked_add(delta)
-                .ok_or(MalformedRecord::TimestampDelta { delta })?,
-        };
+        let timestamp = timestamp_of(self.header, head.timestamp_delta)?;
         Ok(Record {
             offset: self
                 .header

@@ -113,6 +113,19 @@ pub fn validate_records(
     batch: &RecordBatch,
     rules: RecordRules,
 ) -> Result<RecordStats, RecordError> {
+    validate_records_within(batch, rules, DECOMPRESSED_BYTES_MAX)
+}
+
+/// Like [`validate_records`], with a lower limit for the decompressed records.
+///
+/// # Errors
+/// The first problem found.
+pub fn validate_records_within(
+    batch: &RecordBatch,
+    rules: RecordRules,
+    bytes_max: u64,
+) -> Result<RecordStats, RecordError> {
+    let bytes_max = bytes_max.min(DECOMPRESSED_BYTES_MAX);
     let header = batch.header();
     check_header(header)?;
     match header.attributes.compression() {
@@ -125,7 +138,7 @@ pub fn validate_records(
                 Err(RecordError::TrailingBytes)
             }
         }
-        codec => with_stream(codec, batch.body(), DECOMPRESSED_BYTES_MAX, |stream| {
+        codec => with_stream(codec, batch.body(), bytes_max, |stream| {
             let stats = check_records(stream, header, rules)?;
             // Read to the end of the compressed stream, to be sure that nothing is missing or left
             // over.

@@ -476,6 +476,30 @@ fn memory_for_less_than_a_batch_is_an_error_that_says_so() {
 }
 
 #[test]
+fn a_batch_that_expands_beyond_the_memory_is_refused_and_an_old_one_is_not_read() {
+    let huge = || {
+        let batch = BatchBuilder::new().compression(Compression::Zstd);
+        batch.record(NOW_MS, Some(b"key"), Some(&[0; 15_000]))
+    };
+    let place = LogFixture::new(compacted());
+    let mut log = place.open();
+    append(&mut log, huge());
+    log.roll(NOW_MS).unwrap();
+    log.update_config(LogConfig {
+        decompressed_bytes_max: 10_000,
+        ..compacted()
+    });
+    let refused = crate::test_support::try_append(&mut log, huge()).unwrap_err();
+    assert!(format!("{refused:?}").contains("TooLarge"), "{refused:?}");
+    let limits = CleanLimits {
+        map_bytes: 1 << 20,
+        map_load_factor: 0.9,
+    };
+    let error = try_clean(&place, &log, standing(&log, 0, NOW_MS), limits).unwrap_err();
+    assert!(format!("{error:?}").contains("TooLarge"), "{error:?}");
+}
+
+#[test]
 fn told_to_stop_it_leaves_the_log_as_it_was() {
     let place = LogFixture::new(compacted());
     let mut log = place.open();

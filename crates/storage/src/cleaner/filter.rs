@@ -37,6 +37,8 @@ pub(super) struct Filter<'a> {
     pub(super) now_ms: Option<i64>,
     /// How long a tombstone stays after it was first cleaned, in ms.
     pub(super) delete_retention_ms: u64,
+    /// A batch that expands to more fails the pass.
+    pub(super) decompressed_bytes_max: u64,
     /// Producers with a transaction that has kept records, and whose marker was not read yet.
     pub(super) open_transactions: HashSet<i64>,
     /// Producers with a transaction that had records before this pass, and whose marker was not
@@ -125,7 +127,7 @@ impl Filter<'_> {
         if self.aborted.holds(header) {
             return Ok(self.without_records(header, is_boundary));
         }
-        let records = BatchRecords::read(batch)?;
+        let records = BatchRecords::read_within(batch, self.decompressed_bytes_max)?;
         let census = self.count(&records, header)?;
         if census.purges {
             self.purged_to = Some(header.next_offset());
@@ -268,13 +270,14 @@ pub(super) fn map_keys(
     batch: &RecordBatch,
     dirty_from: i64,
     aborted: &Aborted,
+    decompressed_bytes_max: u64,
     map: &mut OffsetMap,
 ) -> Result<(), UnreadableRecords> {
     let header = batch.header();
     if header.attributes.is_control() || aborted.holds(header) {
         return Ok(());
     }
-    for record in &BatchRecords::read(batch)? {
+    for record in &BatchRecords::read_within(batch, decompressed_bytes_max)? {
         let record = record?;
         if let Some(key) = record.key
             && dirty_from <= record.offset

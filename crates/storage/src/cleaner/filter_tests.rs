@@ -29,6 +29,7 @@ fn filter(last_offsets: &OffsetMap) -> Filter<'_> {
         producers: HashMap::new(),
         now_ms: Some(NOW_MS),
         delete_retention_ms: RETENTION_MS,
+        decompressed_bytes_max: u64::MAX,
         open_transactions: HashSet::new(),
         aborted: &NONE_ABORTED,
         with_records: HashSet::new(),
@@ -249,13 +250,13 @@ fn records_of_aborted_transactions_hide_no_others() {
         let batch = batch(&[("c", None)]).producer(producer, 0, 0);
         batch.transactional().build()
     };
-    map_keys(&of(4), 0, &aborted, &mut last_offsets).unwrap();
+    map_keys(&of(4), 0, &aborted, u64::MAX, &mut last_offsets).unwrap();
     assert_eq!(last_offsets.get(b"c"), None);
-    map_keys(&of(5), 0, &aborted, &mut last_offsets).unwrap();
+    map_keys(&of(5), 0, &aborted, u64::MAX, &mut last_offsets).unwrap();
     assert_eq!(last_offsets.get(b"c"), Some(10));
-    map_keys(&marker(4), 0, &aborted, &mut last_offsets).unwrap();
+    map_keys(&marker(4), 0, &aborted, u64::MAX, &mut last_offsets).unwrap();
     let plain = batch(&[("a", None), ("b", Some("1")), ("a", Some("2"))]).build();
-    map_keys(&plain, 11, &aborted, &mut last_offsets).unwrap();
+    map_keys(&plain, 11, &aborted, u64::MAX, &mut last_offsets).unwrap();
     assert_eq!(last_offsets.get(b"a"), Some(12));
     assert_eq!(last_offsets.get(b"b"), Some(11));
 }

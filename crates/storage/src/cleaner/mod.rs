@@ -200,13 +200,16 @@ impl LogCleaner {
         LogFlusher::new(Arc::clone(&self.state)).flush(now_ms)?;
         let segments = Arc::clone(&*state.segments());
         let aborted = Aborted(state.aborted.read().by_producer());
-        let (last_offsets, mapped_to) = pass.map_keys(&segments, cleanable, limits, &aborted)?;
+        let bytes_max = config.decompressed_bytes_max;
+        let (last_offsets, mapped_to) =
+            pass.map_keys(&segments, cleanable, limits, &aborted, bytes_max)?;
         let mut filter = Filter {
             last_offsets: &last_offsets,
             mapped_to,
             producers: state.producers.lock().last_batch_offsets(),
             now_ms: pass.supervisor.trusts_time().then_some(now_ms),
             delete_retention_ms: config.delete_retention_ms,
+            decompressed_bytes_max: bytes_max,
             open_transactions: HashSet::new(),
             aborted: &aborted,
             with_records: HashSet::new(),
@@ -285,6 +288,7 @@ impl Pass<'_> {
         cleanable: &Cleanable,
         limits: CleanLimits,
         aborted: &Aborted,
+        decompressed_bytes_max: u64,
     ) -> Result<(OffsetMap, i64), CleanError> {
         let dirty = cleanable.dirty_from..cleanable.dirty_to;
         let first = segments.index_of(dirty.start).unwrap_or(0);
@@ -321,8 +325,14 @@ impl Pass<'_> {
                         Ok((map, mapped_to))
                     };
                 }
-                filter::map_keys(&batch, dirty.start, aborted, &mut map)
-                    .map_err(unreadable(segment, header.base_offset))?;
+                filter::map_keys(
+                    &batch,
+                    dirty.start,
+                    aborted,
+                    decompressed_bytes_max,
+                    &mut map,
+                )
+                .map_err(unreadable(segment, header.base_offset))?;
                 mapped_to = header.next_offset();
             }
         }
