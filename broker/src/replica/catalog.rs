@@ -52,9 +52,18 @@ pub(crate) enum Slot {
     NotHere,
 }
 
+/// How far the broker may go to open a damaged log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Leniency {
+    Strict,
+    /// No other replica can lead in its place, so it may open with corrupt batches.
+    Salvage,
+    /// A person has accepted a loss, so it may also end at its damage.
+    Loss,
+}
+
 /// A partition whose log cannot be opened.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct OfflinePartition {
     /// The reason, as a sentence for the operator.
     pub(crate) reason: String,
@@ -62,8 +71,8 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
-    /// Whether the log is damaged, and may open once no other replica can replace it.
-    pub(super) may_salvage: bool,
+    /// A damaged log is tried again when more than this is allowed.
+    pub(super) tried_with: Leniency,
     /// Whether the log ends below the leader's local start, so that it has no record to add.
     pub(super) is_behind_leader: bool,
     /// The last leader epoch in which the log was open; `None` if it was not open since the start.

@@ -2,11 +2,18 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::{io::ErrorKind, path::Path, sync::Arc};
+use std::{
+    io::{ErrorKind, IoSlice},
+    path::Path,
+    sync::Arc,
+};
 
 use odradek_disk::{Disk as _, OpenMode};
 use odradek_logged_errors as logged_errors;
-use odradek_metadata::records::PartitionRecord;
+use odradek_metadata::{
+    loss::{Cause, Loss},
+    records::PartitionRecord,
+};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{resignation::ResigningLog, state::permits::Cut};
 use odradek_storage::{checkpoint::Checkpoint, log_dir::PreviousStop};
@@ -371,4 +378,57 @@ async fn the_only_replica_opens_without_its_end_only_if_its_topic_allows_a_loss(
     let partition = broker.partition("t", 0);
     assert_eq!(partition.view().log_end_offset(), 1);
     assert!(partition.state(odradek_replication::ReplicaState::has_lost_end));
+}
+
+#[tokio::test]
+async fn a_log_ends_at_lost_headers_once_a_person_accepts_the_loss_and_the_rest_is_kept() {
+    logged_errors::allow("partition is offline");
+    for is_replicated in [false, true] {
+        let mut broker = TestBroker::new().await;
+        broker.create("t", 1, &[]).await;
+        append(&broker, "t", 0, "x").await;
+        let damage_at = broker.partition("t", 0).view().size_bytes();
+        for value in ["y", "z"] {
+            append(&broker, "t", 0, value).await;
+        }
+        if is_replicated {
+            broker.elect("t", 0, 1, &[1]);
+        }
+        let broker = broker.restart().await;
+        let disk = &broker.disk.memory;
+        let dir = Path::new("/data/t-0");
+        for entry in disk.list(dir).unwrap() {
+            if entry.name.ends_with(".snapshot") {
+                disk.remove_file(&dir.join(entry.name)).unwrap();
+            }
+        }
+        let segment = dir.join("00000000000000000000.log");
+        let file = disk.open(&segment, OpenMode::Write).unwrap();
+        let len = file.len().unwrap();
+        file.write_all_at(&mut [IoSlice::new(&[0; 40])], damage_at)
+            .unwrap();
+        let mut broker = broker.crash().await;
+        assert_eq!(broker.replicas().offline_of("t"), [0]);
+
+        if is_replicated {
+            let mut record = broker.partition_record("t", 0);
+            record.losses = vec![Loss {
+                cause: Cause::UncleanElection,
+                ..Loss::default()
+            }];
+            record.partition_epoch += 1;
+            broker.take_over(vec![record.into()]);
+        } else {
+            let key = "unclean.leader.election.enable";
+            broker.configure("t", key, "true").await;
+        }
+        broker.manager.applier.retry_failed();
+        broker.settle_logs().await;
+        let partition = broker.partition("t", 0);
+        assert_eq!(partition.view().log_end_offset(), 1);
+        assert!(partition.state(odradek_replication::ReplicaState::has_lost_end));
+        let kept = segment.with_extension(format!("{damage_at}.corrupt"));
+        let kept = odradek_disk::read_file(&broker.disk.memory, &kept).unwrap();
+        assert_eq!(kept.len() as u64, len - damage_at);
+    }
 }

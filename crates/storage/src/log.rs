@@ -55,6 +55,23 @@ impl Log {
         Self::open_with(context, options, Tolerance::MissingEnd)
     }
 
+    /// Like [`open_short`](Self::open_short), but also gives up the valid batches after damage.
+    pub fn open_up_to_damage(
+        context: &LogContext,
+        options: &OpenOptions,
+    ) -> Result<(Self, Recovery), OpenError> {
+        let disk = context.disk().as_ref();
+        loop {
+            let opened = Self::open_short(context, options.clone());
+            let Err(OpenError::Corrupt { path, position, .. }) = &opened else {
+                return opened;
+            };
+            if !recovery::give_up_from(disk, &options.dir, path, *position)? {
+                return opened;
+            }
+        }
+    }
+
     /// Like [`open`](Self::open), but restores a flipped bit in the head of a batch, and passes
     /// over other corrupt batches. [`Recovery::corrupt_from`] names the first of those.
     pub fn salvage(

@@ -14,13 +14,15 @@
 //! below the recovery point means that synced data was lost. Recovery does not cut the log then:
 //! the log does not open, and the error gives the position. A caller that has another copy can
 //! [accept](crate::log::Log::open_short) that, if no valid batch follows. A caller that has no
-//! complete copy can [salvage](crate::log::Log::salvage) the log.
+//! complete copy can [salvage](crate::log::Log::salvage) the log, or
+//! [end it at the damage](crate::log::Log::open_up_to_damage).
 //!
 //! Recovery needs no free space. It cuts and removes files. It skips index entries and snapshots
 //! that do not fit on the disk; this only costs time later.
 
 mod epochs;
 mod files;
+mod give_up;
 mod indexing;
 mod offsets;
 mod salvage;
@@ -32,13 +34,13 @@ use std::{ops::Range, sync::Arc};
 
 use odradek_protocol::records::{BatchError, HEADER_LEN};
 
-pub(crate) use self::salvage::restore_bits;
 use self::{
     epochs::learn_epochs,
     files::{SegmentFiles, find_segments},
     swaps::finish_swaps,
     writes::{complete_if_space, cut_file, write_again},
 };
+pub(crate) use self::{give_up::give_up_from, salvage::restore_bits};
 use crate::{
     checkpoint::CheckpointError,
     context::LogContext,

@@ -23,6 +23,7 @@ use odradek_storage::{
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{
+        catalog::Leniency,
         log_dirs::Logs,
         partition::{PartitionIdentity, stored::StoredOffsets},
     },
@@ -36,10 +37,7 @@ pub(super) struct LogToOpen {
     /// The partition's offsets in the checkpoint files; zeros for a new partition.
     pub(super) stored: StoredOffsets,
     pub(super) assignment: Assignment,
-    /// Whether no other replica can lead in its place.
-    pub(super) is_irreplaceable: bool,
-    /// Whether it is the only replica, and the topic prefers a loss of records to being offline.
-    pub(super) may_lose_records: bool,
+    pub(super) leniency: Leniency,
 }
 
 impl LogToOpen {
@@ -213,17 +211,18 @@ fn recover(
     log: &LogToOpen,
     options: &OpenOptions,
 ) -> Result<(Log, Recovery), OpenLogError> {
-    let is_irreplaceable = log.is_irreplaceable;
+    let is_irreplaceable = Leniency::Salvage <= log.leniency;
     let open = || match Log::open(&logs.context, options.clone()) {
-        Err(OpenError::Corrupt { .. }) if is_irreplaceable => {
-            Ok(Log::salvage(&logs.context, options)?)
-        }
         Err(OpenError::Corrupt { .. }) if log.is_only_backed_up() => {
             reopen(logs, log, options.clone())
         }
-        Err(OpenError::Corrupt { .. }) if log.may_lose_records => {
-            let salvaged = Log::salvage(&logs.context, options);
-            Ok(salvaged.or_else(|_| Log::open_short(&logs.context, options.clone()))?)
+        Err(OpenError::Corrupt { .. }) if is_irreplaceable => {
+            match Log::salvage(&logs.context, options) {
+                Err(OpenError::Corrupt { .. }) if log.leniency == Leniency::Loss => {
+                    Ok(Log::open_up_to_damage(&logs.context, options)?)
+                }
+                salvaged => Ok(salvaged?),
+            }
         }
         Err(OpenError::Corrupt { .. }) if log.assignment.others.is_empty() => {
             Ok(Log::mend(&logs.context, options)?)

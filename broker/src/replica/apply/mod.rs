@@ -42,9 +42,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_metadata::{
-    ConfigMap, Duty, MetadataImage, Phase, TopicImage, decide::leaderless::is_irreplaceable,
-};
+use odradek_metadata::{ConfigMap, Duty, MetadataImage, Phase, TopicImage};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, assignment::Assignment, follower::FollowerIdentity};
 use odradek_storage::{config::LogConfig, recovery::Recovery, retention::PendingDeletion};
@@ -482,10 +480,8 @@ impl Applier {
                 _ => StoredOffsets::default(),
             }
         };
-        let defaults = &self.replicas.live_config.now().topic_defaults;
-        let allows_unclean = defaults.allows_unclean(&image.configs.of_topic(&topic.name));
         Some(LogToOpen {
-            may_lose_records: allows_unclean && topic.partition(index)?.replicas.len() == 1,
+            leniency: self.leniency(&image, topic, index),
             stored: stored.get(&name).copied().unwrap_or_else(waiting),
             identity: PartitionIdentity {
                 topic: Arc::clone(&topic.name),
@@ -494,7 +490,6 @@ impl Applier {
             },
             config: self.log_config(&image, topic),
             assignment: self.assignment(&image, place)?,
-            is_irreplaceable: is_irreplaceable(&image, topic.partition(index)?, me),
         })
     }
 

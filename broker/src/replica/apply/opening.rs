@@ -9,7 +9,7 @@ use super::local_log::{self, LogToOpen, OpenLogError};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{
-        catalog::{OfflinePartition, Slot},
+        catalog::{Leniency, OfflinePartition, Slot},
         partition::{Partition, PartitionIdentity},
         replicas::Replicas,
     },
@@ -58,7 +58,8 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
         Err(error) => {
             let reason = ErrorChain(&error).to_string();
             let PartitionIdentity { topic, index, .. } = &to_open.identity;
-            let is_replaceable = !to_open.is_irreplaceable && !to_open.assignment.others.is_empty();
+            let is_replaceable =
+                to_open.leniency == Leniency::Strict && !to_open.assignment.others.is_empty();
             let is_damaged = error.is_damage() || error.is_bad_block() && is_replaceable;
             let before = replicas.catalog.read().slot(topic, *index);
             if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == is_damaged
@@ -75,7 +76,7 @@ pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recov
                 reason,
                 needs_space: error.is_no_space(),
                 is_damaged,
-                may_salvage: is_damaged && !to_open.is_irreplaceable,
+                tried_with: to_open.leniency,
                 is_behind_leader: false,
                 open_in: None,
                 stored: to_open.stored,

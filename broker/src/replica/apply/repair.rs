@@ -5,7 +5,9 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use odradek_metadata::{MetadataImage, decide::leaderless::is_irreplaceable};
+use odradek_metadata::{
+    MetadataImage, TopicImage, decide::leaderless::is_irreplaceable, loss::Cause,
+};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{Failure, ReplicaState};
 use odradek_storage::retention::PendingDeletion;
@@ -19,7 +21,7 @@ use super::{
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{
-        catalog::{OfflinePartition, Slot},
+        catalog::{Leniency, OfflinePartition, Slot},
         partition::{Partition, append_queue::AppendError},
     },
 };
@@ -113,21 +115,21 @@ impl Applier {
     }
 
     /// Schedules a new attempt to open the logs whose failure may be temporary, such as wrong
-    /// permissions, and damaged logs that have become irreplaceable. The caller must then run
+    /// permissions, and damaged logs for which more is allowed now. The caller must then run
     /// [`settle_logs`](Self::settle_logs).
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
             // The disk may have been full without any append noticing it. Then no event reports the
             // new space, so logs that lacked space are retried here too.
             let is_low = self.replicas.space().is_low();
-            self.retry(|offline, is_irreplaceable| {
+            self.retry(|offline, leniency| {
                 !(offline.is_damaged || offline.needs_space && is_low)
-                    || offline.may_salvage && is_irreplaceable
+                    || offline.is_damaged && offline.tried_with < leniency
             });
         }
     }
 
-    fn retry(&self, is_due: impl Fn(&OfflinePartition, bool) -> bool) {
+    fn retry(&self, is_due: impl Fn(&OfflinePartition, Leniency) -> bool) {
         let state = &mut *self.state.lock();
         for (partition, offline) in self.replicas.offline() {
             let Some(topic) = state.image.topic(&partition.topic).cloned() else {
@@ -137,14 +139,40 @@ impl Applier {
                 topic,
                 index: partition.partition,
             };
-            let me = self.replicas.config.node_id;
-            let known = place.topic.partition(place.index);
             if is_due(
                 &offline,
-                known.is_some_and(|it| is_irreplaceable(&state.image, it, me)),
+                self.leniency(&state.image, &place.topic, place.index),
             ) {
                 state.logs.arriving.push(place);
             }
+        }
+    }
+
+    /// A person accepts a loss with an unclean election of this replica. An only replica needs no
+    /// election, so there the topic config decides.
+    pub(super) fn leniency(
+        &self,
+        image: &MetadataImage,
+        topic: &TopicImage,
+        index: i32,
+    ) -> Leniency {
+        let Some(partition) = topic.partition(index) else {
+            return Leniency::Strict;
+        };
+        let me = self.replicas.config.node_id;
+        let is_loss_accepted = if partition.replicas.len() == 1 {
+            let defaults = &self.replicas.live_config.now().topic_defaults;
+            defaults.allows_unclean(&image.configs.of_topic(&topic.name))
+        } else {
+            let mut pending = partition.losses.iter().filter(|it| !it.is_settled());
+            partition.isr == [me] && pending.any(|it| it.cause == Cause::UncleanElection)
+        };
+        if is_loss_accepted {
+            Leniency::Loss
+        } else if is_irreplaceable(image, partition, me) {
+            Leniency::Salvage
+        } else {
+            Leniency::Strict
         }
     }
 
@@ -201,7 +229,7 @@ impl Applier {
             reason,
             needs_space: false,
             is_damaged: true,
-            may_salvage: false,
+            tried_with: Leniency::Loss,
             is_behind_leader: is_in_the_way,
             open_in: Some(partition.leader_epoch()),
             stored: partition.offsets_to_store(),
