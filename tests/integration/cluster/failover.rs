@@ -79,6 +79,35 @@ async fn our_producer_finds_the_successor_while_it_dials_a_leader_that_hangs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn our_consumer_finds_the_successor_while_its_fetch_waits_at_a_leader_that_hangs() {
+    let cluster = Cluster::start();
+    create(&cluster, "hanging", &[1, 2, 3]).await;
+    let addresses = Address::parse_list(&cluster.bootstrap()).unwrap();
+    let mut client = ClientConfig::new(addresses[..1].to_vec());
+    client.request_timeout = Duration::from_hours(1);
+    let mut consumer = Consumer::new(ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        ..ConsumerConfig::new(client)
+    });
+    consumer
+        .assign(&[TopicPartition::new("hanging", 0)])
+        .unwrap();
+    let mut next_offsets = async || {
+        let records = consumer.poll(wait::PATIENCE).await.unwrap();
+        records.iter().map(|it| it.offset).collect::<Vec<_>>()
+    };
+    send_all(&cluster.producer(), "hanging", None, &values("a", 1)).await;
+    assert_eq!(next_offsets().await, [0]);
+    cluster.broker(1).signal(Signal::STOP);
+    let mut client = ClientConfig::new(addresses[1..].to_vec());
+    client.request_timeout = Duration::from_secs(1);
+    let producer = Producer::new(ProducerConfig::new(client));
+    let sent = producer.send(ProducerRecord::new("hanging", "b")).await;
+    sent.unwrap().wait().await.unwrap();
+    assert_eq!(next_offsets().await, [1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn our_producer_follows_a_leader_without_acknowledgements() {
     let cluster = Cluster::start();
     create(&cluster, "moved", &[1]).await;

@@ -25,8 +25,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use arc_swap::ArcSwap;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
-use odradek_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use tokio::time::{Instant, sleep_until, timeout};
+use odradek_protocol::messages::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponse,
+};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use self::{
     backoff::Backoff,
@@ -38,6 +40,9 @@ use crate::{config::ClientConfig, error::Error};
 
 /// A request for any broker also tries the next broker if it has no connection after this time.
 const NEXT_BROKER_AFTER: Duration = Duration::from_secs(1);
+
+/// A request for metadata also goes to another broker if it has no answer after this time.
+const SECOND_OPINION_AFTER: Duration = Duration::from_secs(3);
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,13 +144,27 @@ impl Cluster {
             allow_auto_topic_creation,
             ..Default::default()
         };
-        let answer = self.any().await?.call(&request).await?;
+        let answer = self.ask_any(&request).await?;
         Error::check("describe the cluster", answer.error_code, None)?;
         let before = self
             .image
             .rcu(|image| image.updated(wanted, answer.clone()));
         // Do not return the current image: another task may already have removed a topic from it.
         Ok(Arc::new(before.updated(wanted, answer)))
+    }
+
+    /// Also asks a second broker if the first is silent for long, because it may be frozen.
+    async fn ask_any(&self, request: &MetadataRequest) -> Result<MetadataResponse, Error> {
+        let first = self.any().await?;
+        let of_second = async {
+            sleep(SECOND_OPINION_AFTER).await;
+            let second = self.any_but(Some(first.address())).await.ok()?;
+            second.call(request).await.ok()
+        };
+        tokio::select! {
+            answer = first.call(request) => Ok(answer?),
+            Some(answer) = Box::pin(of_second) => Ok(answer),
+        }
     }
 
     /// A connection to `target`. Looks the broker up first if necessary.
@@ -237,12 +256,17 @@ impl Cluster {
     /// in random order, then the bootstrap list. Brokers that have just failed come last. A broker
     /// that hangs delays the next one by [`NEXT_BROKER_AFTER`] only.
     async fn any(&self) -> Result<Connection, Error> {
+        self.any_but(None).await
+    }
+
+    async fn any_but(&self, silent: Option<&Address>) -> Result<Connection, Error> {
         let image = self.image();
         let known = image.brokers.values();
         let mut candidates: Vec<_> = known.map(|it| (Some(it.id), &it.address)).collect();
         fastrand::shuffle(&mut candidates);
         let bootstrap = self.config.bootstrap_servers.iter();
         candidates.extend(bootstrap.map(|address| (None, address)));
+        candidates.retain(|(_, address)| Some(*address) != silent);
         candidates.sort_by_key(|(id, address)| {
             match self.pool.readiness(address, Purpose::Requests) {
                 // An untried bootstrap address does not go before a known broker.

@@ -230,6 +230,12 @@ impl Assigned {
         nearer.map_or(leader, |(broker, _)| broker)
     }
 
+    /// Whether the records from `offset` on would be the next ones.
+    pub(crate) fn awaits(&self, offset: i64) -> bool {
+        self.chunk.is_none()
+            && matches!(self.whereabouts, Whereabouts::At(it) if it.offset == offset)
+    }
+
     /// The position to fetch from, if the partition should be fetched now.
     pub(crate) fn wants(&self, now: Instant) -> Option<Position> {
         match self.whereabouts {

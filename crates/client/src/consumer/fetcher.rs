@@ -3,7 +3,7 @@
 //! One task, the only writer of the sessions.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
     time::Duration,
 };
@@ -14,12 +14,12 @@ use odradek_protocol::{
 };
 use tokio::{
     sync::mpsc,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    assignment::{Start, Whereabouts},
+    assignment::{Assigned, Start, Whereabouts},
     chunk::Chunk,
     config::{ConsumerConfig, IsolationLevel},
     positions::Positions,
@@ -39,6 +39,10 @@ use crate::{
 
 /// The capacity of the fetcher's event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
+
+/// While a response is this much overdue, the consumer asks whether the leader has changed. A frozen
+/// broker closes no connection.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -90,6 +94,7 @@ enum Event {
         asked: Asked,
         answer: Result<FetchResponse, Error>,
     },
+    Overdue(BTreeSet<Arc<str>>),
     Refreshed(Result<(), Error>),
 }
 
@@ -225,10 +230,22 @@ impl Fetcher {
                 let connection = cluster.connect_to_fetch(id).await?;
                 Ok(connection.call_within(&request, timeout).await?)
             };
+            let remind = async {
+                sleep(wait).await;
+                loop {
+                    sleep(OVERDUE_AFTER).await;
+                    let topics = asked.keys().map(|it| Arc::clone(&it.topic)).collect();
+                    let _ = events.send(Event::Overdue(topics)).await;
+                }
+            };
+            let answer = tokio::select! {
+                answer = answer => answer,
+                never = remind => never,
+            };
             let event = Event::Fetched {
                 broker: id,
                 asked,
-                answer: answer.await,
+                answer,
             };
             let _ = events.send(event).await;
         });
@@ -254,6 +271,7 @@ impl Fetcher {
                 asked,
                 answer,
             } => self.fetched(broker, &asked, answer),
+            Event::Overdue(topics) => topics.iter().for_each(|it| self.staleness.mark(it)),
             Event::Refreshed(refreshed) => {
                 self.staleness.answered(Instant::now());
                 if let Err(error) = refreshed {
@@ -337,7 +355,9 @@ impl Fetcher {
     /// Handles the data of one partition in a response.
     fn take(&mut self, place: TopicPartition, wanted: Wanted, turn: u64, data: PartitionData) {
         let mut assignment = self.shared.assignment.lock();
-        let Some(assigned) = assignment.get_mut(&place).filter(|it| it.turn == turn) else {
+        // After a change of leader, the new one may have answered the same question already.
+        let is_awaited = |it: &&mut Assigned| it.turn == turn && it.awaits(wanted.offset);
+        let Some(assigned) = assignment.get_mut(&place).filter(is_awaited) else {
             return;
         };
         if data.error_code.is_error() && assigned.nearer.take().is_some() {
