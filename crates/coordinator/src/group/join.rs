@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::{
     Effect, Effects, Group, GroupError, GroupState, JoinRequest, MemberId, Now, Protocol,
     RequestId, Settings, Storing, Timer, What, change, member, member::Member, ring,
-    stored::record_of,
+    stored::record_of, subscriptions::Subscriptions,
 };
 
 /// How long a new member's first JoinGroup may wait. The member cannot send heartbeats before it
@@ -297,7 +297,7 @@ impl Group {
 
     /// Handles a static member that has lost its member id, usually in a restart. It replaces the
     /// old member with the same instance id, which is fenced. A stable group does not rebalance if
-    /// its elected protocol stays the same.
+    /// its elected protocol and the member's topics stay the same.
     fn return_static(
         &mut self,
         former: &MemberId,
@@ -313,7 +313,10 @@ impl Group {
         self.expect(&id, now, effects);
         self.wait_join(&id, request.id, effects);
         match self.state {
-            GroupState::Stable if self.roster.elect_protocol() == self.protocol => {
+            GroupState::Stable
+                if self.roster.elect_protocol() == self.protocol
+                    && self.has_same_topics(&former.protocols, &request.protocols) =>
+            {
                 let back = Box::new(StaticReturn {
                     request: request.id,
                     generation: self.generation,
@@ -334,6 +337,17 @@ impl Group {
                 self.complete_join_if_all_are_here(now, effects);
             }
         }
+    }
+
+    /// Compares the subscriptions of a consumer. The rest of its metadata differs at each start.
+    fn has_same_topics(&self, one: &[Protocol], other: &[Protocol]) -> bool {
+        let topics = |protocols: &[Protocol]| {
+            let elected = protocols
+                .iter()
+                .filter(|it| Some(&it.name) == self.protocol.as_ref());
+            Subscriptions::of(elected.map(|it| it.metadata.clone()))
+        };
+        self.protocol_type() != Some(super::CONSUMER) || topics(one) == topics(other)
     }
 
     /// Replaces a static member's old entry with a new one, and fences the old member id.

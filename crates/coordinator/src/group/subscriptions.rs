@@ -1,7 +1,7 @@
 //! The topics that the members of a consumer group subscribe to, read from their metadata.
 //!
-//! The metadata is otherwise opaque to the broker. It is read for one purpose: the offsets of
-//! subscribed topics must not expire or be deleted.
+//! The metadata is otherwise opaque to the broker. It is read because the offsets of subscribed
+//! topics must not expire or be deleted, and a static member with new topics needs a rebalance.
 
 use std::collections::BTreeSet;
 

@@ -75,6 +75,29 @@ fn a_static_member_that_comes_back_with_other_wishes_causes_a_rebalance() {
 }
 
 #[test]
+fn a_static_member_that_comes_back_with_other_topics_causes_a_rebalance() {
+    let mut world = World::new();
+    let a = b"\0\x01\0\0\0\x01\0\x01a\xff\xff\xff\xff";
+    let a_with_user_data = b"\0\x01\0\0\0\x01\0\x01a\0\0\0\0";
+    let a_and_b = b"\0\x01\0\0\0\x02\0\x01a\0\x01b\xff\xff\xff\xff";
+    let subscribing = |metadata: &'static [u8]| {
+        let mut protocols = protocols(&["range"]);
+        protocols[0].metadata = metadata.into();
+        JoinRequest {
+            protocols,
+            ..static_request("one")
+        }
+    };
+    world.join(subscribing(a));
+    world.gather();
+    world.settle();
+    for (metadata, generation) in [(&a_with_user_data[..], 1), (a_and_b, 2)] {
+        let back = world.join(subscribing(metadata));
+        assert_eq!(world.join_answer(back).generation, generation);
+    }
+}
+
+#[test]
 fn what_waits_in_the_name_of_a_former_self_is_fenced() {
     let mut world = World::new();
     let first = world.join(static_request("one"));
