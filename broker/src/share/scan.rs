@@ -7,7 +7,7 @@
 use std::{io, ops::Range, sync::Arc};
 
 use odradek_coordinator::share_partition::acquire::Batch;
-use odradek_protocol::records::{BatchHeader, HEADER_LEN};
+use odradek_protocol::records::{BatchHeader, Batches, HEADER_LEN, RecordBatch, find_record};
 use odradek_storage::{
     error::ReadError,
     index::transaction::AbortedTransaction,
@@ -180,6 +180,7 @@ impl Scan {
                 scan.batches.truncate(1);
                 scan.verify(&view)?;
             }
+            scan.find_kept()?;
             Ok::<_, ScanError>(Some(scan))
         };
         let read = pool.run(job).await.map_err(|_| ShareError::Unreadable)?;
@@ -217,9 +218,8 @@ impl Scan {
             is_deliverable: 0 < header.record_count
                 && !header.attributes.is_control()
                 && !is_aborted(header),
+            kept: None,
         });
-        let is_dense =
-            |it: &BatchHeader| i64::from(it.record_count) == it.next_offset() - it.base_offset;
         Ok(Self {
             dense: headers.iter().take_while(|(_, it)| is_dense(it)).count(),
             from,
@@ -234,6 +234,18 @@ impl Scan {
     fn verify(&self, view: &LogView) -> Result<(), ReadError> {
         if self.has_gaps() || self.batches.iter().any(|it| !it.is_deliverable) {
             view.verify(&(self.from..self.end().max(self.from + 1)))?;
+        }
+        Ok(())
+    }
+
+    /// Reads which offsets of compacted batches still have a record. Blocks.
+    fn find_kept(&mut self) -> io::Result<()> {
+        let batches = self.batches.iter_mut().skip(self.dense);
+        for batch in batches.filter(|it| it.is_deliverable) {
+            let mut bytes = vec![0; batch.bytes as usize];
+            self.slice.file.read_exact_at(&mut bytes, batch.position)?;
+            let read = Batches::new(bytes.into()).find_map(Result::ok);
+            batch.kept = read.as_ref().and_then(kept_offsets);
         }
         Ok(())
     }
@@ -281,6 +293,23 @@ impl Scan {
             }),
         }
     }
+}
+
+fn is_dense(header: &BatchHeader) -> bool {
+    i64::from(header.record_count) == header.next_offset() - header.base_offset
+}
+
+/// The offsets of the records; `None` if the batch has all of its offsets, or cannot be read.
+fn kept_offsets(batch: &RecordBatch) -> Option<Box<[i64]>> {
+    if is_dense(batch.header()) || batch.verify_crc().is_err() {
+        return None;
+    }
+    let mut offsets = Vec::new();
+    find_record(batch, |offset, _| {
+        offsets.push(offset);
+        false
+    });
+    (offsets.len() == batch.header().record_count as usize).then(|| offsets.into())
 }
 
 /// The first headers of a slice, with their positions. A damaged header ends the list, and is an

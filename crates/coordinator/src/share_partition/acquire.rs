@@ -29,6 +29,19 @@ pub struct Batch {
     pub timestamp_ms_max: i64,
     /// False for markers, empty batches, and aborted batches that the group must not see.
     pub is_deliverable: bool,
+    /// The offsets that still have a record, if compaction has removed others and they are known.
+    pub kept: Option<Box<[i64]>>,
+}
+
+impl Batch {
+    /// The first offset from `from` on that may have a record, or the end of the batch.
+    fn next_record(&self, from: i64) -> i64 {
+        let Some(kept) = &self.kept else {
+            return from;
+        };
+        let next = kept.get(kept.partition_point(|it| *it < from));
+        next.copied().unwrap_or(self.offsets.end)
+    }
 }
 
 /// Decides whether a session may get an [`Attempt::Last`].
@@ -170,6 +183,13 @@ impl Records {
         // The first batch of a response may have any size (KIP-74).
         let fits = batch.bytes <= claim.room.bytes || claim.room.taken == 0;
         while let Some((offsets, state)) = self.available(&rest, now) {
+            // A response with room for one offset must not spend it on a removed record.
+            let next_record = batch.next_record(offsets.start);
+            if offsets.start < next_record {
+                self.skip(&(offsets.start..next_record));
+                rest.start = next_record;
+                continue;
+            }
             rest.start = offsets.end;
             let (deliveries, mut count) = if let State::Returned { deliveries, .. } = state {
                 (deliveries.saturating_add(1), len(&offsets))

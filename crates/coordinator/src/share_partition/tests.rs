@@ -41,6 +41,7 @@ impl World {
             bytes: 100,
             timestamp_ms_max: now.wall_ms,
             is_deliverable: true,
+            kept: None,
         };
         let rules = Rules {
             lock_ms: 1000,
@@ -462,4 +463,17 @@ fn a_last_attempt_has_time_for_the_records_of_other_brokers() {
     assert!(world.records.is_held(ANN, &(0..1)));
     world.wait(1);
     assert_eq!(world.records.take_given_up().len(), 1);
+}
+
+#[test]
+fn a_worker_that_takes_one_record_at_a_time_gets_none_that_compaction_has_removed() {
+    let mut world = World::new(3);
+    world.log[0].kept = Some([7].into());
+    world.log[1].kept = Some([10, 14].into());
+    for offset in [7, 10, 14, 20] {
+        let one = Room::new(1, u32::MAX, true);
+        assert_eq!(world.fetch(ANN, one), [(offset..offset + 1, 1)]);
+        assert!(world.tell(ANN, offset..offset + 1, Accept));
+    }
+    assert_eq!(world.records.take_changes().0, 21);
 }
