@@ -12,7 +12,7 @@ use std::{
 
 use odradek_protocol::ErrorCode;
 
-use super::{Refusal, policy_rules, tier};
+use super::{Refusal, internal_topics, policy_rules, tier};
 use crate::{
     features::{GROUPS, METADATA_VERSION},
     image::{ConfigMap, ConfigResource, MetadataImage, ResourceKind, config_record},
@@ -97,6 +97,7 @@ pub fn alter_configs(
             schema.check_together(resource, &after)?;
             if resource.kind == ResourceKind::Topic {
                 tier::configs::check(image, &resource.name, &after)?;
+                internal_topics::check_configs(&resource.name, &before, &after)?;
             } else if resource.kind == ResourceKind::Broker {
                 tier::configs::check_brokers(image, resource, &after)?;
                 policy_rules::check_keys(image, resource, &after)?;

@@ -1,4 +1,5 @@
-//! Gives internal topics the replicas that they lack because the cluster was too small.
+//! Gives internal topics the replicas that they lack because the cluster was too small, and
+//! guards their cleanup.
 //!
 //! A single broker creates `__consumer_offsets` with one replica. Without this, a cluster that has
 //! grown to three would lose all committed offsets with the disk of its first broker.
@@ -7,9 +8,10 @@
 //! number of replicas, for example to shrink the cluster. A broker that is cordoned when it
 //! registers gets its replicas when the cordon ends.
 
-use odradek_protocol::BrokerId;
+use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{
+    Refusal,
     election::{Brokers, ElectionRules, assign},
     placement::is_cordoned,
     reassign_partitions::on_the_way,
@@ -17,7 +19,7 @@ use super::{
 use crate::{
     duty::Duty,
     features::MOVES,
-    image::{MetadataImage, partition_record},
+    image::{ConfigMap, MetadataImage, partition_record},
     records::Record,
     topic_name::INTERNAL,
 };
@@ -121,8 +123,37 @@ fn moves_to(
     records
 }
 
+/// Refuses a change of the configs that would delete records which a coordinator still needs. A
+/// change back to the right value is allowed.
+pub(super) fn check_configs(
+    topic: &str,
+    before: &ConfigMap,
+    after: &ConfigMap,
+) -> Result<(), Refusal> {
+    let needed: &[_] = match topic {
+        // Its updates share a key, and its coordinator deletes the old ones.
+        "__share_group_state" => &[
+            ("cleanup.policy", "delete"),
+            ("retention.bytes", "-1"),
+            ("retention.ms", "-1"),
+        ],
+        _ if INTERNAL.contains(&topic) => &[("cleanup.policy", "compact")],
+        _ => &[],
+    };
+    for (key, value) in needed {
+        let new = after.get(*key);
+        if new != before.get(*key) && new.is_none_or(|it| &**it != *value) {
+            let message = format!("{topic} needs {key}={value}, or its coordinator loses state.");
+            return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+        }
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
     use crate::{
         decide::sample_cluster::{Cluster, RULES},
@@ -178,5 +209,23 @@ mod tests {
     fn a_number_of_replicas_that_was_chosen_stays() {
         let mut cluster = Cluster::new(3, &[&[1, 2]]);
         assert_eq!(register(&mut cluster, 4), [1, 2]);
+    }
+
+    #[test]
+    fn the_cleanup_of_an_internal_topic_can_only_change_to_what_its_coordinator_needs() {
+        let is_allowed = |topic, before: Option<&str>, after: Option<&str>| {
+            let [before, after] = [before, after].map(|policy| {
+                let entry = policy.map(|it| (Arc::from("cleanup.policy"), Arc::from(it)));
+                entry.into_iter().collect::<ConfigMap>()
+            });
+            check_configs(topic, &before, &after).is_ok()
+        };
+        let [compact, delete] = ["compact", "delete"].map(Some);
+        assert!(!is_allowed("__share_group_state", delete, compact));
+        assert!(!is_allowed("__consumer_offsets", compact, delete));
+        assert!(!is_allowed("__transaction_state", compact, None));
+        assert!(is_allowed("__consumer_offsets", delete, compact));
+        assert!(is_allowed("__consumer_offsets", delete, delete));
+        assert!(is_allowed("orders", compact, delete));
     }
 }
