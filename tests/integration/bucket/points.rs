@@ -111,6 +111,10 @@ async fn a_cluster_returns_to_a_time_and_the_later_points_stay() {
     delete_topic(&restored, "t").await;
     wait_for_sweeps(&restored);
 
+    let without_volume = at(&early).launch_on(|_| {});
+    without_volume.wait_for_line("this restore has already run");
+    drop(without_volume);
+
     let rehearsal = at(&late).set("tier.restore.rehearsal", "true").start();
     assert_eq!(read_to_end(&rehearsal, "t", 0, &[]), numbers(0..15));
 }

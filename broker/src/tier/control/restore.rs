@@ -172,6 +172,9 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
             );
             return Err(TierError::Refused(Reason::OtherCluster, message));
         }
+        if !wanted.is_rehearsal {
+            check_not_repeated(tier, wanted, name).await?;
+        }
         let earlier = image.tier.bucket().and_then(|it| it.restore.as_ref());
         notes.truncate(1);
         return Ok(Restore {
@@ -193,6 +196,36 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
     let message =
         format!("tier.url has {lacking}. `odradek backup list` shows the backups of a prefix");
     Err(TierError::Refused(Reason::NoBackup, message))
+}
+
+/// The keys of a restore may stay in a config file. If the restored cluster later starts without
+/// its volume, they must not take it back to the `chosen` checkpoint once more.
+async fn check_not_repeated(
+    tier: &Tier,
+    wanted: &RestoreConfig,
+    chosen: CheckpointName,
+) -> Result<(), TierError> {
+    let Some(newest) = newest_point(tier).await? else {
+        return Ok(());
+    };
+    let id = &newest.checkpoint.cluster_id;
+    let done = newest
+        .image
+        .tier
+        .bucket()
+        .and_then(|it| it.restore.as_ref());
+    if *id == wanted.cluster_id
+        || done
+            .is_none_or(|it| (it.generation, it.checkpoint) != (chosen.generation, chosen.sequence))
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "this restore has already run, and has created the cluster {id}. Check that the volume of \
+         this node is mounted. To replace that cluster, set tier.restore.cluster.id to {id}, and \
+         remove tier.restore.time and tier.restore.checkpoint unless it should go back again"
+    );
+    Err(TierError::Refused(Reason::OtherCluster, message))
 }
 
 async fn newest_point(tier: &Tier) -> Result<Option<RestorePoint>, TierError> {
@@ -231,8 +264,10 @@ pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), Tier
     let cut = Box::pin(super::cut::find(tier, &checkpoint, &image)).await?;
     let new_defaults = tier.config.overlaid(&image.configs).topic_defaults;
     let old_defaults = checkpoint.defaults.into_iter().map(|it| (it.key, it.value));
+    let has_controllers = !image.controllers.is_empty();
     let old_defaults = old_defaults.filter(|(key, old)| {
-        keeps_old_default(key, old, new_defaults.get(key).unwrap_or_default())
+        let new = new_defaults.get(key).unwrap_or_default();
+        keeps_old_default(key, old, new, has_controllers)
     });
     let backup = Arc::new(Backup {
         old_defaults: old_defaults.collect(),

@@ -58,11 +58,17 @@ pub struct Cut {
 }
 
 /// Whether restored topics keep the old default of `key`. It is only that of the old controller, so
-/// it may keep records that the `new` default would delete, and never the other way round.
-pub fn keeps_old_default(key: &str, old: &str, new: &str) -> bool {
+/// it may keep records that the `new` default would delete, and never the other way round. The
+/// file of a dedicated controller need not have the keys of logs, so its `delete` proves nothing.
+pub fn keeps_old_default(
+    key: &str,
+    old: &str,
+    new: &str,
+    is_of_dedicated_controller: bool,
+) -> bool {
     let limit = |text: &str| text.parse::<u64>().unwrap_or(u64::MAX);
     if key == "cleanup.policy" {
-        old != new
+        old != new && !(is_of_dedicated_controller && old == "delete")
     } else {
         limit(new) < limit(old)
     }

@@ -337,7 +337,7 @@ fn a_restore_takes_the_longer_of_two_default_retentions() {
         ("5", "5", false),
     ] {
         assert_eq!(
-            super::restore::keeps_old_default("retention.ms", old, new),
+            super::restore::keeps_old_default("retention.ms", old, new, false),
             keeps
         );
     }
@@ -409,4 +409,14 @@ fn a_pause_is_refused_while_a_broker_would_ignore_it() {
     };
     assert!(refusal(ConfigResource::all_brokers()).contains("Broker 1"));
     assert!(refusal(ConfigResource::broker(id)).contains("all brokers"));
+}
+
+#[test]
+fn a_restore_deletes_no_compacted_topic_for_the_default_of_a_dedicated_controller() {
+    let keeps = |old, new, is_dedicated| {
+        super::restore::keeps_old_default("cleanup.policy", old, new, is_dedicated)
+    };
+    assert!(!keeps("delete", "compact", true));
+    assert!(keeps("delete", "compact", false));
+    assert!(keeps("compact", "delete", true));
 }
