@@ -69,10 +69,10 @@ async fn a_range_of_time_returns_what_no_single_restore_point_has() {
         configure(&broker, "t", "retention.ms=-1");
         wait_for_backup(&broker);
     }
-    append(&broker, "t", 20..25);
-    wait_for_backup(&broker);
     let restore = format!("{RESTORE} --time {good} --config retention.ms=-1 --new-name");
     fails(&broker, &format!("{restore} point"), "were written later");
+    // The restore must wait for the backup of these records.
+    append(&broker, "t", 20..25);
     tool(&broker, &format!("{restore} range --until now"));
     assert_eq!(read_to_end(&broker, "range", 0, &[]), numbers(0..25));
 

@@ -5,8 +5,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use odradek_metadata::{
-    MetadataImage, TopicImage,
+    EntryId, MetadataImage, TopicImage,
+    completeness::is_backed_up,
     decide::{Refusal, tier::restore::Cut, topic_restore::Source},
+    records::RemoveTopicRecord,
 };
 use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
 use odradek_tier::{
@@ -16,6 +18,7 @@ use odradek_tier::{
     store::StoreError,
 };
 use tokio::time::{Instant, sleep};
+use uuid::Uuid;
 
 use super::catalog::{Catalog, describe, selects};
 use crate::tier::{Tier, problems::TierError};
@@ -27,6 +30,10 @@ const SKEW_MS_MAX: i64 = 60_000;
 /// last records, which its leaders upload.
 const ENDING_WAIT: Duration = Duration::from_secs(3);
 pub(super) const ENDINGS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The wait for a restore point of the present ends before the tool's timeout of a minute.
+const PRESENT_WAIT: Duration = Duration::from_secs(45);
+const PRESENT_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) async fn refresh(
     tier: &Tier,
@@ -94,6 +101,49 @@ pub(super) async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, 
     point
         .map_err(refusal)?
         .ok_or_else(|| not_found(format!("No restore point is as old as {time}.")))
+}
+
+/// The wall time up to which `point` has all records of a topic, if that is known.
+pub(super) fn complete_ms(point: &RestorePoint, topic_id: Uuid) -> Option<i64> {
+    let alone = with_topics(&point.image, |it| it.id == topic_id);
+    point.checkpoint.completeness(&alone).0
+}
+
+/// `image` without the topics that are not wanted.
+pub(super) fn with_topics(
+    image: &MetadataImage,
+    is_wanted: impl Fn(&TopicImage) -> bool,
+) -> MetadataImage {
+    let others = image.topics.iter().filter(|it| !is_wanted(it));
+    let removals = others.map(|it| RemoveTopicRecord { topic_id: it.id }.into());
+    let rest = image.after_entry(EntryId::default(), removals.collect::<Vec<_>>());
+    rest.expect("the image has these topics")
+}
+
+/// Waits for a restore point with all records that a topic has now. For a topic that is deleted or
+/// not backed up, that is the newest one.
+pub(super) async fn point_of_now(tier: &Tier, topic_id: Uuid) -> Result<RestorePoint, Refusal> {
+    let now_ms = tier.clock.now_ms();
+    let until = Instant::now() + PRESENT_WAIT;
+    loop {
+        let point = point_at(tier, tier.clock.now_ms()).await?;
+        let image = tier.metadata.image();
+        let topic = image.topic_by_id(topic_id);
+        let can_wait =
+            point.checkpoint.is_complete && topic.is_some_and(|it| is_backed_up(&image, it));
+        if !can_wait || Some(now_ms) <= complete_ms(&point, topic_id) {
+            return Ok(point);
+        }
+        if until <= Instant::now() {
+            let time = format_time(point.checkpoint.created_ms);
+            return Err(not_found(format!(
+                "The backup still lacks the newest records of this topic. When `odradek backup \
+                 list` shows a later point, restore with --until and its time. To restore without \
+                 them, use --until {time}."
+            )));
+        }
+        sleep(tier.config.tier.interval.min(PRESENT_LOOK_INTERVAL)).await;
+    }
 }
 
 pub(super) async fn point_named(

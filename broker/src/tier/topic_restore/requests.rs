@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use odradek_admin_api::bucket::late_after_ms;
 use odradek_metadata::{
     MetadataImage,
     decide::{
@@ -20,7 +21,11 @@ use odradek_protocol::{
         RESTORES, SOURCE, TopicConfig, TopicSelector,
     },
 };
-use odradek_tier::names::CheckpointName;
+use odradek_tier::{
+    cut::OFFSETS_TOPIC,
+    names::CheckpointName,
+    restore_points::{RestorePoint, format_time},
+};
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -30,7 +35,7 @@ use tokio::{
 use super::{
     catalog::{Catalog, describe},
     group_offsets,
-    points::{find, not_found, point_at, point_named, refresh, refusal, source_in},
+    points::{complete_ms, find, not_found, point_at, point_named, refresh, refusal, source_in},
     sources::{self, Wanted},
 };
 use crate::tier::Tier;
@@ -41,6 +46,12 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
 /// Computing the consistent cut of a busy topic can outlast the request. The result is kept this
 /// long for the client's retry.
 const KEPT_FOR_RETRY: Duration = Duration::from_mins(10);
+
+/// The same, for a refusal or a request for the newest records. Only an automatic retry comes this soon.
+const KEPT_BRIEFLY: Duration = Duration::from_secs(2);
+
+/// The gap between two restore points is at most a sixteenth of their age. This leaves a margin.
+const AGE_PER_GAP: i64 = 8;
 
 type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 
@@ -128,7 +139,7 @@ pub(super) async fn run(tier: &Tier) {
         return;
     };
     let catalog = &mut Catalog::default();
-    let mut kept_for_retry = None::<(Wanted, Instant, Source)>;
+    let mut kept_for_retry = None::<(Wanted, Instant, Result<Source, Refusal>)>;
     while let Some(lookup) = queue.recv().await {
         let image = &tier.metadata.image();
         match lookup {
@@ -145,14 +156,18 @@ pub(super) async fn run(tier: &Tier) {
                 answer(reply, source).await;
             }
             Lookup::Restore(wanted, reply) => {
-                let known =
-                    kept_for_retry.take_if(|it| it.0 == wanted && it.1.elapsed() < KEPT_FOR_RETRY);
+                let known = kept_for_retry.take_if(|it| it.0 == wanted && Instant::now() < it.1);
                 let source = match known {
-                    Some((.., source)) => Ok(source),
+                    Some((.., source)) => source,
                     None => Box::pin(sources::of(tier, catalog, image, &wanted)).await,
                 };
-                if let Err(Ok(source)) = reply.send(source) {
-                    kept_for_retry = Some((wanted, Instant::now(), source));
+                if let Err(source) = reply.send(source) {
+                    let kept = if wanted.is_relative() || source.is_err() {
+                        KEPT_BRIEFLY
+                    } else {
+                        KEPT_FOR_RETRY
+                    };
+                    kept_for_retry = Some((wanted, Instant::now() + kept, source));
                 }
             }
             Lookup::Offsets(query, reply) => answer(reply, offsets(tier, image, &query)).await,
@@ -182,10 +197,18 @@ async fn offsets(
     })?;
     let origin = topic_restore::origins(image, topic).next().map(|it| it.1);
     let point = match (query.topic.time_ms, origin) {
-        (time_ms @ 0.., _) => point_at(tier, time_ms).await?,
+        (time_ms @ 0.., _) => {
+            let point = point_at(tier, time_ms).await?;
+            check_offsets_reach(tier, &point, time_ms)?;
+            point
+        }
         (_, Some(origin)) => {
             let generation = origin.generation;
-            let sequence = origin.checkpoint;
+            // After the start of a range, a group may have skipped the records that come back.
+            let sequence = match origin.first_checkpoint {
+                first @ 0.. => first,
+                _ => origin.checkpoint,
+            };
             point_named(
                 tier,
                 CheckpointName {
@@ -234,6 +257,24 @@ async fn offsets(
         it.offset = it.offset.min(end);
     }
     Ok(page)
+}
+
+/// Refuses a restore point whose offsets are much older than `time_ms`, because the backup was
+/// late or down then. Groups would go back further than the person expects.
+fn check_offsets_reach(tier: &Tier, point: &RestorePoint, time_ms: i64) -> Result<(), Refusal> {
+    let offsets = point.image.topic(OFFSETS_TOPIC);
+    let known_ms = offsets.and_then(|it| complete_ms(point, it.id));
+    let known_ms = known_ms.unwrap_or(point.checkpoint.created_ms);
+    let interval_ms = tier.config.tier.interval.as_millis() as u64;
+    let usual_ms = late_after_ms(interval_ms).cast_signed();
+    if time_ms - known_ms <= usual_ms + (tier.clock.now_ms() - time_ms) / AGE_PER_GAP {
+        return Ok(());
+    }
+    let known = format_time(known_ms);
+    Err(not_found(format!(
+        "The backup was late at that time, and has the offsets only up to {known}. To go back to \
+         those, use --time {known}."
+    )))
 }
 
 /// The offset at which two versions of a partition diverge, because only one went through a

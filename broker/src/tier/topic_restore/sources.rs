@@ -8,10 +8,13 @@ use std::time::Duration;
 
 use odradek_config::topic::{IS_COPY_DISABLED, is_on};
 use odradek_metadata::{
-    EntryId, MetadataImage,
-    decide::{Refusal, tier::restore::TRANSACTIONS_TOPIC, topic_restore::Source},
+    MetadataImage,
+    decide::{
+        Refusal,
+        tier::restore::{Cut, TRANSACTIONS_TOPIC},
+        topic_restore::Source,
+    },
     features::{DURABILITY, METADATA_VERSION},
-    records::RemoveTopicRecord,
 };
 use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
 use odradek_tier::{
@@ -22,7 +25,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     catalog::Catalog,
-    points::{ENDINGS_INTERVAL, find, point_at, refusal, source_in},
+    points::{ENDINGS_INTERVAL, find, point_at, point_of_now, refusal, source_in, with_topics},
     sizes::Sizes,
 };
 use crate::tier::{Tier, control::cut, problems::TierError};
@@ -45,6 +48,14 @@ pub(crate) struct Wanted {
     pub(crate) is_untiered: bool,
 }
 
+impl Wanted {
+    /// Whether the same request would get later records a moment later. The tool names another time
+    /// in the future at each run, so its requests for the present are never the same.
+    pub(super) fn is_relative(&self) -> bool {
+        self.topic.time_ms < 0 || self.until_ms == Some(i64::MAX)
+    }
+}
+
 pub(super) async fn of(
     tier: &Tier,
     catalog: &mut Catalog,
@@ -65,7 +76,11 @@ pub(super) async fn of(
     let mut sizes = Sizes::new(wanted.is_untiered);
     if let Some(until_ms) = wanted.until_ms {
         check_range(tier, image, &first, &wanted.topic, until_ms)?;
-        point = point_at(tier, until_ms.min(tier.clock.now_ms())).await?;
+        point = if until_ms < tier.clock.now_ms() {
+            point_at(tier, until_ms).await?
+        } else {
+            Box::pin(point_of_now(tier, topic_id)).await?
+        };
         wants_end = true;
         if point.image.topic_by_id(topic_id).is_none() {
             point = find(tier, catalog, image, &newest).await?;
@@ -87,8 +102,10 @@ pub(super) async fn of(
     let source = source_in(&point, &newest)?;
     let starts = (0..first.topic.partitions.len() as i32)
         .map(|it| first.image.tier.pointer_or_new(topic_id, it).start);
+    let mut cut = cut_of(tier, &point, &source).await.map_err(refusal)?;
+    add_forgotten_aborts(&mut cut, &first, &source);
     Ok(Source {
-        cut: cut_of(tier, &point, &source).await.map_err(refusal)?,
+        cut,
         local_bytes: sizes.finish(tier, &source.image, topic_id).await,
         first: wanted
             .until_ms
@@ -214,21 +231,27 @@ async fn add_end(
 }
 
 /// The cut sees only this topic, so the backups of other topics abort none of its transactions.
-async fn cut_of(
-    tier: &Tier,
-    point: &RestorePoint,
-    source: &Source,
-) -> Result<odradek_metadata::decide::tier::restore::Cut, TierError> {
-    let others = source.image.topics.iter();
-    let others = others.filter(|it| it.id != source.topic.id && &*it.name != TRANSACTIONS_TOPIC);
-    let removals: Vec<_> = others
-        .map(|it| RemoveTopicRecord { topic_id: it.id }.into())
-        .collect();
-    let alone = point.image.after_entry(EntryId::default(), removals);
-    cut::find(
-        tier,
-        &point.checkpoint,
-        &alone.expect("the image has these topics"),
-    )
-    .await
+async fn cut_of(tier: &Tier, point: &RestorePoint, source: &Source) -> Result<Cut, TierError> {
+    let alone = with_topics(&point.image, |it| {
+        it.id == source.topic.id || &*it.name == TRANSACTIONS_TOPIC
+    });
+    cut::find(tier, &point.checkpoint, &alone).await
+}
+
+/// Adds the transactions that earlier restores have aborted in the `first` point of a range. The
+/// `last` point has forgotten those below its log start, and the copy gets their original markers.
+fn add_forgotten_aborts(cut: &mut Cut, first: &Source, last: &Source) {
+    let topic_id = first.topic.id;
+    for index in 0..first.topic.partitions.len() as i32 {
+        let [then, now] = [first, last].map(|source| {
+            let pointer = source.image.tier.pointer_or_new(topic_id, index);
+            let ends = pointer.restored_ends.iter();
+            ends.flat_map(|it| it.aborted.clone()).collect::<Vec<_>>()
+        });
+        let forgotten: Vec<_> = then.into_iter().filter(|it| !now.contains(it)).collect();
+        if !forgotten.is_empty() {
+            let end = cut.ends.entry((topic_id, index)).or_default();
+            end.aborted.splice(..0, forgotten);
+        }
+    }
 }

@@ -95,10 +95,11 @@ fn parse_id(text: &str) -> Result<Uuid, &'static str> {
     parse_uuid(text).ok_or("a topic id has 22 characters of URL-safe base64")
 }
 
-/// The broker takes a time in the future for its present.
+/// The broker takes a time in the future for its present. Each run names another one, so that the
+/// broker does not take it for a retry of an interrupted run.
 fn parse_until(text: &str) -> Result<i64, String> {
     if text.trim().eq_ignore_ascii_case("now") {
-        return Ok(i64::MAX);
+        return Ok(i64::MAX - i64::from(fastrand::u32(1..)));
     }
     parse_time(text)
 }
@@ -187,9 +188,10 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
     }
     let GroupOptions { group, all_groups } = options.groups;
     if all_groups || !group.is_empty() {
+        let time_ms = options.time.unwrap_or(restore.source.time_ms);
         let results = admin.restore_group_offsets(&name, None, &group).await;
         let results = results.inspect_err(|error| complain(&error.to_string()));
-        is_whole &= results.is_ok_and(|it| report_groups(&it, &name, restore.source.time_ms));
+        is_whole &= results.is_ok_and(|it| report_groups(&it, &name, time_ms));
     }
     if options.no_wait {
         say(&progress(&restore));
