@@ -72,6 +72,19 @@ fn a_proof_of_another_exchange_is_refused() {
 }
 
 #[test]
+fn a_client_may_repeat_its_own_nonce_in_front_and_nothing_else() {
+    for (prefix, is_accepted) in [("own", true), ("other", false)] {
+        let (_, first) = Introduction::new(Hash::Sha256, "al,i=ce", "secret".into(), "own".into());
+        let (server, answer) = begin(Hash::Sha256, &first).unwrap();
+        let answer = String::from_utf8(answer).unwrap();
+        let nonce = answer["r=".len()..].split(',').next().unwrap();
+        let last = format!("c=biws,r={prefix}{nonce},p=AAAA");
+        let error = server.finish(last.as_bytes()).unwrap_err();
+        assert_eq!(error == ScramError::WrongProof, is_accepted, "{error}");
+    }
+}
+
+#[test]
 fn an_unknown_user_is_answered_like_a_known_one_and_always_alike() {
     let answer = |user: &str| {
         let (_, first) = Introduction::new(Hash::Sha512, user, "x".into(), "mine".to_owned());

@@ -67,7 +67,9 @@ impl Challenge {
     /// proof.
     pub fn finish(self, message: &[u8]) -> Result<(String, Vec<u8>), ScramError> {
         let last = ClientFinal::parse(message)?;
-        if last.nonce != self.nonce {
+        // librdkafka before 2.6.1 puts its own part in front once more. Kafka 3 accepts that.
+        let repeated = last.nonce.strip_suffix(&self.nonce);
+        if !repeated.is_some_and(|it| self.nonce.starts_with(it)) {
             return Err(ScramError::Nonce);
         }
         if last.channel_binding != self.header.as_bytes() {
