@@ -52,9 +52,14 @@ struct LastRead {
 enum Unusable {
     #[error(transparent)]
     Files(#[from] TlsError),
-    #[error("the new certificate has expired, or is not valid yet")]
-    Dates,
+    #[error(transparent)]
+    Dates(#[from] OutOfDate),
 }
+
+/// See [`check_dates`].
+#[derive(Debug, thiserror::Error)]
+#[error("the new certificate has expired, or is not valid yet")]
+pub(crate) struct OutOfDate;
 
 impl<T> fmt::Debug for Renewed<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -162,14 +167,19 @@ impl<T: Send + Sync + 'static> Renewed<T> {
 
     fn with_new_keystore(&self, in_use: &TlsSettings) -> Result<(TlsSettings, T), Unusable> {
         let new = self.settings.with_keystore_loaded()?;
-        let now = UnixTime::now().as_secs();
-        let is_valid = |it: &TlsSettings| it.validity().is_none_or(|it| it.contains(&now));
-        if is_valid(in_use) && !is_valid(&new) {
-            return Err(Unusable::Dates);
+        if check_dates(in_use).is_ok() {
+            check_dates(&new)?;
         }
         let made = (self.make)(&new)?;
         Ok((new, made))
     }
+}
+
+/// Fails if no client would accept the certificate of the keystore now. Blocks.
+pub(crate) fn check_dates(settings: &TlsSettings) -> Result<(), OutOfDate> {
+    let now = UnixTime::now().as_secs();
+    let is_valid = settings.validity().is_none_or(|it| it.contains(&now));
+    is_valid.then_some(()).ok_or(OutOfDate)
 }
 
 /// Reads the files of a listener as a start does. Blocks.
@@ -220,7 +230,7 @@ mod tests {
         let renewed = Renewed::open(TlsSettings::read(keys).unwrap(), make).unwrap();
         for (from, until) in [(2020, 2021), (2099, 2100)] {
             write(from, until);
-            assert!(matches!(renewed.look(), Some(Err(Unusable::Dates))));
+            assert!(matches!(renewed.look(), Some(Err(Unusable::Dates(_)))));
             assert!((0..2 * RETRY_AFTER_LOOKS).all(|_| renewed.look().is_none()));
         }
 

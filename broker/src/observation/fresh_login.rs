@@ -1,19 +1,30 @@
-//! Finds out whether this node could start again, and whether the other nodes would let it in.
+//! Finds out whether a node could start again, and whether the other nodes would let it in.
 //!
 //! Open connections outlive an expired certificate, a renewal with the wrong name or key usage,
 //! and a changed password. Only a restarted broker would notice them.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
+use odradek_config::{Config, console::CONSOLE_LISTENER, security::ADMIN_LISTENER};
 use odradek_connection::Address;
-use odradek_protocol::messages::peer_hello::{CONTROLLER, PROBE};
-use tokio::time::timeout;
+use odradek_protocol::{
+    BrokerId,
+    messages::{
+        broker_document::{BrokerDocumentRequest, LOCKOUT},
+        peer_hello::{CONTROLLER, PROBE},
+    },
+};
+use odradek_security::tls::server::ClientAuth;
+use tokio::{runtime::Handle, time::timeout};
 
 use super::Observed;
 use crate::{
-    authentication::certificates::check_tls,
+    api::context::Services,
+    authentication::certificates::{check_dates, check_tls},
     diagnostics::error_chain::ErrorChain,
     peer::{dial::DialError, directory},
+    telemetry::permission::check_token_file,
 };
 
 /// A node that does not answer in this time proves nothing.
@@ -23,52 +34,83 @@ const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
 const ASKED_MAX: usize = 2;
 
 impl Observed {
-    /// Why a start would fail on the TLS files of a listener. A running listener keeps the last
-    /// usable ones. May be cancelled.
-    pub(super) async fn unusable_tls_files(&self) -> Option<String> {
-        let image = self.services.metadata.image();
-        let config = self.services.config.with_listeners(&image.configs).ok()?;
-        config.security.values().find(|it| it.tls.is_some())?;
-        let reading = self.services.disk.run(move || {
-            config.listeners.open.iter().find_map(|listener| {
-                let name = &listener.name;
-                let error = check_tls(config.security.get(name)?.tls.as_ref()?).err()?;
-                let error = ErrorChain(&error);
-                Some(format!("the listener {name} could not start: {error}"))
-            })
+    /// Why this node, or one of the `leaving` brokers, could not come back after a restart. Only a
+    /// node itself sees its files. May be cancelled.
+    pub(super) async fn lockout(&self, leaving: &[i32], runtime: &Handle) -> Option<String> {
+        let others = leaving.iter().map(|id| BrokerId(*id));
+        let others = others.filter(|id| *id != self.services.config.node_id);
+        let asked = others.map(async |id| {
+            let request = BrokerDocumentRequest {
+                kind: LOCKOUT,
+                ..Default::default()
+            };
+            let asking = self.ask_broker(id, request, runtime);
+            let response = timeout(3 * ANSWER_TIME_MAX, asking).await.ok()??;
+            let reason: Option<String> = serde_json::from_slice(&response.json).ok()?;
+            Some(format!("broker {id}: {}", reason?))
         });
+        let (own, of_others) = tokio::join!(self.own_lockout(), join_all(asked));
+        own.or_else(|| of_others.into_iter().flatten().next())
+    }
+
+    /// Why this node could not come back after a restart. May be cancelled.
+    pub(crate) async fn own_lockout(&self) -> Option<String> {
+        let (of_files, of_peers) =
+            tokio::join!(self.unusable_files(), self.refusal_of_new_connections());
+        let mut between_nodes = self.services.config.listeners_between_nodes();
+        let of_crls = between_nodes.find_map(|it| self.services.metrics.crls.lockout(it));
+        of_crls.or(of_files).or(of_peers)
+    }
+
+    /// A running listener keeps its last usable files.
+    async fn unusable_files(&self) -> Option<String> {
+        let services = Arc::clone(&self.services);
+        let reading = self.services.disk.run(move || check_files(&services).err());
         let unusable = timeout(2 * ANSWER_TIME_MAX, reading).await.ok()?.ok()?;
         unusable.map(|it| self.shown(&it))
     }
 
-    /// Why a new connection to another broker or voter is refused. May be cancelled.
-    pub(super) async fn refusal_of_new_connections(&self) -> Option<String> {
+    /// Why a new connection to another broker or voter is refused, or one to this node.
+    async fn refusal_of_new_connections(&self) -> Option<String> {
         let config = &self.services.config;
         let image = self.services.metadata.image();
-        let brokers = image.brokers.values();
-        let brokers = brokers.filter(|it| it.is_active() && it.id != config.node_id);
-        let listener = &config.listeners.inter_broker;
+        let brokers = image.brokers.values().filter(|it| it.is_active());
         let brokers = brokers.filter(|_| !config.is_controller_only());
-        let brokers = brokers.filter_map(|it| directory::address_of(it, listener));
+        let listener = &config.listeners.inter_broker;
+        let brokers = brokers.filter_map(|it| Some((it.id, directory::address_of(it, listener)?)));
         let members = self.services.metadata.quorum().status().members;
-        let voters = members
-            .iter()
-            .filter(|it| it.is_voter && it.key.node_id != config.node_id.0);
-        let voters = voters.filter_map(directory::address_of_member);
+        let voters = members.iter().filter(|it| it.is_voter);
+        let voters = voters
+            .filter_map(|it| Some((BrokerId(it.key.node_id), directory::address_of_member(it)?)));
         let (of_brokers, of_voters) = tokio::join!(
-            self.refusal(brokers.take(ASKED_MAX).collect(), PROBE),
-            self.refusal(voters.take(ASKED_MAX).collect(), CONTROLLER),
+            self.refusal_among(brokers.collect(), PROBE),
+            self.refusal_among(voters.collect(), CONTROLLER),
         );
         of_brokers.or(of_voters)
     }
 
+    /// The connection to this node's own port checks its certificate as the other nodes would.
+    async fn refusal_among(&self, nodes: Vec<(BrokerId, Address)>, purpose: i8) -> Option<String> {
+        let me = self.services.config.node_id;
+        let (own, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| it.0 == me);
+        let own = own.iter().filter(|_| !others.is_empty());
+        let (of_others, of_own) = tokio::join!(
+            self.refusal(
+                others.iter().take(ASKED_MAX).map(|it| &it.1).collect(),
+                purpose
+            ),
+            self.refusal(own.map(|it| &it.1).collect(), purpose),
+        );
+        of_others.or(of_own)
+    }
+
     /// `None` if one of the nodes lets this one in, or if none can be reached.
-    async fn refusal(&self, addresses: Vec<Address>, purpose: i8) -> Option<String> {
+    async fn refusal(&self, addresses: Vec<&Address>, purpose: i8) -> Option<String> {
         let mut refusal = None;
         for address in addresses {
             let dialling = self
                 .dialler
-                .dial(None, &address, purpose, 2 * ANSWER_TIME_MAX);
+                .dial(None, address, purpose, 2 * ANSWER_TIME_MAX);
             match timeout(ANSWER_TIME_MAX, dialling).await {
                 Ok(Ok(_)) => return None,
                 Ok(Err(DialError::Connect(error))) if error.retriable() => {}
@@ -82,4 +124,61 @@ impl Observed {
         }
         refusal.map(|it| self.shown(&it))
     }
+}
+
+/// Reads the files that a start reads: those of the config file, and then those of the dynamic
+/// configs. Blocks.
+fn check_files(services: &Services) -> Result<(), String> {
+    let file = &*services.config;
+    let dynamic = file.with_listeners(&services.metadata.image().configs);
+    let dynamic = dynamic.map_err(|problem| format!("a listener could not start: {problem}"))?;
+    let failed = |name: &str, error: &dyn std::error::Error| {
+        format!("the listener {name} could not start: {}", ErrorChain(error))
+    };
+    for config in [file, &dynamic] {
+        for (name, security) in &config.security {
+            let checked = security.tls.as_ref().map_or(Ok(()), check_tls);
+            checked.map_err(|error| failed(name, &error))?;
+        }
+    }
+    let listeners = dynamic.listeners.open.iter();
+    for listener in listeners.chain(&dynamic.listeners.controller) {
+        let name = &listener.name;
+        // A restart cannot harm a listener whose certificate has expired already.
+        if let Some(tls) = &dynamic.security[name].tls
+            && services.clock.now_ms() / 1000 < services.metrics.certificate_expiry(name).get()
+        {
+            check_dates(&tls.settings).map_err(|error| failed(name, &error))?;
+        }
+    }
+    let console = file.console.as_ref().and_then(|it| it.tls.as_ref());
+    for (name, tls) in [
+        (ADMIN_LISTENER, file.admin_tls.as_ref()),
+        (CONSOLE_LISTENER, console),
+    ] {
+        let checked = tls.map(|it| it.server(ClientAuth::None)).transpose();
+        checked.map_err(|error| failed(name, &error))?;
+    }
+    if let Some(path) = &file.admin_token_file {
+        check_token_file(path).map_err(|error| format!("admin.token.file: {error}"))?;
+    }
+    check_own_subject(file)
+}
+
+/// A node closes the connection of a subject without a mapping rule, as if it were stopping.
+fn check_own_subject(config: &Config) -> Result<(), String> {
+    for name in config.listeners_between_nodes() {
+        if let Some(security) = config.security.get(name).filter(|it| it.sasl.is_none())
+            && let Some(tls) = &security.tls
+            && tls.client_auth != ClientAuth::None
+            && let Some(subject) = tls.settings.subject()
+            && tls.mapping_rules.apply(&subject).is_none()
+        {
+            return Err(format!(
+                "no rule of ssl.principal.mapping.rules of the listener {name} matches this node's \
+                 subject {subject:?}"
+            ));
+        }
+    }
+    Ok(())
 }

@@ -49,16 +49,21 @@ use odradek_admin_api::cluster::ClusterStatus;
 use odradek_admin_api::restart_safety::RestartSafety;
 use odradek_config::{listeners::Address, security::ADMIN_LISTENER};
 use odradek_coordinator::group::error::GroupError;
+use odradek_protocol::{
+    BrokerId,
+    messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse},
+};
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use tokio::{runtime::Handle, sync::watch};
+use tokio_util::task::AbortOnDropHandle;
 
 use self::{gauges::Gauges, traffic::TrafficMetrics, zones::ZoneMetrics};
 use crate::{
     api::{context::Services, records::remote_ends},
-    coordinator::lag::PartitionLag,
+    coordinator::{lag::PartitionLag, transaction::markers::Lane},
     liveness::{controllers::OwnRegistration, heartbeats::Heartbeats},
     metadata::voters::InitialVoters,
     mirror::coordinator::MirrorMetrics,
@@ -140,9 +145,11 @@ impl Observed {
         let failure = Box::new(move || of_failure.failure());
         let group = Box::new(move |id| group(Arc::clone(&of_group), on.clone(), id));
         let cluster = Box::new(move || of_cluster.cluster());
+        let on = runtime.clone();
         let restart_safety = Box::new(move |ids| -> broker_routes::Soon<_> {
             let observed = Arc::clone(&of_restarts);
-            Box::pin(async move { observed.restart_safety(ids).await })
+            let on = on.clone();
+            Box::pin(async move { observed.restart_safety(ids, &on).await })
         });
         let services = Arc::clone(&observed.services);
         let permission = port.permission.clone();
@@ -286,9 +293,12 @@ impl Observed {
         led.map(|(name, it)| (name, why(&it.reason))).collect()
     }
 
-    pub(crate) async fn restart_safety(&self, brokers: Vec<i32>) -> RestartSafety {
-        let (of_files, of_peers) =
-            tokio::join!(self.unusable_tls_files(), self.refusal_of_new_connections());
+    pub(crate) async fn restart_safety(
+        &self,
+        brokers: Vec<i32>,
+        runtime: &Handle,
+    ) -> RestartSafety {
+        let lockout = self.lockout(&brokers, runtime).await;
         let metadata = &self.services.metadata;
         let image = metadata.image();
         let defaults = &self.services.replicas.live_config().now().topic_defaults;
@@ -296,11 +306,32 @@ impl Observed {
             restart_safety::of(brokers, &image, &metadata.quorum().status(), |topic| {
                 defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
             });
-        let mut between_nodes = self.services.config.listeners_between_nodes();
-        let of_crls = between_nodes.find_map(|it| self.services.metrics.crls.lockout(it));
-        safety.lockout = of_crls.or(of_files).or(of_peers);
-        safety.is_safe &= safety.lockout.is_none();
+        safety.lockout = lockout;
+        // Without a quorum, the metadata keeps naming live brokers and full ISRs.
+        let staleness = &self.services.staleness;
+        safety.quorum_goes_on &= !staleness.lacks_quorum() && !staleness.is_stale();
+        safety.is_safe &= safety.quorum_goes_on && safety.lockout.is_none();
         safety
+    }
+
+    /// Asks another broker for one of its documents, on the `runtime` of the connections to brokers.
+    /// A fenced broker is not asked, so that a dead machine delays nothing. May be cancelled.
+    pub(crate) async fn ask_broker(
+        &self,
+        broker: BrokerId,
+        request: BrokerDocumentRequest,
+        runtime: &Handle,
+    ) -> Option<BrokerDocumentResponse> {
+        let services = Arc::clone(&self.services);
+        if services.metadata.image().brokers.get(&broker)?.fenced {
+            return None;
+        }
+        let call = async move {
+            let peers = services.transactions.peers();
+            let connection = peers.to(broker, Lane::Console).await.ok()?;
+            connection.call(&request).await.ok()
+        };
+        AbortOnDropHandle::new(runtime.spawn(call)).await.ok()?
     }
 
     fn recovery(&self) -> Option<RecoveryReport> {

@@ -103,6 +103,14 @@ impl TokenFile {
     }
 }
 
+/// Fails if a start could not read the token. A pipe can be read only once. Blocks.
+pub(crate) fn check_token_file(path: &Path) -> io::Result<()> {
+    if path.is_file() || !path.exists() {
+        read_token(path)?;
+    }
+    Ok(())
+}
+
 fn read_token(file: &Path) -> io::Result<Secret> {
     let text = odradek_text::read(file, TOKEN_FILE_BYTES_MAX).map_err(io::Error::other)?;
     // Remove the trailing newline. An empty secret would let everybody in.

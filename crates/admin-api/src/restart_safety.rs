@@ -21,7 +21,8 @@ pub struct RestartSafety {
     /// The `never_safe` partitions without any other replica. They go offline with their broker.
     pub single_replica: Vec<String>,
     /// Whether the remaining voters of the metadata quorum are a majority. Also true for a cluster
-    /// of one broker, which leaves no broker that would need the quorum.
+    /// of one broker, which leaves no broker that would need the quorum. False while this node is
+    /// out of touch with the quorum, because its metadata may be outdated.
     pub quorum_goes_on: bool,
     /// Whether the quorum has so few voters that it needs this broker. Waiting does not help.
     pub too_few_voters: bool,

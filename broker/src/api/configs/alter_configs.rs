@@ -24,7 +24,10 @@ use odradek_protocol::{
 use super::{config_resource, dead_letters};
 use crate::{
     api::{context::RequestContext, error_code, topic_log},
-    authentication::{certificates::check_tls, token_keys::has_keys},
+    authentication::{
+        certificates::{check_dates, check_tls},
+        token_keys::has_keys,
+    },
     diagnostics::error_chain::ErrorChain,
 };
 
@@ -178,9 +181,12 @@ fn check_files(
     for name in new.listeners.open.iter().map(|it| &it.name) {
         if let Some(tls) = &new.security[name].tls
             && !new.settings.is_same_for_listener(&old.settings, name)
-            && let Err(error) = check_tls(tls)
         {
-            return Err(format!("for the listener {name}: {}", ErrorChain(&error)));
+            let failed = |error: &dyn std::error::Error| {
+                format!("for the listener {name}: {}", ErrorChain(error))
+            };
+            check_tls(tls).map_err(|error| failed(&error))?;
+            check_dates(&tls.settings).map_err(|error| failed(&error))?;
         }
     }
     let oauth = |config: &Config, name| config.security.get(name)?.sasl.as_ref()?.oauth.clone();

@@ -10,17 +10,18 @@ use odradek_console::{Document, Sample};
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::broker_document::{
-        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, SAMPLES, STATUS, TRAFFIC, ZONES,
+        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, LOCKOUT, SAMPLES, STATUS, TRAFFIC,
+        ZONES,
     },
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::{runtime::Handle, sync::mpsc, task::JoinSet, time::timeout};
+use tokio::{runtime::Handle, sync::mpsc, time::timeout};
 
 use super::samples::Samples;
 use crate::{
     api::context::{DocumentOrder, Services},
-    coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC, transaction::markers::Lane},
+    coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC},
     observation::{self, Observed, brokers, traffic, why_denied, zones},
     telemetry::{admin_http::GroupDocument, broker_routes::Brokers, permission::Permission},
 };
@@ -63,7 +64,9 @@ impl Documents {
             Document::Status(id) => self.read(BrokerId(id), STATUS, String::new()).await?,
             Document::Traffic(id) => self.read(BrokerId(id), TRAFFIC, String::new()).await?,
             Document::Zones(id) => self.read(BrokerId(id), ZONES, String::new()).await?,
-            Document::RestartSafety(id) => json!(self.observed.restart_safety(vec![id]).await),
+            Document::RestartSafety(id) => {
+                json!(self.observed.restart_safety(vec![id], &self.runtime).await)
+            }
             Document::Duty(id) => json!((self.brokers.duty)(id)),
             Document::Recovery(id) => json!((self.brokers.recovery)(id).await),
             Document::WhyDenied(query) => json!(why_denied::explain(self.services(), &query)?),
@@ -104,7 +107,8 @@ impl Documents {
         let response = if broker == self.services().config.node_id {
             self.answer(request).await
         } else {
-            let response = self.ask(broker, request).await;
+            let asking = self.observed.ask_broker(broker, request, &self.runtime);
+            let response = timeout(ANSWER_TIME_MAX, asking).await.ok().flatten();
             response.ok_or_else(|| format!("broker {broker} does not answer"))?
         };
         match response.error_code {
@@ -118,35 +122,12 @@ impl Documents {
         }
     }
 
-    /// A fenced broker is not asked, so that a dead machine does not delay each page.
-    async fn ask(
-        &self,
-        broker: BrokerId,
-        request: BrokerDocumentRequest,
-    ) -> Option<BrokerDocumentResponse> {
-        let services = Arc::clone(self.services());
-        if services.metadata.image().brokers.get(&broker)?.fenced {
-            return None;
-        }
-        let call = async move {
-            let peers = services.transactions.peers();
-            let connection = peers.to(broker, Lane::Console).await.ok()?;
-            connection.call(&request).await.ok()
-        };
-        // The set ends its task when it is dropped.
-        let mut asking = JoinSet::new();
-        asking.spawn_on(call, &self.runtime);
-        timeout(ANSWER_TIME_MAX, asking.join_next())
-            .await
-            .ok()??
-            .ok()?
-    }
-
     async fn answer(&self, request: BrokerDocumentRequest) -> BrokerDocumentResponse {
         let services = Arc::clone(self.services());
         let runtime = self.runtime.clone();
         let found = match request.kind {
             STATUS => Ok(json!(self.observed.status_with_names(runtime).await)),
+            LOCKOUT => Ok(json!(self.observed.own_lockout().await)),
             SAMPLES => Ok(json!(self.samples.all())),
             TRAFFIC => Ok(traffic::document(&services)),
             ZONES => Ok(json!(zones::document(&self.observed))),

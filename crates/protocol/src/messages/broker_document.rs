@@ -29,6 +29,8 @@ pub const OPEN_TRANSACTIONS: i8 = 7;
 pub const MIRROR_BLANKS: i8 = 8;
 /// The broker's traffic with other racks, as at `/v1/zones` of its admin port.
 pub const ZONES: i8 = 9;
+/// Why the broker could not come back after a restart: a JSON string, or null.
+pub const LOCKOUT: i8 = 10;
 
 message! {
     /// Names one document.

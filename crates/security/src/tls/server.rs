@@ -69,6 +69,12 @@ impl TlsSettings {
         Some(from.to_unix_duration().as_secs()..=distinguished_name::expiry_of_chain(&chain).ok()?)
     }
 
+    /// The subject of the keystore's certificate. `None` if there is no keystore, or it cannot be
+    /// read.
+    pub fn subject(&self) -> Option<String> {
+        distinguished_name::subject(self.identity().ok()??.chain.first()?).ok()
+    }
+
     /// Like `server`. `extend` adds checks to the verifier of client certificates.
     pub(super) fn server_with(
         &self,
