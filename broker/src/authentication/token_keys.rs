@@ -55,13 +55,21 @@ enum NoKeys {
     Disk(#[from] JobLost),
     #[error(transparent)]
     Document(#[from] KeySetError),
+    #[error("the document has no usable key")]
+    Empty,
+}
+
+/// A provider that starts or fails may answer with an empty set, which would lock everybody out.
+fn parse_answer(document: &[u8]) -> Result<KeySet, NoKeys> {
+    let keys = KeySet::parse(document)?;
+    (0 < keys.count()).then_some(keys).ok_or(NoKeys::Empty)
 }
 
 /// Whether the URL of `config` gives keys now. The cause of a failure is only logged, because it
 /// may quote a file or a page that the client must not read.
 pub(crate) async fn has_keys(config: &ListenerOAuth) -> bool {
     let url = &config.keys;
-    let fetched = async { Ok::<_, NoKeys>(KeySet::parse(&url.get().await?)?) }.await;
+    let fetched = async { parse_answer(&url.get().await?) }.await;
     let warn = |error: &NoKeys| tracing::warn!(%url, "cannot fetch the keys for tokens: {error}");
     fetched.inspect_err(warn).is_ok()
 }
@@ -160,7 +168,7 @@ impl TokenKeys {
             return Ok(KeySet::parse(&read.map_err(FetchError::File)?)?);
         }
         let document = self.config.keys.get().await?;
-        let keys = KeySet::parse(&document)?;
+        let keys = parse_answer(&document)?;
         let saved = saved.clone();
         let writing = disk.run(move || saved.write(&document));
         if let Ok(Ok(Err(error))) = timeout(SAVE_TIME_MAX, writing).await {
