@@ -76,9 +76,12 @@ impl ClientPorts {
     pub(crate) async fn start(self, listeners: Vec<Listener>) {
         let file = Arc::clone(&self.services.config);
         let image = self.services.metadata.image();
-        let mut wanted = self
-            .wanted(&image)
-            .unwrap_or_else(|| Arc::new(file.only_for_peers(&image.configs)));
+        let whole = self.wanted(&image);
+        let mut is_whole = whole.is_some();
+        let mut wanted = whole.unwrap_or_else(|| {
+            let usable = file.with_usable_listeners(&image.configs);
+            Arc::new(usable.map_or_else(|_| file.only_for_peers(&image.configs), |it| it.0))
+        });
         let addresses = self.addresses.borrow().clone();
         let mut open = Vec::new();
         for ((configured, listener), at) in file.listeners.open.iter().zip(listeners).zip(addresses)
@@ -108,14 +111,17 @@ impl ClientPorts {
                 let changed = images.wait_for(|it| file.listener_values(&it.configs) != applied);
                 let changed = async { changed.await.is_ok() };
                 let done = open.iter().filter(|it| it.has_security_of(&wanted)).count();
+                let is_done = is_whole && wanted.listeners.open.len() <= done;
                 tokio::select! {
                     biased; // A change first.
                     is_running = changed => if !is_running { return },
-                    () = sleep(REOPEN_PAUSE), if done < wanted.listeners.open.len() => {}
+                    () = sleep(REOPEN_PAUSE), if !is_done => {}
                 }
                 let image = self.services.metadata.image();
                 applied = file.listener_values(&image.configs);
-                wanted = self.wanted(&image).unwrap_or(wanted);
+                let whole = self.wanted(&image);
+                is_whole = whole.is_some();
+                wanted = whole.unwrap_or(wanted);
                 self.apply(&wanted, &mut open).await;
                 self.register(&wanted).await;
             }

@@ -47,12 +47,18 @@ impl Config {
                 settings.overlay(name, value, origin.clone());
             }
         }
-        for (name, value) in &self.listener_values(configs) {
-            if let Some(key) = ListenerKey::parse(name)
-                && let Ok(value) = key.general.kind.canonical(value)
-            {
-                settings.set_of_listener(key.listener, key.key, value);
+        let values = self.listener_values(configs);
+        let values = values.iter().filter_map(|(name, value)| {
+            let key = ListenerKey::parse(name)?;
+            Some((key, key.general.kind.canonical(value).ok()?))
+        });
+        for (key, _) in values.clone().filter(|it| !it.1.trim().is_empty()) {
+            for rival in crate::spellings::rivals(key.key) {
+                settings.unset_of_listener(key.listener, rival);
             }
+        }
+        for (key, value) in values {
+            settings.set_of_listener(key.listener, key.key, value);
         }
         self.with_settings(settings)
     }
@@ -60,6 +66,16 @@ impl Config {
     /// As [`overlaid`](Self::overlaid), and with the listeners that `configs` asks for. The error
     /// is the first problem of these listeners.
     pub fn with_listeners(&self, configs: &ConfigsImage) -> Result<Self, Problem> {
+        let (config, left_out) = self.with_usable_listeners(configs)?;
+        left_out.into_iter().next().map_or(Ok(config), Err)
+    }
+
+    /// Like [`with_listeners`](Self::with_listeners), but leaves out the listeners for clients whose
+    /// TLS or SASL settings have a problem, such as a missing file. Also returns these problems.
+    pub fn with_usable_listeners(
+        &self,
+        configs: &ConfigsImage,
+    ) -> Result<(Self, Vec<Problem>), Problem> {
         let mut config = self.overlaid(configs);
         let mut problems = Vec::new();
         if let Some(listeners) = listeners::resolve(&config.settings, &mut problems) {
@@ -72,18 +88,28 @@ impl Config {
                 "list them first, with the addresses and protocols of the configuration file",
             ));
         }
-        for listener in &config.listeners.open {
-            if let Some(security) = security::resolve(&config.settings, listener, &mut problems) {
-                config.security.insert(listener.name.clone(), security);
-            }
-        }
+        let mut left_out = Vec::new();
+        config.listeners.open.retain(|listener| {
+            let is_for_peers = listener.name == self.listeners.inter_broker;
+            let problems = if is_for_peers {
+                &mut problems
+            } else {
+                &mut left_out
+            };
+            let security = security::resolve(&config.settings, listener, problems);
+            let entry = security.map(|it| config.security.insert(listener.name.clone(), it));
+            entry.is_some()
+        });
         for name in self.listener_values(configs).keys() {
             if ListenerKey::parse(name).is_some_and(|key| self.needs_restart(key, &config)) {
                 problems.push(restart_problem(name.to_string()));
             }
         }
         self.restore_own_user(&mut config);
-        problems.into_iter().next().map_or(Ok(config), Err)
+        problems
+            .into_iter()
+            .next()
+            .map_or(Ok((config, left_out)), Err)
     }
 
     /// Refuses new dynamic values that would not protect what they seem to. `self` is the config
@@ -102,6 +128,7 @@ impl Config {
             .split(',')
             .map(str::trim)
             .filter(|it| !it.is_empty());
+        let names = names.chain(crate::secrets::USUAL_PROVIDERS);
         let references: Vec<_> = names.map(|it| format!("${{{it}:")).collect();
         let stored = self.listener_values(before);
         for (key, value) in &self.listener_values(after) {
@@ -420,5 +447,54 @@ mod tests {
         assert_eq!(live.now().network.connections_per_ip_max, 3);
         live.update(&configs(&[]));
         assert_eq!(live.now().network.connections_per_ip_max, i32::MAX as usize);
+    }
+
+    #[test]
+    fn a_reference_is_refused_as_a_dynamic_value_also_without_its_provider() {
+        let file = Config::for_test(Path::new("/data"), "");
+        let after = configs(&[("1", "listener.name.a.ssl.key.password", "${file:/a:b}")]);
+        let new = file.overlaid(&after);
+        let checked = new.check_new_listener_values(&file, &configs(&[]), &after);
+        assert!(checked.unwrap_err().what.contains("config providers"));
+    }
+
+    #[test]
+    fn a_listener_with_unusable_settings_leaves_the_others_open() {
+        let file = format!(
+            "listeners=PLAINTEXT://h:1,SASL_PLAINTEXT://h:2,OTHER://h:3\n\
+             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,\
+             OTHER:PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n{JAAS}={}",
+            users("user_me=a")
+        );
+        let file = Config::for_test(Path::new("/data"), &file);
+        let stored = configs(&[("1", JAAS, "broken")]);
+        file.with_listeners(&stored).unwrap_err();
+        let (config, left_out) = file.with_usable_listeners(&stored).unwrap();
+        let open: Vec<_> = config.listeners.open.iter().map(|it| &it.name).collect();
+        assert_eq!(open, ["PLAINTEXT", "OTHER"]);
+        assert_eq!(left_out.len(), 1);
+    }
+
+    #[test]
+    fn the_more_specific_layer_wins_however_it_names_a_truststore() {
+        let trusts_file = |file: &str, set: &[(&str, &str, &str)]| {
+            let file =
+                format!("listeners=PLAINTEXT://h:1,SSL://h:2\nssl.keystore.location=/key\n{file}");
+            let config = Config::for_test(Path::new("/data"), &file);
+            let config = config.with_listeners(&configs(set)).unwrap();
+            let tls = config.security["SSL"].tls.as_ref().unwrap();
+            tls.settings.files().any(|it| it == Path::new("/ca"))
+        };
+        let location = "listener.name.ssl.ssl.truststore.location";
+        let general = "ssl.truststore.certificates=PEM";
+        let own = "listener.name.ssl.ssl.truststore.certificates=PEM";
+        assert!(trusts_file(&format!("{general}\n{location}=/ca"), &[]));
+        assert!(!trusts_file(
+            &format!("{own}\nssl.truststore.location=/ca"),
+            &[]
+        ));
+        for file in [general, own] {
+            assert!(trusts_file(file, &[("1", location, "/ca")]));
+        }
     }
 }

@@ -16,6 +16,7 @@
 //! - `sections`: the parts of [`Config`] that need no rules.
 //! - [`listeners`]: the rules that tie the listener keys together.
 //! - [`security`]: the TLS and SASL settings of each listener.
+//! - `spellings`: which of two keys for one such setting wins; `strimzi_oauth`: ignored options.
 //! - [`console`]: the settings of the web console.
 //! - [`monitoring`]: the limits of metrics, and the detection of stalls.
 //! - [`client_racks`]: the rack of a client, for the metrics of the traffic between racks.
@@ -63,6 +64,8 @@ pub mod security;
 pub mod security_protocol;
 pub mod settings;
 mod sizing;
+mod spellings;
+mod strimzi_oauth;
 mod surroundings;
 pub mod table;
 pub mod tier;

@@ -24,6 +24,9 @@ use crate::{
     table::{Key, Kind},
 };
 
+/// The names under which people declare providers. A reference to one is meant as a reference.
+pub(super) const USUAL_PROVIDERS: [&str; 3] = ["env", "file", "directory"];
+
 /// Replaces each `${…}` of a declared provider, and drops the keys of single providers.
 pub(super) fn resolve_providers(
     entries: Vec<Entry>,
@@ -60,8 +63,8 @@ pub(super) fn resolve_providers(
                 origin: Origin::Provider(Box::new(entry.origin)),
             }),
             Ok(None) => {
-                let usual = ["${env:", "${file:", "${directory:"];
-                if is_unresolved || usual.iter().any(|start| entry.value.contains(start)) {
+                let refers_to = |name| entry.value.contains(&format!("${{{name}:"));
+                if is_unresolved || USUAL_PROVIDERS.into_iter().any(refers_to) {
                     let what = "the ${…} stays as it is, because config.providers does not list \
                                 its provider";
                     let what = what.to_owned();

@@ -30,6 +30,8 @@ use crate::{
     problem::Problem,
     security_protocol::SecurityProtocol,
     settings::Settings,
+    spellings::INLINE_STORES,
+    strimzi_oauth,
     table::{Key, split_list},
 };
 
@@ -37,20 +39,14 @@ const JAAS: &str = "sasl.jaas.config";
 pub(super) const PLAIN_JAAS: &str = "plain.sasl.jaas.config";
 const HANDLER: &str = "sasl.server.callback.handler.class";
 const VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
-/// The JAAS options of Strimzi that refuse tokens which the built-in checks accept.
-const STRIMZI_CHECKS: [&str; 3] = [
-    "oauth.custom.claim.check",
-    "oauth.introspection.endpoint.uri",
-    "oauth.valid.token.type",
-];
 const SESSION_MAX: &str = "connections.max.reauth.ms";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const CLOCK_SKEW: &str = "sasl.oauthbearer.clock.skew.seconds";
-const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
-const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
+pub(super) const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const JWKS_REFRESH: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
 const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
+pub(super) const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 
 /// The name of the admin port in `listener.name.NAME.` and in metrics.
 pub const ADMIN_LISTENER: &str = "ADMIN";
@@ -170,6 +166,7 @@ pub(super) fn general_key(key: &str) -> Option<&str> {
         JWKS_REFRESH,
         JWKS_URL,
         SUBJECT_CLAIM,
+        VALIDATOR,
     ];
     let general = without_mechanism(key);
     (of_mechanism.contains(&general) || login::KEYS.contains(&general)).then_some(general)
@@ -382,7 +379,15 @@ impl<'a> KeysOfListener<'a> {
     }
 
     fn tls_settings(&self, problems: &mut Vec<Problem>) -> Option<TlsSettings> {
-        let settings = TlsSettings::read(|key| self.value(key));
+        let is_replaced = |inline: &str| {
+            let mut locations = INLINE_STORES.iter().filter(|it| it.0 == inline);
+            locations.any(|it| self.own(it.1).is_some_and(|it| !it.trim().is_empty()))
+        };
+        let value = |key: &str| {
+            self.own(key)
+                .or_else(|| self.value(key).filter(|_| !is_replaced(key)))
+        };
+        let settings = TlsSettings::read(value);
         let add = |KeyProblem { key, what, remedy }| {
             problems.push(self.problem(key, &what, &remedy));
         };
@@ -509,9 +514,8 @@ impl<'a> KeysOfListener<'a> {
         let jaas = jaas
             .transpose()
             .map_err(|error| add(&prefixed(MECHANISM, JAAS), &error.to_string()));
-        for option in STRIMZI_CHECKS {
-            if jaas.iter().flatten().any(|it| it.option(option).is_some()) {
-                let what = format!("Strimzi's option {option} would have no effect");
+        if let Ok(Some(jaas)) = &jaas {
+            for what in strimzi_oauth::ignored(jaas, |key| self.value_for(MECHANISM, key)) {
                 add(&prefixed(MECHANISM, JAAS), &what);
             }
         }

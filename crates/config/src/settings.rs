@@ -155,6 +155,11 @@ impl Settings {
         self.by_listener.insert(place, value.into());
     }
 
+    pub(super) fn unset_of_listener(&mut self, listener: &str, key: String) {
+        self.by_listener
+            .remove(&(listener.to_ascii_uppercase(), key));
+    }
+
     /// The value of a key for one listener. `listener` must be in capitals.
     pub(super) fn of_listener(&self, listener: &str, key: &str) -> Option<&str> {
         let place = (listener.to_owned(), key.to_owned());

@@ -318,9 +318,25 @@ fn token_checks_that_cannot_run_stop_the_start() {
     for (line, named) in [
         (jaas, "oauth.custom.claim.check"),
         ("sasl.oauthbearer.jwt.validator.class=com.a.B", "Java class"),
+        (
+            "listener.name.sasl_plaintext.sasl.oauthbearer.jwt.validator.class=com.a.B",
+            "Java class",
+        ),
     ] {
         let error = of_file(&format!("{oauth}{line}"), &[]).unwrap_err();
         assert!(error.to_string().contains(named), "{error}");
+    }
+    for (option, key) in [
+        ("oauth.username.claim=name", "sub.claim.name=name"),
+        ("oauth.groups.claim=\"$.roles\"", "groups.claim.name=roles"),
+    ] {
+        let line = jaas.replace("oauth.custom.claim.check=\"@.tenant == 'a'\"", option);
+        let error = of_file(&format!("{oauth}{line}"), &[]).unwrap_err();
+        assert!(
+            error.to_string().contains(".claim.name its value"),
+            "{error}"
+        );
+        of_file(&format!("{oauth}{line}\nsasl.oauthbearer.{key}"), &[]).unwrap();
     }
 }
 
