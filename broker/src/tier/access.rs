@@ -103,7 +103,7 @@ async fn check_ownership(
             "a restored cluster has taken it over".to_owned(),
         ),
     };
-    let id = uuid_text::encode(claim.claim);
+    let id = uuid_text::encode(claim.abandon_id());
     let remedy = format!(
         "To give up all objects, also the tiered records, set an empty prefix in tier.url and \
          tier.abandon.claim={id}"

@@ -145,17 +145,28 @@ async fn another_url_loses_nothing_until_a_person_abandons_the_claim() {
     assert!(other.objects("").is_empty());
     assert_eq!(offset_of(&broker, "t", -2).offset, 0);
 
-    broker.kill();
-    broker.set(
-        "tier.abandon.claim",
-        message.rsplit("claim=").next().unwrap(),
-    );
-    broker.start_again();
-    wait::until("the history is given up", || {
-        (offset_of(&broker, "t", -2).offset == 10).then_some(())
-    });
+    let restart = |broker: &mut Broker, bucket: &Bucket, message: &str| {
+        broker.kill();
+        broker.set("tier.url", &bucket.url());
+        let id = message.rsplit("claim=").next().unwrap();
+        broker.set("tier.abandon.claim", id);
+        broker.start_again();
+    };
+    // The line is not needed after all, and stays in the file until the next outage.
+    restart(&mut broker, &bucket, &message);
     wait_until_tiered(&broker, "t", 12);
-    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(10..12));
+    wait_for_backup(&broker);
+    restart(&mut broker, &other, &message);
+    let message = problem(&broker, "NotOurs");
+    assert_eq!(offset_of(&broker, "t", -2).offset, 0);
+
+    append(&broker, "t", 12..14);
+    restart(&mut broker, &other, &message);
+    wait::until("the history is given up", || {
+        (offset_of(&broker, "t", -2).offset == 12).then_some(())
+    });
+    wait_until_tiered(&broker, "t", 14);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(12..14));
 }
 
 #[tokio::test(flavor = "multi_thread")]

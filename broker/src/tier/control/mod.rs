@@ -128,7 +128,9 @@ async fn step(
         };
         return commit(tier, &claim, Step::Begin).await.map(drop);
     };
-    if tier.config.tier.abandoned_claim == Some(claim.claim) && !is_usable(tier, claim).await? {
+    if tier.config.tier.abandoned_claim == Some(claim.abandon_id())
+        && !is_usable(tier, claim).await?
+    {
         tracing::warn!(
             "tier.abandon.claim: the cluster forgets its objects and its tiered records"
         );

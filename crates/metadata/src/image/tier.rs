@@ -48,6 +48,12 @@ impl BucketRecord {
             _ => Phase::Twin,
         }
     }
+
+    /// The value of `tier.abandon.claim` that gives this claim up. It changes with each checkpoint,
+    /// so a line that was left in a config file expires as soon as the prefix works again.
+    pub const fn abandon_id(&self) -> Uuid {
+        Uuid::from_u128(self.claim.as_u128() ^ self.checkpoint.cast_unsigned() as u128)
+    }
 }
 
 /// See the module's documentation.
