@@ -44,6 +44,8 @@ fn has_type(name: &str) -> bool {
 pub struct Account {
     /// Whether the user can log in with SCRAM-SHA-512.
     pub has_password: bool,
+    /// Whether that password has another iteration count than the operator's, so a tool has set it.
+    pub has_foreign_password: bool,
     /// The ACLs with the user's principal.
     pub acls: BTreeSet<AclBinding>,
     /// The quotas for all clients of the user.

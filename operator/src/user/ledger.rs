@@ -204,6 +204,7 @@ impl Entry {
     fn managed(&self, existing: Option<&Account>) -> Account {
         let mut account = existing.cloned().unwrap_or_default();
         account.has_password &= self.has_password;
+        account.has_foreign_password &= self.has_password;
         account
     }
 }

@@ -40,6 +40,7 @@ pub(super) fn wanted(user: &KafkaUser) -> Account {
         .filter_map(|(kind, limit)| Some((kind, limit? as f64)));
     Account {
         has_password: spec.authentication == Credential::Scram,
+        has_foreign_password: false,
         acls: acls.flat_map(|acl| bindings(acl, &principal)).collect(),
         quotas: quotas.collect(),
     }

@@ -1,13 +1,17 @@
 //! The users of the brokers in memory. They refuse every change of the user `refused`, and each
 //! ACL with the host `refused`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use odradek_client::Error;
 use odradek_operator::brokers::accounts::{Account, Accounts, Change};
 use odradek_protocol::ErrorCode;
+use tokio::time::{Instant, sleep};
 
-use super::brokers::MemoryBrokers;
+use super::{
+    brokers::MemoryBrokers,
+    real_brokers::{HOST, RealBrokers},
+};
 
 impl Accounts for MemoryBrokers {
     async fn accounts(&self, _: &str, with_acls: bool) -> Result<BTreeMap<String, Account>, Error> {
@@ -51,7 +55,10 @@ impl Accounts for MemoryBrokers {
 
 fn apply(account: &mut Account, change: Change) {
     match change {
-        Change::Password(password) => account.has_password = password.is_some(),
+        Change::Password(password) => {
+            account.has_password = password.is_some();
+            account.has_foreign_password = false;
+        }
         Change::CreateAcls(acls) => account.acls.extend(acls),
         Change::DeleteAcls(acls) => account.acls.retain(|acl| !acls.contains(acl)),
         Change::Quotas(quotas) => {
@@ -60,5 +67,21 @@ fn apply(account: &mut Account, change: Change) {
                 account.quotas.extend(limit.map(|limit| (kind, limit)));
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn real_brokers_show_the_password_of_the_operator_as_its_own() {
+    let (_processes, brokers) = RealBrokers::start().await;
+    let changes = [("alice".to_owned(), vec![Change::Password(Some("a".into()))])];
+    let failures = brokers.change_accounts(HOST, changes.into()).await.unwrap();
+    assert!(failures.is_empty(), "{failures:?}");
+    let deadline = Instant::now() + Duration::from_secs(30);
+    loop {
+        if let Some(account) = brokers.accounts(HOST, false).await.unwrap().get("alice") {
+            return assert!(account.has_password && !account.has_foreign_password);
+        }
+        assert!(Instant::now() < deadline, "no broker shows the user");
+        sleep(Duration::from_millis(50)).await;
     }
 }

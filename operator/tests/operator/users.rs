@@ -122,6 +122,7 @@ impl World {
     pub(crate) fn put_account(&self, name: &str) {
         let account = Account {
             has_password: true,
+            has_foreign_password: true,
             ..Account::default()
         };
         self.brokers
@@ -185,6 +186,26 @@ async fn a_running_operator_adds_denials_first_and_removes_old_acls_last() {
     let acls = [&first[0], &second[0], &old[0]];
     assert_eq!(acls.map(|acl| &acl.resource.name), ["other", "o", "orders"]);
     assert_eq!(*quotas, Change::Quotas(vec![(QuotaKind::Produce, None)]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_that_a_tool_has_replaced_is_set_again_once() {
+    let world = World::new(protected()).await;
+    world.put_user("alice", &writer("scram"));
+    let replace = async {
+        sleep(Duration::from_secs(5)).await;
+        world.take_changes();
+        let mut accounts = world.brokers.accounts.lock();
+        accounts.get_mut("alice").unwrap().has_foreign_password = true;
+    };
+    let scope = Scope::Namespace("default".to_owned());
+    tokio::join!(world.run_operator_in(&scope, 25 * 60), replace);
+    let password = world.secret_entry("alice", "password").unwrap();
+    assert_eq!(
+        world.take_changes(),
+        [Change::Password(Some(password.into()))]
+    );
+    assert_eq!(world.user_reason("alice", "Ready"), "UserReady");
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,8 +15,9 @@ use odradek_protocol::acl::DENY;
 use super::KafkaBrokers;
 use crate::brokers::accounts::{Account, Accounts, Change, GROUP, account_of_user};
 
-/// Kafka's minimum. Random passwords gain nothing from more.
-const SCRAM_ITERATIONS: u32 = 4096;
+/// Brokers show only the iteration count of a password, so an unusual count marks the operator's.
+/// It is just above Kafka's minimum and default, because random passwords gain nothing from more.
+const SCRAM_ITERATIONS: u32 = 4123;
 
 impl Accounts for KafkaBrokers {
     async fn accounts(
@@ -27,14 +28,8 @@ impl Accounts for KafkaBrokers {
         let admin = self.admin(bootstrap)?;
         let mut accounts = BTreeMap::<String, Account>::new();
         for (user, mechanisms) in admin.describe_scram_users(&[]).await? {
-            if mechanisms?
-                .iter()
-                .any(|(hash, _)| *hash == ScramHash::Sha512)
-            {
-                accounts
-                    .entry(account_of_user(&user))
-                    .or_default()
-                    .has_password = true;
+            if let Some(account) = with_password(&mechanisms?) {
+                accounts.insert(account_of_user(&user), account);
             }
         }
         let of_users = QuotaFilter {
@@ -87,6 +82,16 @@ impl Accounts for KafkaBrokers {
     }
 }
 
+/// The account of a user with these SCRAM credentials; `None` without SCRAM-SHA-512.
+fn with_password(mechanisms: &[(ScramHash, i32)]) -> Option<Account> {
+    let (_, iterations) = mechanisms.iter().find(|it| it.0 == ScramHash::Sha512)?;
+    Some(Account {
+        has_password: true,
+        has_foreign_password: u32::try_from(*iterations) != Ok(SCRAM_ITERATIONS),
+        ..Account::default()
+    })
+}
+
 /// The new ACLs of one user, unless one of them denies: that one must be in force first.
 fn only_grants(changes: &[Change]) -> Vec<AclBinding> {
     let mut created = Vec::new();
@@ -135,5 +140,20 @@ fn exactly(acl: AclBinding) -> AclFilter {
         host: Some(acl.host),
         operation: acl.operation,
         permission: acl.permission,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_iteration_count_shows_a_password_that_a_tool_has_set() {
+        for (iterations, is_foreign) in [(4096, true), (8192, true), (4123, false)] {
+            let mechanisms = [(ScramHash::Sha256, 4096), (ScramHash::Sha512, iterations)];
+            let account = with_password(&mechanisms).unwrap();
+            assert_eq!(account.has_foreign_password, is_foreign, "{iterations}");
+        }
+        assert_eq!(with_password(&[(ScramHash::Sha256, 4096)]), None);
     }
 }

@@ -395,12 +395,12 @@ impl Work<'_> {
     }
 
     /// The password, unless the brokers have it already. Brokers do not show passwords, so the
-    /// status remembers which version of the Secret they got.
+    /// status remembers which version of the Secret they got, unless a tool has replaced it since.
     fn new_password(&self, existing: &Account) -> Option<Secret> {
         let stored = self.stored.as_ref()?;
         let status = self.user.status.as_ref();
         let is_sent = status.is_some_and(|it| it.secret_version == stored.version);
-        let is_known = is_sent && existing.has_password;
+        let is_known = is_sent && existing.has_password && !existing.has_foreign_password;
         stored.password.clone().filter(|_| !is_known)
     }
 
