@@ -14,7 +14,7 @@ use super::{
     operate::{replace, scale},
     quorum,
     resources::{
-        checks, copies, disruption_budget, ephemeral, maintenance, members,
+        checks, copies, disruption_budget, ephemeral, maintenance, members, old_services,
         placement::{self, Placement},
         relay_support,
     },
@@ -96,6 +96,7 @@ fn check<B>(
     checks::late_restore(&cluster, observed)?;
     cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
     cluster.startup.set_network(security.network.clone());
+    old_services::check(&cluster, observed)?;
     Ok(cluster)
 }
 

@@ -118,7 +118,7 @@ async fn brokers_wait_for_their_load_balancers_and_restart_only_for_a_changed_ad
     assert!(world.server.get(&World::pod(3)).is_some());
 
     world.change(json!({ "listeners": null }));
-    world.reconcile().await;
+    world.settle().await;
     assert!(
         world
             .server

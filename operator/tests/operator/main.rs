@@ -66,6 +66,7 @@ mod handshakes;
 mod identity;
 mod labels;
 mod least_privilege;
+mod listener_changes;
 mod listeners;
 mod logins;
 mod maintenance;

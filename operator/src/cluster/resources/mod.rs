@@ -7,6 +7,7 @@
 //! - [`revision`]: the settings that brokers start with, and requests for a restart
 //! - `rollout`: keeps a change away from all brokers but the canary
 //! - `old_ports`: keeps a broker reachable until it restarts with a changed listener
+//! - `old_services`: keeps the Services of a removed listener, or their type, during its roll
 //! - `maintenance`: keeps a new CA away from all brokers until a maintenance window
 //! - `relay_support`: keeps the relay's bucket away from older images
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
@@ -38,6 +39,7 @@ pub(crate) mod ephemeral;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 mod old_ports;
+pub(crate) mod old_services;
 pub(crate) mod optional;
 pub mod placement;
 pub mod plan;

@@ -1,12 +1,10 @@
 //! Keeps a broker reachable at its old ports until it restarts with a changed listener. Pure.
-//!
-//! The Services of a listener that is removed, or gets another type, change at once.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::build;
+use super::{build, old_services::Reach};
 use crate::{
     cluster::{
         model::{names::POD_NAME, network::Network, validate::ValidCluster},
@@ -14,6 +12,14 @@ use crate::{
     },
     kubernetes::manifest::{Kind, Manifest},
 };
+
+/// Begins the name of an old port of the bootstrap Service. No listener has a hyphen in its name.
+const OLD: &str = "was-";
+
+/// Whether a port of the bootstrap Service is only for the brokers that have not restarted.
+pub(super) fn is_old(port: &Value) -> bool {
+    port["name"].as_str().is_some_and(|it| it.starts_with(OLD))
+}
 
 /// Changes the objects that were built for `target`.
 pub(super) fn keep(
@@ -26,7 +32,7 @@ pub(super) fn keep(
     let brokers = observed.pods.iter().filter(|it| !it.is_controller_only());
     let has_new_broker = brokers.clone().any(|pod| pod.ready && is_new(pod));
     let mut networks: Vec<_> = brokers.clone().filter_map(network_of).collect();
-    networks.retain(|it| it.stage == target.stage && target.needs_restart_of(it));
+    networks.retain(|it| target.needs_restart_of(it));
     networks.dedup();
     for network in networks {
         let old_objects = build::entrances(cluster, network);
@@ -51,7 +57,7 @@ pub(super) fn keep(
                         .any(|it| it.name == name && network_of(it) == Some(network)),
                     None => !has_new_broker,
                 };
-                if is_old && spec["type"] == old_spec["type"] {
+                if is_old && Reach::of(old_spec) <= Reach::of(spec) {
                     keep_port(spec, old_spec);
                 }
             }
@@ -91,17 +97,14 @@ fn keep_port(spec: &mut Value, old: &Value) {
     }
 }
 
-/// Adds the old port of each internal listener that has got another one.
+/// Adds the old port of each listener that is removed, or has got another one.
 fn add_ports(spec: &mut Value, old: &Value) {
     for port in items(&old["ports"]) {
-        let has_same = |field: &str| items(&spec["ports"]).any(|it| it[field] == port[field]);
-        if has_same("name")
-            && !has_same("port")
+        if items(&spec["ports"]).all(|it| it["port"] != port["port"])
             && let Some(ports) = spec["ports"].as_array_mut()
         {
             let mut port = port.clone();
-            // No listener has a hyphen in its name.
-            port["name"] = format!("was-{}", port["port"]).into();
+            port["name"] = format!("{OLD}{}", port["port"]).into();
             ports.push(port);
         }
     }

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 pub use super::revision::{startup, template_startup};
 use super::{
-    allocations, build, drift, ephemeral, members, relocation, revision, rollout, selection, sizes,
-    volumes, write::Write,
+    allocations, build, drift, ephemeral, members, old_services::Advertised, relocation, revision,
+    rollout, selection, sizes, volumes, write::Write,
 };
 use crate::{
     cluster::{
@@ -82,7 +82,9 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
         roster: cluster.roster.clone(),
         ..Plan::default()
     };
-    let mut wanted = rollout::manifests(cluster, observed, &startup(cluster, observed));
+    let target = startup(cluster, observed);
+    let mut wanted = rollout::manifests(cluster, observed, &target);
+    let advertised = Advertised::new(cluster, observed);
     let sets = cluster.roster.sets().iter();
     for set in sets
         .clone()
@@ -91,7 +93,7 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
         wanted.retain(|it| it.kind != Kind::StatefulSet || it.name != set.name);
     }
     plan.writes.extend(selection::pod_writes(cluster, observed));
-    delete_unwanted(cluster, observed, &wanted, &mut plan);
+    delete_unwanted(cluster, observed, &wanted, &advertised, &mut plan);
     let mut secret = build::secret(cluster, token);
     if let Some(quorum) = observed.quorum() {
         secret.document["data"][build::CLUSTER_ID] = encode(&quorum.cluster_id);
@@ -108,8 +110,12 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
             plan.writes.extend(copy_cluster_id(observed, existing));
         }
     }
-    for manifest in wanted {
-        let manifest = relocation::adjust(cluster, observed, manifest);
+    for manifest in &wanted {
+        if advertised.holds(manifest, &wanted, observed, target.network()) {
+            continue;
+        }
+        let mut manifest = relocation::adjust(cluster, observed, manifest.clone());
+        advertised.keep_node_port(&mut manifest, observed);
         apply(cluster, observed, manifest, &mut plan);
     }
     plan.writes
@@ -256,11 +262,13 @@ fn delete_unwanted(
     cluster: &ValidCluster,
     observed: &Observed,
     wanted: &[Manifest],
+    advertised: &Advertised,
     plan: &mut Plan,
 ) {
     for ((kind, name), existing) in &observed.objects {
         let optional = matches!(kind, Kind::NetworkPolicy | Kind::PodMonitor | Kind::Service);
-        if !optional || wanted.iter().any(|it| it.kind == *kind && it.name == *name) {
+        let is_wanted = wanted.iter().any(|it| it.kind == *kind && it.name == *name);
+        if !optional || is_wanted || advertised.keeps(name, existing, wanted) {
             continue;
         }
         let uid = existing["metadata"]["uid"].as_str();

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::write::Write;
+use super::{old_ports, write::Write};
 use crate::{
     cluster::{
         model::{
@@ -50,9 +50,14 @@ pub(super) fn pod_writes(cluster: &ValidCluster, observed: &Observed) -> Vec<Wri
 
 /// A target port by name leaves out each pod without that port, whatever its labels. The name
 /// changes with a listener's protection, so the number stands in until all brokers have the name.
+/// An old port keeps its name, because the restarted brokers no longer listen on it.
 pub(super) fn reach_all_brokers(bootstrap: &mut Value, observed: &Observed) {
     let ports = bootstrap["spec"]["ports"].as_array_mut();
-    for port in ports.into_iter().flatten() {
+    for port in ports
+        .into_iter()
+        .flatten()
+        .filter(|it| !old_ports::is_old(it))
+    {
         let has_it = |pod: &BrokerPod| pod.port_names.iter().any(|it| port["targetPort"] == *it);
         if !observed
             .pods

@@ -115,6 +115,7 @@ pub async fn prepare<B>(
         network,
         due_in: findings.due_in.unwrap_or(Duration::MAX),
         requires_tls: running.iter().map(|it| it.stage).min() == Some(TlsStage::Required),
+        running,
         origin,
         brokers,
         nodes: pods.filter_map(|it| it.node_address.clone()).collect(),

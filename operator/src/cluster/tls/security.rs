@@ -36,6 +36,8 @@ const BOOTSTRAP_NODES_MAX: usize = 3;
 pub struct Security {
     /// The settings for brokers that start now.
     pub network: Network,
+    /// The settings of the pods and of their templates.
+    pub(super) running: Vec<Network>,
     /// The longest time until the cluster must be reconciled again.
     pub due_in: Duration,
     /// Whether the cluster exists, and none of its brokers accepts plaintext from other brokers.
@@ -162,15 +164,20 @@ impl Security {
         (!servers.is_empty()).then(|| servers.join(","))
     }
 
-    /// The deletions of routes and Certificates that no listener needs, and then the writes of the
-    /// routes for these brokers.
+    /// The deletions of routes and Certificates that no wanted or running listener needs, and then
+    /// the writes of the routes for these brokers.
     fn routes(&self, names: &Names, brokers: &[usize]) -> Result<Vec<Write>, Obstacle> {
         let wanted = routed(&self.network, brokers).filter_map(|(api, endpoint)| {
             build::route(names, &self.origin, self.optional.kind(api)?, endpoint)
         });
         let wanted: Vec<_> = wanted.collect();
+        let advertised = self.running.iter().flat_map(|it| routed(it, brokers));
+        let advertised: BTreeSet<_> = advertised
+            .filter_map(|(api, it)| Some((self.optional.kind(api)?, it.service(names)?)))
+            .collect();
         let mut writes = self.optional.deletions(&self.origin, |kind, name| {
             kind == Kind::Certificate && self.requested.contains(name)
+                || advertised.contains(&(kind, name.to_owned()))
                 || wanted.iter().any(|it| it.kind == kind && it.name == name)
         });
         for manifest in wanted {

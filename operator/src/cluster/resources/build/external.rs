@@ -26,7 +26,7 @@ use crate::{
 const ANNOTATIONS: &str = "kafka.odradek.io/annotations";
 
 /// The Services of all listeners for clients outside Kubernetes.
-pub(super) fn services(cluster: &ValidCluster, network: &Network) -> Vec<Manifest> {
+pub(crate) fn services(cluster: &ValidCluster, network: &Network) -> Vec<Manifest> {
     let names = &cluster.names;
     let brokers: Vec<_> = cluster.roster.brokers().map(|it| it.id).collect();
     let service = |endpoint: Endpoint<'_>| {

@@ -42,6 +42,7 @@ mod stateful_set;
 
 pub(crate) use self::{
     certificate::certificate,
+    external::services as listener_services,
     listeners::{client_bundle, joined_crl, protection},
     retained::{GENERATED_FOR, mark_retained, retained},
     route::route,

@@ -1,0 +1,148 @@
+//! Clients keep their addresses while the brokers roll for a changed listener.
+#![allow(clippy::unwrap_used)]
+
+use serde_json::{Value, json};
+
+use super::{routes, world::World};
+
+const SUFFIXES: [&str; 4] = ["", "-0", "-1", "-2"];
+
+/// The listener `out` with this type, at addresses that need no controller.
+fn out(type_: &str) -> Value {
+    let mut listener = json!({ "name": "out", "port": 9094, "tls": true, "type": type_ });
+    match type_ {
+        "ingress" | "tlsRoute" => return routes::listener(type_),
+        "nodePort" => listener["nodePort"] = 30_000.into(),
+        "loadBalancer" => {
+            listener["bootstrapHost"] = "lb.example".into();
+            listener["advertisedHost"] = "lb{broker}.example".into();
+            listener["sourceRanges"] = json!(["10.0.0.0/8"]);
+        }
+        _ => {}
+    }
+    listener
+}
+
+fn spec(listeners: &[Value]) -> Value {
+    let inside = json!({ "name": "in", "port": 9092 });
+    let listeners: Vec<_> = listeners.iter().chain([&inside]).collect();
+    json!({ "listeners": listeners })
+}
+
+/// The ids of the brokers that still run with these pods.
+fn not_restarted(world: &World, pods: &[Value]) -> Vec<usize> {
+    (0..3).filter(|id| pod(world, *id) == pods[*id]).collect()
+}
+
+fn pod(world: &World, id: usize) -> Value {
+    world.server.get(&World::pod(id)).unwrap_or_default()["metadata"]["uid"].take()
+}
+
+/// Rolls all brokers. Before each step, `check` gets the brokers that have not restarted yet.
+async fn roll(world: &World, check: impl Fn(&[usize])) {
+    let pods = [0, 1, 2].map(|id| pod(world, id));
+    for _ in 0..50 {
+        let old = not_restarted(world, &pods);
+        if old.is_empty() {
+            world.settle().await;
+            return world.assert_progress("Ready AllBrokersReady", "");
+        }
+        check(&old);
+        world.reconcile().await;
+        world.server.run_pods();
+        world.run_gateway();
+    }
+    panic!("the roll does not end: {}", world.progress());
+}
+
+/// The parts of the Service and the routes with this suffix on which clients depend.
+fn entrance(world: &World, suffix: &str) -> Value {
+    let name = format!("demo-kafka-out{suffix}");
+    let spec = &world.service(&name)["spec"];
+    let route = |kind: &str| {
+        let end = format!("/{kind}/{name}");
+        !world.server.select(|it| it.ends_with(&end)).is_empty()
+    };
+    json!({
+        "service": spec.is_object(),
+        "nodePort": spec["ports"][0]["nodePort"],
+        "balancer": spec["type"] == "LoadBalancer",
+        "ranges": spec["loadBalancerSourceRanges"],
+        "ingress": route("ingresses"),
+        "tlsRoute": route("tlsroutes"),
+    })
+}
+
+#[tokio::test]
+async fn old_addresses_work_until_their_brokers_restart_and_then_go() {
+    for (old, new) in [
+        ("loadBalancer", None),
+        ("ingress", None),
+        ("clusterIP", Some("internal")),
+        ("loadBalancer", Some("nodePort")),
+        ("loadBalancer", Some("ingress")),
+        ("nodePort", Some("clusterIP")),
+        ("nodePort", Some("loadBalancer")),
+        ("ingress", Some("tlsRoute")),
+    ] {
+        let world = World::new(spec(&[out(old)])).await;
+        let before = SUFFIXES.map(|it| entrance(&world, it));
+        let wanted = spec(new.map(out).as_slice());
+        world.change(wanted.clone());
+        roll(&world, |brokers| {
+            for at in brokers.iter().map(|id| id + 1).chain([0]) {
+                let now = entrance(&world, SUFFIXES[at]);
+                for (part, value) in before[at].as_object().unwrap() {
+                    let is_kept = value.is_null() || *value == false || now[part] == *value;
+                    assert!(is_kept, "{old} to {new:?}: {part} of {at} in {now}");
+                }
+            }
+        })
+        .await;
+        let fresh = World::new(wanted).await;
+        for suffix in SUFFIXES {
+            let [mut is, should] = [&world, &fresh].map(|it| entrance(it, suffix));
+            // A load balancer keeps the node port that it has got.
+            if should["balancer"] == true {
+                is["nodePort"].take();
+            }
+            assert_eq!(is, should, "{old} to {new:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_restarted_broker_gets_its_new_node_port_before_the_roll_ends() {
+    let world = World::new(spec(&[out("loadBalancer")])).await;
+    world.change(spec(&[out("nodePort")]));
+    roll(&world, |old| {
+        if let [last] = old {
+            let ports = [0, 1, 2].map(|id| entrance(&world, SUFFIXES[id + 1])["nodePort"].take());
+            assert!(ports[*last].is_null() && ports.iter().any(Value::is_number));
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_bootstrap_service_keeps_the_port_of_a_removed_listener_during_the_roll() {
+    let world = World::new(spec(&[out("internal")])).await;
+    let has_port = || world.service("demo-kafka").to_string().contains("tls-9094");
+    world.change(spec(&[]));
+    roll(&world, |_| assert!(has_port())).await;
+    assert!(!has_port());
+}
+
+#[tokio::test]
+async fn a_load_balancer_without_node_ports_becomes_a_node_port_only_with_named_ports() {
+    let mut balanced = out("loadBalancer");
+    balanced["allocateLoadBalancerNodePorts"] = false.into();
+    let world = World::new(spec(&[balanced])).await;
+    let mut listener = out("nodePort");
+    listener["nodePort"].take();
+    world.change(spec(&[listener]));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "UnsafeListenerChange", "set nodePort");
+    world.change(spec(&[out("nodePort")]));
+    roll(&world, |_| ()).await;
+}
