@@ -1218,10 +1218,4 @@ metadata:
     kafka.odradek.io/cluster: orders
   name: orders-brokers
   namespace: streams
-  ownerReferences:
-  - apiVersion: kafka.odradek.io/v1alpha1
-    controller: true
-    kind: KafkaCluster
-    name: orders
-    uid: 11111111-2222-3333-4444-555555555555
 type: Opaque

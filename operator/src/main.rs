@@ -10,7 +10,7 @@ use kube::{Api, Client, Config, runtime::events::Recorder};
 use odradek_log_queue::{FlushAtExit, write_last_words};
 use odradek_operator::{
     brokers::kafka::KafkaBrokers,
-    cluster::{Context, model::validate::OperatorEnvironment},
+    cluster::{Context, Lifetimes, model::validate::OperatorEnvironment},
     crd,
     credentials::access::Keyring,
     kubernetes::lease::Election,
@@ -146,6 +146,7 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
         backs_up_secrets: !flags.no_secret_backup,
         brokers: KafkaBrokers::new(program),
         keyring: Keyring::default(),
+        lifetimes: Lifetimes::default(),
         // 244 random bits.
         new_token: || format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple()),
         new_cluster_id: || odradek_client::uuid_text(Uuid::new_v4()),

@@ -428,9 +428,8 @@ spec:
                 default: Retain
                 description: |-
                   Whether the volumes are retained or deleted when the cluster is deleted. A later cluster
-                  with the same name reuses retained volumes, with all their records. A change is in force
-                  when `status.observedGeneration` has caught up, even while the cluster is paused. Wait for
-                  that before you delete the cluster.
+                  with the same name reuses retained volumes, with all their records. The value at the time of
+                  the deletion decides. If no operator runs at that time, the volumes are retained.
                 enum:
                 - Retain
                 - Delete

@@ -34,7 +34,7 @@ pub(super) async fn gather<B: Brokers>(
     mut observed: Observed,
 ) -> Result<Gathered, ReconcileError> {
     let client = &context.client;
-    let of_policy = deletion_policy::keep(client, names, resource, &mut observed).await?;
+    deletion_policy::keep(client, names, resource, &mut observed).await?;
     let recreating = recreate::resume(client, names, resource, &mut observed).await?;
     let of_backup = protection::keep_secrets(context, resource, names, &mut observed).await?;
     let security = prepare(context, resource, names, &mut observed).await?;
@@ -45,6 +45,6 @@ pub(super) async fn gather<B: Brokers>(
         security,
         protection,
         recreating,
-        warnings: of_policy.into_iter().chain(of_backup).collect(),
+        warnings: of_backup.into_iter().collect(),
     })
 }

@@ -16,8 +16,8 @@
 //! `survey` asks the brokers and the nodes, and `decide` is a pure function of both.
 //!
 //! Invariant: `model`, `plan` and `build` are pure. Between two reconciliations, only credentials
-//! stay in memory. If nothing has changed, a reconciliation writes nothing, except secrets of
-//! listeners: brokers do not show them, and ignore an unchanged value.
+//! and [`Lifetimes`] stay in memory. If nothing has changed, a reconciliation writes nothing,
+//! except secrets of listeners: brokers do not show them, and ignore an unchanged value.
 
 mod confine;
 mod context;
@@ -37,4 +37,8 @@ mod survey;
 pub mod tls;
 pub mod upkeep;
 
-pub use self::{context::Context, error::ReconcileError, reconcile::reconcile};
+pub use self::{
+    context::{Context, Lifetimes},
+    error::ReconcileError,
+    reconcile::reconcile,
+};

@@ -17,7 +17,7 @@ use super::{
         services,
     },
     operate::{self, replace::gate},
-    protection::Protection,
+    protection::{self, Protection},
     quorum,
     resources::{
         apply::apply,
@@ -32,6 +32,9 @@ use crate::{
     brokers::Brokers,
     crd::{cluster::KafkaCluster, warnings::Warning},
 };
+
+/// The pause before a KafkaCluster looks again whether the deletion of its predecessor has ended.
+const PREDECESSOR_POLL: Duration = Duration::from_millis(200);
 
 /// Takes the next step towards the specification of one cluster. Its status shows any failure.
 pub async fn reconcile<B: Brokers>(
@@ -62,6 +65,10 @@ async fn stages<B: Brokers>(
     names: &Names,
 ) -> Result<Action, ReconcileError> {
     let client = &context.client;
+    if !context.lifetimes.admit(names, resource) {
+        return Ok(Action::requeue(PREDECESSOR_POLL));
+    }
+    Box::pin(protection::end_predecessor(context, names, resource)).await?;
     let overridden = deletion_policy::overridden(client, resource).await;
     let (overridden, of_override) = overridden.map_err(ReconcileError::read)?.unzip();
     let resource = overridden.as_ref().unwrap_or(resource);
@@ -69,6 +76,10 @@ async fn stages<B: Brokers>(
     let observed = objects::observe(client, names)
         .await
         .map_err(ReconcileError::read)?;
+    // The cluster may be deleted by now, and its PVCs must keep the owner that they have got.
+    if !context.lifetimes.admit(names, resource) {
+        return Ok(Action::requeue(PREDECESSOR_POLL));
+    }
     if let Some(copy) = copies::hold(client, names, resource, &observed).await? {
         return publish::held(context, resource, &observed.pods, &copy).await;
     }

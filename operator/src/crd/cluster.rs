@@ -268,9 +268,8 @@ pub struct KafkaClusterSpec {
     #[serde(default)]
     pub repair: Repair,
     /// Whether the volumes are retained or deleted when the cluster is deleted. A later cluster
-    /// with the same name reuses retained volumes, with all their records. A change is in force
-    /// when `status.observedGeneration` has caught up, even while the cluster is paused. Wait for
-    /// that before you delete the cluster.
+    /// with the same name reuses retained volumes, with all their records. The value at the time of
+    /// the deletion decides. If no operator runs at that time, the volumes are retained.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not

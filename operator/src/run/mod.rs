@@ -5,6 +5,7 @@
 //! - [`users`]: reconciles all users of a cluster together
 //! - [`mirrors`]: reconciles all mirrors of a cluster together
 //! - [`volumes`]: retains PVs as soon as a deletion endangers them
+//! - [`deletions`]: applies the `deletionPolicy` of deleted clusters
 //! - [`agenda`]: schedules the reconciliations of topics, users and mirrors
 //! - [`mod@attempt`]: the time limit, log line and metrics of every reconciliation
 //! - [`scope`]: the watched namespaces; [`watches`]: merges their watches
@@ -14,6 +15,7 @@
 
 mod agenda;
 mod attempt;
+mod deletions;
 mod mirrors;
 mod pulse;
 mod scope;
@@ -76,12 +78,11 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
     let (store, events) = Cache::new(&scope.managed(), move |it| {
         store::watch_clusters(it, &client)
     });
-    let fill = events.for_each(|event| {
-        if let Err(error) = event {
-            tracing::warn!("watch: {error}");
-        }
-        ready(())
+    let events = events.filter_map(|event| {
+        let event = event.inspect_err(|error| tracing::warn!("watch: {error}"));
+        ready(event.ok())
     });
+    let fill = Box::pin(deletions::follow(events, &context));
     let permits = Arc::new(Semaphore::new(CONCURRENCY.into()));
     let controllers = (store.stores.iter())
         .map(|(scope, store)| clusters(scope, store, &context, &metrics, &permits));

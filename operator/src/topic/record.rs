@@ -17,11 +17,8 @@ use crate::{
         model::{names::Names, validate::origin},
         observe::objects::api,
     },
-    crd::cluster::{DeletionPolicy, KafkaCluster},
-    kubernetes::{
-        manifest::{Kind, Manifest},
-        strimzi,
-    },
+    crd::cluster::KafkaCluster,
+    kubernetes::manifest::{Kind, Manifest},
 };
 
 /// The ConfigMap of one cluster.
@@ -69,10 +66,7 @@ impl Record {
         let origin = origin(cluster, &names);
         let mut manifest = Manifest::new(Kind::ConfigMap, &name, &origin, document);
         // The topics are on the brokers' volumes, so their owners are retained if the volumes are.
-        let is_kept = is_shared(cluster) || stored.is_some();
-        if is_kept && strimzi::deletion_policy(client, cluster).await? == DeletionPolicy::Retain {
-            manifest.document["metadata"]["ownerReferences"] = json!([]);
-        }
+        manifest.document["metadata"]["ownerReferences"] = json!([]);
         let owners = Owners::read(stored.as_ref());
         Ok(Self {
             saved: owners.clone(),

@@ -462,19 +462,21 @@ async fn a_paused_cluster_is_left_alone() {
 }
 
 #[tokio::test]
-async fn volumes_are_retained_from_the_moment_somebody_says_so() {
+async fn a_paused_or_invalid_cluster_gives_up_the_ownership_of_its_pvcs() {
     let server = ApiServer::default();
     server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete" }));
     settle(&server).await;
+    let uid = server.cluster()["metadata"]["uid"].take();
+    let owner =
+        json!({ "apiVersion": "v1alpha1", "kind": "KafkaCluster", "name": "demo", "uid": uid });
     let owners = || server.get(&World::claim(0)).unwrap()["metadata"]["ownerReferences"].take();
-    assert_eq!(owners()[0]["kind"], "KafkaCluster");
     let mistyped = json!({ "affinity": { "nodeAfinity": {} } });
     for (other, value) in [("paused", json!(true)), ("pod", mistyped)] {
-        server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Retain", other: value }));
+        let patch = json!({ "metadata": { "ownerReferences": [owner] } });
+        server.patch(&World::claim(0), patch);
+        server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete", other: value }));
         look(&server).await.unwrap();
         assert_eq!(owners(), json!([]), "with {other}");
-        server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete" }));
-        settle(&server).await;
     }
 }
 

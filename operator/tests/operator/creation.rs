@@ -47,10 +47,9 @@ fn has_quorum(server: &ApiServer, id: usize) -> bool {
     claim["metadata"]["annotations"]["kafka.odradek.io/quorum"].is_string()
 }
 
-/// Deletes the cluster. The operator has no write here after which it could be killed.
+/// Deletes the cluster while no operator watches, so that its data stays.
 async fn delete_without_writes(server: &ApiServer) {
     assert!(server.cluster()["metadata"]["finalizers"].is_null());
-    let retains = server.cluster()["spec"]["deletionPolicy"] != "Delete";
     server.take_writes();
     server.delete_cluster();
     look(server).await.expect("nothing fails now");
@@ -58,7 +57,7 @@ async fn delete_without_writes(server: &ApiServer) {
     for path in server.contents().keys() {
         let stays = path.contains("/persistentvolumeclaims/") || path.contains("/nodes/");
         let is_identity = path.contains("/secrets/") || path.ends_with("/demo-kafka-ca");
-        assert!(stays || retains && is_identity, "{path} is left behind");
+        assert!(stays || is_identity, "{path} is left behind");
     }
 }
 

@@ -60,7 +60,10 @@ async fn fail(world: &World, words: &'static str, fault: Fault) {
 /// A cluster with a change to make, and a pod that has just become Pending.
 async fn changed_and_pending() -> World {
     let world = World::new(json!({})).await;
-    world.change(json!({ "image": "odradek:2", "deletionPolicy": "Delete" }));
+    world.change(json!({ "image": "odradek:2" }));
+    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": "a", "uid": "a" });
+    let owned = json!({ "metadata": { "ownerReferences": [owner] } });
+    world.server.patch(&World::claim(0), owned);
     world.make_unschedulable(1);
     world
 }

@@ -123,7 +123,8 @@ async fn secrets_of_an_earlier_operator_stay_as_long_as_the_volumes() {
 
     world.change(json!({ "deletionPolicy": "Delete" }));
     world.settle().await;
-    world.server.delete_cluster();
+    tokio::time::pause();
+    world.delete_under_operator().await;
     assert_eq!(data(), [None, None, None, None]);
 }
 

@@ -59,6 +59,7 @@ mod controllers;
 mod copies;
 mod creation;
 mod definitions;
+mod deletion_policy;
 mod ephemeral;
 mod failures;
 mod growth;
@@ -125,7 +126,7 @@ mod world;
 
 use kube::{Client, runtime::events::Recorder};
 use odradek_operator::{
-    cluster::{Context, model::validate::OperatorEnvironment},
+    cluster::{Context, Lifetimes, model::validate::OperatorEnvironment},
     credentials::access::Keyring,
 };
 
@@ -144,6 +145,7 @@ fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBroker
         backs_up_secrets: true,
         brokers: brokers.beside(server),
         keyring: Keyring::default(),
+        lifetimes: Lifetimes::default(),
         new_token: || "a token".to_owned(),
         new_cluster_id: || "a-cluster".to_owned(),
         now: || "2026-01-01T00:00:00Z".parse().expect("a time"),

@@ -163,7 +163,7 @@ async fn a_new_class_replaces_each_volume_after_the_partitions_that_depend_on_it
     set_class(&cluster, "fast");
     cluster.until(|_| server.get(&set).is_none()).await;
     let owners = cluster.claim(0)["metadata"]["ownerReferences"].take();
-    assert!(owners[0]["kind"] == "KafkaCluster" && owners[1].is_null());
+    assert_eq!(owners, json!([]));
     cluster.until(|it| it.released == [2]).await;
     let new = server.get(&set).unwrap();
     let policy = "persistentVolumeClaimRetentionPolicy";

@@ -10,6 +10,7 @@ use super::{
     operator,
     storage::{CLUSTER, VOLUMES},
     users::{SECRETS, path, protected, writer},
+    volume_accidents::watch,
     world::World,
 };
 
@@ -78,7 +79,7 @@ fn warns(world: &World) -> bool {
         .contains("CaReplaced")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn secrets_return_with_the_pvs_and_a_stolen_ca_can_then_be_replaced() {
     for (deleted, policy) in [
         ("namespace", "Retain"),
@@ -91,9 +92,9 @@ async fn secrets_return_with_the_pvs_and_a_stolen_ca_can_then_be_replaced() {
         retain_volumes(&world, true);
         match deleted {
             "namespace" => replace_namespace(&world),
-            "owner" => world.server.delete_cluster(),
+            "owner" => world.delete_under_operator().await,
             _ => {
-                world.server.delete(CLUSTER);
+                watch(&world, || world.server.delete(CLUSTER)).await;
                 world
                     .server
                     .delete(&path(SECRETS, "demo-brokers-certificate"));

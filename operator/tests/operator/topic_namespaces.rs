@@ -201,12 +201,12 @@ async fn a_record_that_cannot_be_written_stops_only_new_topics_of_other_namespac
 #[tokio::test(start_paused = true)]
 async fn the_record_is_retained_with_the_volumes_and_exists_only_if_needed() {
     let (mut world, _) = owned_by("shop/pay").await;
-    for (policy, owners) in [("Delete", 1), ("Retain", 0)] {
+    for policy in ["Delete", "Retain"] {
         let patch = json!({ "spec": { "deletionPolicy": policy } });
         world.server.patch(CLUSTER, patch);
         world.settle().await;
         let references = &world.server.get(OWNERS).unwrap()["metadata"]["ownerReferences"];
-        assert_eq!(references.as_array().map_or(0, Vec::len), owners);
+        assert_eq!(references.as_array().map_or(0, Vec::len), 0);
     }
     let mut world = World::new();
     world.server.put_cluster(json!({ "replicas": 3 }));

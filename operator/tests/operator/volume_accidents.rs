@@ -4,7 +4,7 @@ use std::{ops::Range, sync::Arc, time::Duration};
 
 use http::StatusCode;
 use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
@@ -36,6 +36,16 @@ fn has_event(world: &World, reason: &str) -> bool {
         .any(|it| it["reason"] == reason)
 }
 
+/// Gives the PVCs the owner that earlier operators set for `deletionPolicy: Delete`.
+fn own_claims(world: &World, uid: &Value) {
+    let owner =
+        json!({ "apiVersion": "v1alpha1", "kind": "KafkaCluster", "name": "demo", "uid": uid });
+    for id in 0..3 {
+        let patch = json!({ "metadata": { "ownerReferences": [owner] } });
+        world.server.patch(&World::claim(id), patch);
+    }
+}
+
 /// The whole operator sees an accident, and gets 50 ms: less than it waits before it reconciles.
 pub(crate) async fn watch(world: &World, accident: impl FnOnce()) {
     let context = Arc::new(operator(&world.server, &world.brokers));
@@ -52,7 +62,7 @@ pub(crate) async fn watch(world: &World, accident: impl FnOnce()) {
 }
 
 #[tokio::test]
-async fn the_pvcs_of_a_released_operator_pass_to_the_kafkacluster_without_a_restart() {
+async fn the_pvcs_of_a_released_operator_leave_their_statefulset_without_a_restart() {
     let world = World::new(json!({ "deletionPolicy": "Delete" })).await;
     let server = &world.server;
     let field = "persistentVolumeClaimRetentionPolicy";
@@ -66,20 +76,7 @@ async fn the_pvcs_of_a_released_operator_pass_to_the_kafkacluster_without_a_rest
     assert!(world.settle().await.is_empty());
     assert_eq!(server.get(SET).unwrap()["spec"][field], policy("Retain"));
     let owners = server.get(&World::claim(0)).unwrap()["metadata"]["ownerReferences"].take();
-    assert!(owners[0]["kind"] == "KafkaCluster" && owners[1].is_null());
-    server.delete_cluster();
-    assert!(world.bound_volumes().is_empty());
-}
-
-#[tokio::test]
-async fn an_owner_that_cannot_be_set_is_a_warning() {
-    let world = World::new(json!({})).await;
-    world
-        .server
-        .refuse("/persistentvolumeclaims/", StatusCode::FORBIDDEN);
-    world.change(json!({ "deletionPolicy": "Delete" }));
-    world.settle().await;
-    assert_eq!(world.reason("Warning"), "DeletionPolicyNotApplied");
+    assert_eq!(owners, json!([]));
 }
 
 #[tokio::test]
@@ -297,9 +294,11 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
         watch(&world, || {
             if deleted == "namespace" {
                 namespace(Some("2026-01-01T00:00:00Z"));
-                return world.mark_deleted(&World::pod(0));
+                world.mark_deleted(&World::pod(0));
+                return server.delete(CLUSTER);
             }
             if deleted == "crd" {
+                own_claims(&world, &server.cluster()["metadata"]["uid"]);
                 server.terminate_crd("kafkaclusters");
             }
             server.delete(CLUSTER);
@@ -332,6 +331,7 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
 #[tokio::test(start_paused = true)]
 async fn pvcs_that_outlive_the_crd_lose_their_owner() {
     let world = World::with_storage(json!({ "deletionPolicy": "Delete" })).await;
+    own_claims(&world, &world.server.cluster()["metadata"]["uid"]);
     world.server.terminate_crd("kafkaclusters");
     world.server.delete(CLUSTER);
     watch(&world, || ()).await;
@@ -358,7 +358,7 @@ async fn beside_strimzi_a_deleted_cluster_leaves_its_data_whatever_its_policy() 
     assert_eq!(world.reason("Warning"), "DeletionPolicyNotApplied");
     world.run_operator_in(&Scope::Cluster, 5).await;
 
-    server.delete_cluster();
+    world.delete_under_operator().await;
     world.run_storage();
     for kept in [
         OWNERS,
@@ -374,7 +374,7 @@ async fn beside_strimzi_a_deleted_cluster_leaves_its_data_whatever_its_policy() 
 
     server.remove_strimzi();
     assert!(world.settle().await.is_empty());
-    server.delete_cluster();
+    world.delete_under_operator().await;
     world.run_storage();
     assert!(world.reclaim_policies().is_empty());
 }

@@ -150,6 +150,11 @@ impl Names {
         format!("{}-topic-deletions", self.bootstrap())
     }
 
+    /// The ConfigMap that lists the objects of a deleted KafkaCluster while they are deleted.
+    pub fn deletion(&self) -> String {
+        format!("{}-deletion", self.bootstrap())
+    }
+
     /// The Secret with a copy of the passwords of KafkaUsers.
     pub fn passwords(&self) -> String {
         format!("{}-passwords", self.bootstrap())

@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     crd::{
-        cluster::{DeletionPolicy, KafkaCluster, KafkaClusterSpec},
+        cluster::{KafkaCluster, KafkaClusterSpec},
         metrics::Metrics,
         topic_numbers,
         warnings::Warning,
@@ -58,8 +58,6 @@ pub struct ValidCluster {
     pub roster: Roster,
     /// The treatment of retained volumes that differ from the specification.
     pub retained_volumes: RetainedVolumes,
-    /// Whether the volumes are kept after the cluster is deleted.
-    pub deletion_policy: DeletionPolicy,
     /// Whether a NetworkPolicy protects the ports that clients do not need.
     pub network_policy: bool,
     /// The namespace of the operator.
@@ -148,7 +146,6 @@ pub fn validate(
         pools,
         roster,
         retained_volumes: RetainedVolumes::of(cluster.annotations()),
-        deletion_policy: spec.deletion_policy,
         network_policy: spec.network_policy,
         operator_namespace: environment.operator_namespace.clone(),
         pod_monitor: spec.pod_monitor,

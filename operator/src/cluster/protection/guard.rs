@@ -1,29 +1,37 @@
 //! Retains PVs in the seconds between a deletion and the end of the pods.
 //!
 //! A reconciliation would be too late: it may be waiting for a broker, and a deleted KafkaCluster
-//! has none. Invariant: the guard never lets a PV go, so it may run beside a reconciliation.
+//! has none. Invariant: the guard never lets a PV go, so it may run beside a reconciliation. It
+//! deletes only the objects that `deletion` has recorded.
+
+use std::time::Duration;
 
 use k8s_openapi::{api::core::v1::ObjectReference, jiff::Timestamp};
 use kube::{Client, Resource};
+use tokio::time::{Instant, sleep};
 
 use super::{
-    outage,
+    deletion, outage,
     state::{self, State},
     volume::{self, Volume},
 };
 use crate::{
     cluster::{
         Context, ReconcileError,
+        context::Lifetime,
         model::names::Names,
         observe::{
             objects::{self, Claim, Observed},
             resource,
         },
-        resources::{apply::WriteError, deletion_policy::set_owner},
+        resources::{apply::WriteError, deletion_policy::remove_owners},
     },
-    crd::cluster::KafkaCluster,
-    kubernetes::{definition::Definition, events::warn_about},
+    crd::cluster::{DeletionPolicy, KafkaCluster},
+    kubernetes::{definition::Definition, events::warn_about, strimzi},
 };
+
+/// The watch reports a deletion within this time, unless it is broken.
+const WATCH_LAG_MAX: Duration = Duration::from_millis(500);
 
 /// The object whose deletion endangers the PVCs.
 #[derive(Debug)]
@@ -69,11 +77,7 @@ impl Deleted {
         match self {
             Self::Nothing(resource) => resource.object_ref(&()),
             Self::Namespace => reference("Namespace", names.namespace()),
-            Self::Cluster | Self::Crd => ObjectReference {
-                api_version: Some(KafkaCluster::api_version(&()).into_owned()),
-                namespace: Some(names.namespace().to_owned()),
-                ..reference("KafkaCluster", names.cluster())
-            },
+            Self::Cluster | Self::Crd => deletion::deleted_cluster(names),
         }
     }
 }
@@ -100,16 +104,21 @@ pub(crate) async fn guard<B>(
         let volumes = volume::read(client, names, &observed);
         let is_outage = outage::read(client, names, &observed);
         let rest = tokio::try_join!(deleted, volumes, is_outage)?;
-        Ok((observed, rest))
+        let policy = match rest.0 {
+            Deleted::Namespace => last_policy(context, names).await?,
+            _ => None,
+        };
+        Ok((observed, rest, policy))
     };
-    let (observed, (deleted, mut volumes, is_outage)) = read.await.map_err(ReconcileError::read)?;
+    let (observed, rest, policy) = read.await.map_err(ReconcileError::read)?;
+    let (deleted, mut volumes, is_outage) = rest;
     let regarding = deleted.reference(names);
     // All PVs are retained first, because a reservation can fail with a conflict.
     let mut to_reserve = Vec::new();
     let mut late = Vec::new();
     for volume in &mut volumes {
         let was_retained = volume.is_retained;
-        let (wanted, reserves) = decide(volume, &deleted, &observed, is_outage);
+        let (wanted, reserves) = decide(volume, &deleted, policy, &observed, is_outage);
         update(context, names, &regarding, volume, wanted).await?;
         late.extend((!was_retained && volume.is_released).then(|| volume.name.clone()));
         to_reserve.extend((reserves && volume.is_retained).then_some(volume));
@@ -122,7 +131,7 @@ pub(crate) async fn guard<B>(
     if matches!(deleted, Deleted::Crd) {
         // The garbage collector may have missed these, and would delete them when the CRD returns.
         for mut claim in observed.claims {
-            set_owner(client, names, &mut claim, None).await?;
+            remove_owners(client, names, &mut claim).await?;
         }
     }
     for claim in deleted_claims {
@@ -137,7 +146,37 @@ pub(crate) async fn guard<B>(
         )
         .await;
     }
+    if matches!(deleted, Deleted::Cluster) {
+        deletion::resume(context, names).await?;
+    }
     Ok(())
+}
+
+/// The policy of a KafkaCluster that may be gone; `None` if this operator has not seen it go.
+async fn last_policy<B>(
+    context: &Context<B>,
+    names: &Names,
+) -> kube::Result<Option<DeletionPolicy>> {
+    let client = &context.client;
+    let stored = resource::clusters(client, names)
+        .get_opt(names.cluster())
+        .await?;
+    if let Some(stored) = stored {
+        let cluster = resource::parse(stored).resource;
+        return strimzi::deletion_policy(client, &cluster).await.map(Some);
+    }
+    let deadline = Instant::now() + WATCH_LAG_MAX;
+    loop {
+        match context.lifetimes.get(names) {
+            Some(Lifetime::Ending(last) | Lifetime::Ended(last, _)) => {
+                return strimzi::deletion_policy(client, &last).await.map(Some);
+            }
+            Some(Lifetime::Reconciled(_)) if Instant::now() < deadline => {
+                sleep(WATCH_LAG_MAX / 50).await;
+            }
+            _ => return Ok(None),
+        }
+    }
 }
 
 /// Says what becomes of the records of a deleted PVC. The `late` PVs were released before they
@@ -161,6 +200,7 @@ fn fate(claim: &str, volumes: &[Volume], late: &[String]) -> String {
 fn decide(
     volume: &Volume,
     deleted: &Deleted,
+    policy: Option<DeletionPolicy>,
     observed: &Observed,
     is_outage: bool,
 ) -> (Volume, bool) {
@@ -169,8 +209,10 @@ fn decide(
     let terminating = observed.deleted_claims.iter().find(needs_it);
     let claim = terminating.or_else(|| observed.claims.iter().find(needs_it));
     let mut wanted = volume.clone();
-    // An owner shows `deletionPolicy: Delete`.
-    match (deleted, claim.map(Claim::owner)) {
+    // Without the KafkaCluster, only an owner shows `deletionPolicy: Delete`.
+    let deletes =
+        |it: &Claim| policy.map_or_else(|| it.owner().is_some(), |it| it == DeletionPolicy::Delete);
+    match (deleted, claim.map(deletes)) {
         (Deleted::Nothing(resource), _) => match state::of(volume, resource, observed) {
             state @ State::Terminating(_) => (state::protected(volume, state, resource), false),
             State::InUse(_) if is_outage && claim.is_some() => {
@@ -179,7 +221,7 @@ fn decide(
             }
             _ => (wanted, false),
         },
-        (Deleted::Namespace, Some(None)) | (Deleted::Crd, Some(Some(_))) => {
+        (Deleted::Namespace, Some(false)) | (Deleted::Crd, Some(true)) => {
             wanted.retain(terminating.map_or("none", |it| &it.uid));
             (
                 wanted,

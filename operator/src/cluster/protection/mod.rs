@@ -5,6 +5,7 @@
 //! - `outage`: whether PVCs without a pod may have last copies
 //! - `advice`: the messages for the status
 //! - `guard`: sets PVs to `Retain` at once, also after the KafkaCluster is gone
+//! - `deletion`: applies `deletionPolicy: Delete` after the KafkaCluster is gone
 //! - `lockout`: does so after a deleted namespace has taken the operator's Role
 //! - `stage`: the stage of a reconciliation, which binds PVs to their next PVCs
 //! - `secrets`: keeps the CA and the passwords with the PVs; `secret_backup`: its plan
@@ -12,9 +13,11 @@
 //! The deletion of a PVC cannot be undone, but it waits for the pod. Meanwhile the PV is retained
 //! and reserved: its `claimRef` keeps the name and loses the UID, so the next PVC binds to it.
 //!
-//! Invariant: no serving broker is stopped here, and only a PVC that is proven empty is deleted.
+//! Invariant: no serving broker is stopped here. While a KafkaCluster exists, only a PVC that is
+//! proven empty is deleted.
 
 mod advice;
+mod deletion;
 mod guard;
 mod lockout;
 mod outage;
@@ -25,6 +28,7 @@ mod state;
 mod volume;
 
 pub(crate) use self::{
+    deletion::{apply_policy, end_predecessor},
     guard::guard,
     lockout::guard_after_lockout,
     secrets::keep_secrets,

@@ -154,14 +154,16 @@ impl Backups<'_> {
             _ => return None,
         };
         let manifest = Manifest::new(pair.kind, &pair.name, &self.origin, body);
-        Some(retained(manifest, &self.origin, self.policy))
+        Some(retained(manifest, &self.origin))
     }
 
     /// The write of an outdated backup, unless the original is corrupt or not the cluster's.
     fn back_up(&self, pair: &Pair, original: &Value) -> Option<Write> {
         let mut body = content(original);
-        let (kind, uid) = match owners(original) {
-            [] => ("Namespace", self.namespace_uid.as_deref()),
+        let (kind, uid) = match self.policy {
+            DeletionPolicy::Retain if owners(original).is_empty() => {
+                ("Namespace", self.namespace_uid.as_deref())
+            }
             _ => ("KafkaCluster", self.origin.owner["uid"].as_str()),
         };
         body["metadata"]["annotations"][DELETED_WITH] =

@@ -1,10 +1,9 @@
-//! Applies `spec.deletionPolicy`, also to a cluster that is paused or invalid.
+//! Keeps the PVCs free of owners while their KafkaCluster exists, also if it is paused or invalid.
 //!
-//! With `Delete` the KafkaCluster owns the PVCs, so Kubernetes deletes them without an operator.
-//! Invariant: no StatefulSet or pod owns a PVC, because its deletion would delete the records.
+//! Invariant: no KafkaCluster, StatefulSet or pod owns a PVC, because its deletion would delete the
+//! records whatever `spec.deletionPolicy` says by then. `protection::deletion` applies the policy.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::{Client, Resource, ResourceExt, api::Patch};
+use kube::{Client, ResourceExt, api::Patch};
 use serde_json::{Value, json};
 
 use super::{
@@ -16,17 +15,15 @@ use crate::{
         model::names::Names,
         observe::objects::{Claim, Observed, api, claims, document},
     },
-    crd::{
-        cluster::{DeletionPolicy, KafkaCluster},
-        warnings::Warning,
-    },
+    crd::{cluster::KafkaCluster, warnings::Warning},
     kubernetes::{
         manifest::Kind,
         strimzi::{self, IGNORE_STRIMZI},
     },
 };
 
-const NOT_APPLIED: &str = "DeletionPolicyNotApplied";
+/// The reason of a warning or an Event that the PVCs stay with `deletionPolicy: Delete`.
+pub(crate) const NOT_APPLIED: &str = "DeletionPolicyNotApplied";
 
 /// The cluster with the policy that is in force, and a warning; `None` if the specified one is.
 pub async fn overridden(
@@ -47,14 +44,14 @@ pub async fn overridden(
     Ok(Some((cluster, Warning::new(NOT_APPLIED, message))))
 }
 
-/// Sets the owners of the PVCs. Removes the PVCs that go with a deleted predecessor of this
-/// KafkaCluster from `observed`.
+/// Removes the owners that earlier operators gave to the PVCs. Removes the PVCs that go with a
+/// deleted predecessor of this KafkaCluster from `observed`.
 pub async fn keep(
     client: &Client,
     names: &Names,
     cluster: &KafkaCluster,
     observed: &mut Observed,
-) -> Result<Option<Warning>, WriteError> {
+) -> Result<(), WriteError> {
     retain_in_sets(client, names, cluster, observed).await?;
     let is_ours = |it: &Claim| {
         it.owner()
@@ -62,24 +59,15 @@ pub async fn keep(
     };
     observed.claims.retain(is_ours);
     observed.deleted_claims.retain(is_ours);
-    let deletes = cluster.spec.deletion_policy == DeletionPolicy::Delete;
-    let owner = cluster.owner_ref(&()).filter(|_| deletes);
     for claim in observed.claims.iter_mut().filter(|it| !it.is_ephemeral()) {
-        let Err(error) = set_owner(client, names, claim, owner.as_ref()).await else {
-            continue;
-        };
-        // A missing owner only leaves PVCs behind, but a surplus one endangers them.
-        if refused(&error).is_none() || claim.owner().is_some() {
+        // The StatefulSet controller removes its own references, too.
+        if let Err(error) = remove_owners(client, names, claim).await
+            && (refused(&error).is_none() || claim.owner().is_some())
+        {
             return Err(error);
         }
-        let message = format!(
-            "the operator may not {}. Set the chart's values nodes.read and volumes.replace to \
-             true, or delete the PVCs yourself after the KafkaCluster",
-            error.action
-        );
-        return Ok(Some(Warning::new(NOT_APPLIED, message)));
     }
-    Ok(None)
+    Ok(())
 }
 
 /// Keeps the StatefulSet controller from adding owners. This changes no pod.
@@ -105,16 +93,14 @@ async fn retain_in_sets(
     Ok(())
 }
 
-/// Sets or removes the KafkaCluster as the owner, unless the PVC has changed since it was read.
-pub(crate) async fn set_owner(
+/// Removes the cluster's objects from the owners, unless the PVC has changed since it was read.
+pub(crate) async fn remove_owners(
     client: &Client,
     names: &Names,
     claim: &mut Claim,
-    owner: Option<&OwnerReference>,
 ) -> Result<(), WriteError> {
     let mut owners = claim.owners.clone();
     owners.retain(|it| !["KafkaCluster", "StatefulSet", "Pod"].contains(&it.kind.as_str()));
-    owners.extend(owner.cloned());
     if owners == claim.owners {
         return Ok(());
     }
@@ -124,6 +110,6 @@ pub(crate) async fn set_owner(
         .patch(&claim.name, &manager(), &patch)
         .await;
     let written = written.map(|it| (claim.version, claim.owners) = (it.resource_version(), owners));
-    let action = format!("set the owner of PersistentVolumeClaim {}", claim.name);
+    let action = format!("remove the owner of PersistentVolumeClaim {}", claim.name);
     unless_changed(written).map_err(failed(action))
 }

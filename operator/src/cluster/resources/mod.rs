@@ -1,6 +1,6 @@
 //! The Kubernetes objects of a cluster.
 //!
-//! - [`deletion_policy`]: keeps or deletes the volumes, even if the cluster is invalid or paused
+//! - [`deletion_policy`]: keeps the PVCs free of owners, even if the cluster is invalid or paused
 //! - `retention`: lets the generated Secrets stay with the volumes
 //! - `copies`: holds a cluster that was restored from another namespace
 //! - `disruption_budget`: how many brokers may be evicted now

@@ -1,7 +1,7 @@
 //! Lets the CA, the certificates and the admin token outlive a KafkaCluster if its PVCs do.
 //!
-//! They have an owner only with `deletionPolicy: Delete`. The PVCs do not own them, because PVCs
-//! are replaced while the data stays.
+//! Like the PVCs, they have no owner. The PVCs do not own them, because PVCs are replaced while
+//! the data stays.
 
 use kube::{Client, api::Patch};
 use serde_json::{Value, json};
@@ -16,7 +16,6 @@ use crate::{
         model::names::Names,
         observe::objects::{Observed, annotation, api, document},
     },
-    crd::cluster::DeletionPolicy,
     kubernetes::{
         difference::differs,
         manifest::{Kind, Origin},
@@ -24,12 +23,11 @@ use crate::{
     pki::renewal::stored_authority,
 };
 
-/// Makes the existing objects follow the deletion policy.
+/// Removes the KafkaCluster from the owners of the existing objects.
 pub(crate) async fn keep(
     client: &Client,
     names: &Names,
     origin: &Origin,
-    policy: DeletionPolicy,
     observed: &mut Observed,
 ) -> Result<(), WriteError> {
     let secrets = [
@@ -40,7 +38,7 @@ pub(crate) async fn keep(
     let secrets = secrets.map(|name| (Kind::Secret, name));
     for (kind, name) in names.certificate_objects().into_iter().chain(secrets) {
         if let Some(object) = observed.objects.get_mut(&(kind, name.clone()))
-            && let Some(patch) = patch(origin, policy, object)
+            && let Some(patch) = patch(origin, object)
         {
             let api = api(client, names, kind);
             let written = api.patch(&name, &manager(), &Patch::Merge(patch)).await;
@@ -55,7 +53,7 @@ pub(crate) async fn keep(
 }
 
 /// The merge patch for an object of the cluster; `None` if it needs none, or is not the cluster's.
-fn patch(origin: &Origin, policy: DeletionPolicy, object: &Value) -> Option<Value> {
+fn patch(origin: &Origin, object: &Value) -> Option<Value> {
     // A CA that was put back with `kubectl create secret` has no metadata.
     let is_recognized = || {
         annotation(object, GENERATED_FOR) == origin.owner["name"].as_str()
@@ -66,7 +64,7 @@ fn patch(origin: &Origin, policy: DeletionPolicy, object: &Value) -> Option<Valu
     let mut wanted = owners(object).to_vec();
     wanted.retain(|it| it["uid"] != origin.owner["uid"]);
     // Beside another owner, only the reference shows that the object is the cluster's.
-    if policy == DeletionPolicy::Delete || !wanted.is_empty() {
+    if !wanted.is_empty() {
         wanted.insert(0, origin.owner.clone());
     }
     let mut patch = json!({ "metadata": {

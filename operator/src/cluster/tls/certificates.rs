@@ -128,7 +128,7 @@ pub(super) fn noted<'a>(input: &TlsInput<'a>, key: &str) -> &'a str {
 /// The write of an object, unless it is up to date.
 pub(super) fn write(input: &TlsInput<'_>, kind: Kind, name: &str, body: Value) -> Option<Write> {
     let manifest = Manifest::new(kind, name, input.origin, body);
-    let manifest = retained(manifest, input.origin, input.spec.deletion_policy);
+    let manifest = retained(manifest, input.origin);
     let existing = input.object(kind, name);
     let is_needed = existing.is_none_or(|existing| differs(&manifest.document, existing));
     is_needed.then_some(Write::Apply(manifest))

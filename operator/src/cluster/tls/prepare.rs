@@ -67,7 +67,7 @@ pub async fn prepare<B>(
     let running = migration::networks(observed);
     let network = observe_network(client, names, spec, &running, &brokers, observed).await;
     let mut network = network.map_err(ReconcileError::read)?;
-    let retained = retention::keep(client, names, &origin, spec.deletion_policy, observed).await;
+    let retained = retention::keep(client, names, &origin, observed).await;
     let mut findings = Findings::default();
     let optional = observe_optional(client, names, &network, &brokers, observed, &mut findings);
     let optional = optional.await.map_err(ReconcileError::read)?;

@@ -40,7 +40,7 @@ use crate::{
         resources::{apply::FIELD_MANAGER, plan::belongs_elsewhere},
     },
     crd::{
-        cluster::{DeletionPolicy, KafkaCluster},
+        cluster::KafkaCluster,
         conditions::Progress,
         user::{KafkaUser, KafkaUserStatus},
         warnings,
@@ -49,7 +49,6 @@ use crate::{
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
-        strimzi,
     },
     pki::register::Register,
     topic::owners::Owners,
@@ -251,16 +250,12 @@ impl<B: Brokers> Pass<'_, B> {
             None => {}
         }
         let mut document = Manifest::new(kind, name, &origin, document).document;
-        let policy = strimzi::deletion_policy(&self.context.client, self.cluster).await;
-        let policy = policy.map_err(|error| UserError::of_request(object.clone(), error))?;
-        if policy == DeletionPolicy::Retain {
-            document["metadata"]["ownerReferences"] = json!([]);
-            // Argo CD would take an object without an owner for its own, and prune it.
-            document["metadata"]["annotations"] = json!({
-                "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
-                "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-            });
-        }
+        document["metadata"]["ownerReferences"] = json!([]);
+        // Argo CD would take an object without an owner for its own, and prune it.
+        document["metadata"]["annotations"] = json!({
+            "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+            "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+        });
         if existing.is_none_or(|it| differs(&document, &it)) {
             let api = api(&self.context.client, &self.names, kind);
             let parameters = PatchParams::apply(FIELD_MANAGER).force();

@@ -63,8 +63,13 @@ impl ApiServer {
 
     /// Deletes the KafkaCluster `demo` and everything that it owns.
     pub(crate) fn delete_cluster(&self) {
+        self.state.lock().delete(&format!("{CLUSTERS}/demo"));
+        self.collect_garbage();
+    }
+
+    /// Deletes the objects whose first owner is gone.
+    pub(crate) fn collect_garbage(&self) {
         let mut state = self.state.lock();
-        state.delete(&format!("{CLUSTERS}/demo"));
         loop {
             let objects = state.objects.values();
             let uids: Vec<Value> = objects.map(|it| it["metadata"]["uid"].clone()).collect();

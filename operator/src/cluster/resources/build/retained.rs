@@ -2,23 +2,16 @@
 
 use serde_json::Value;
 
-use crate::{
-    crd::cluster::DeletionPolicy,
-    kubernetes::manifest::{Manifest, Origin},
-};
+use crate::kubernetes::manifest::{Manifest, Origin};
 
 /// Names the cluster of an object that has no owner and has lost its labels.
 pub(crate) const GENERATED_FOR: &str = "kafka.odradek.io/generated-for";
 
-/// Makes the object of a manifest follow the deletion policy.
-pub(crate) fn retained(
-    mut manifest: Manifest,
-    origin: &Origin,
-    policy: DeletionPolicy,
-) -> Manifest {
+/// Takes the owner from the object of a manifest.
+pub(crate) fn retained(mut manifest: Manifest, origin: &Origin) -> Manifest {
     let metadata = &mut manifest.document["metadata"];
     mark_retained(metadata, origin);
-    if let (DeletionPolicy::Retain, Some(metadata)) = (policy, metadata.as_object_mut()) {
+    if let Some(metadata) = metadata.as_object_mut() {
         metadata.remove("ownerReferences");
     }
     manifest

@@ -30,7 +30,7 @@ pub fn secret(cluster: &ValidCluster, token: &str) -> Manifest {
     };
     let name = cluster.names.brokers();
     let manifest = Manifest::of(Kind::Secret, &name, &cluster.origin, &secret);
-    retained(manifest, &cluster.origin, cluster.deletion_policy)
+    retained(manifest, &cluster.origin)
 }
 
 /// A volume with the entries of any Secret, and its mount. Only the pod's `fsGroup` can read them.
