@@ -5,6 +5,8 @@ use odradek_operator::cluster::model::{
     network::{Network, TlsStage},
     pod_revision::{STARTUP, Startup},
 };
+use odradek_operator::pki::authority::Identity;
+use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 
 use super::world::World;
@@ -149,6 +151,33 @@ async fn no_broker_restarts_before_the_secret_of_its_certificate_exists() {
     world.put_certificate(super::handshakes::secret("mine", &identity));
     assert!(world.settle().await.is_empty());
     assert_ne!(world.reason("Warning"), "CertificateRefusedByClients");
+}
+
+#[tokio::test]
+async fn no_broker_switches_to_an_expired_certificate() {
+    let hosts = ["*.demo-brokers.default.svc"];
+    let valid = super::handshakes::Company::new().issue(None, "kafka", &hosts);
+    let key = KeyPair::generate().unwrap();
+    let mut parameters = CertificateParams::new(hosts.map(str::to_owned)).unwrap();
+    parameters.not_after = date_time_ymd(2020, 1, 1);
+    let expired = Identity {
+        chain: parameters.self_signed(&key).unwrap().pem(),
+        key: key.serialize_pem().into(),
+        bundle: String::new(),
+    };
+    let world = World::new(json!({})).await;
+    let put = |identity| world.put_certificate(super::handshakes::secret("mine", identity));
+    put(&expired);
+    let listener = json!({ "name": "tls", "port": 9094, "tls": true, "certificateSecret": "mine" });
+    world.change(json!({ "listeners": [listener] }));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "InvalidCertificate", "has expired");
+    put(&valid);
+    assert_eq!(world.settle().await.len(), 3);
+    put(&expired);
+    world.change(json!({ "image": "odradek:2" }));
+    assert_eq!(world.settle().await.len(), 3);
+    world.assert_says("Warning", "CertificateRefusedByClients", "has expired");
 }
 
 #[tokio::test]

@@ -56,6 +56,7 @@ pub(super) fn check_mounts(input: &TlsInput<'_>, findings: &mut Findings) {
         let specified = specified.find(|it| it.name == listener.name);
         if let Some(name) = specified.and_then(|it| it.certificate_secret.as_ref()) {
             check_certificate(input, name, findings);
+            check_expiry(input, name, findings);
             findings.warnings.extend(refusal(input, listener, name));
         }
     }
@@ -87,11 +88,25 @@ fn check_certificate(input: &TlsInput<'_>, name: &str, findings: &mut Findings) 
     findings.block(Obstacle::permanent("InvalidCertificate", message));
 }
 
+/// Keeps running brokers from switching to an expired certificate. One that expires while they
+/// present it holds nothing up, because a restart then makes nothing worse.
+fn check_expiry(input: &TlsInput<'_>, name: &str, findings: &mut Findings) {
+    let has_expired = leaf(input, name).is_some_and(|it| it.expires_at() <= input.renewal.now());
+    if has_expired && !input.running.is_empty() && !input.is_mounted(name) {
+        let message = format!("the certificate in the Secret {name} has expired: renew it");
+        findings.block(Obstacle::permanent("InvalidCertificate", message));
+    }
+}
+
+fn leaf(input: &TlsInput<'_>, name: &str) -> Option<Certificate> {
+    let chain = Certificate::read_all(&entry(input.object(Kind::Secret, name)?, CHAIN)?)?;
+    chain.into_iter().next()
+}
+
 /// Why clients refuse the `certificateSecret` of a listener. It is no obstacle, because they may
 /// have turned the verification off.
 fn refusal(input: &TlsInput<'_>, listener: &Listener, name: &str) -> Option<Warning> {
-    let chain = Certificate::read_all(&entry(input.object(Kind::Secret, name)?, CHAIN)?)?;
-    let leaf = chain.first()?;
+    let leaf = leaf(input, name)?;
     let brokers = &input.brokers.specified;
     let mut of_brokers = brokers.iter().filter_map(|id| {
         let host = input
