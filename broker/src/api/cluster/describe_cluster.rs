@@ -112,7 +112,7 @@ fn respond(
         return wrong_endpoint(request.endpoint_type);
     }
     let brokers = image.brokers.values().filter_map(|broker| {
-        let endpoint = broker.endpoint(listener)?;
+        let endpoint = image.client_endpoint(broker, node_id, listener)?;
         Some(DescribeClusterBroker {
             broker_id: broker.id.0,
             host: endpoint.host.to_string(),

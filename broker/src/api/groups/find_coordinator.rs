@@ -117,7 +117,8 @@ fn find(ctx: &RequestContext, name: &str, broker_of: BrokerOf) -> Result<Node, R
         return Err((ErrorCode::CoordinatorNotAvailable, message));
     };
     let broker = image.brokers.get(&node_id);
-    let endpoint = broker.and_then(|broker| broker.endpoint(&ctx.connection.listener));
+    let me = ctx.services.config.node_id;
+    let endpoint = broker.and_then(|it| image.client_endpoint(it, me, &ctx.connection.listener));
     match endpoint {
         Some(endpoint) => Ok(Node {
             id: node_id.0,

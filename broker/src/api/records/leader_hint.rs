@@ -47,7 +47,9 @@ impl<'a> LeaderHints<'a> {
             return LeaderIdAndEpoch::default();
         };
         let leader = partition.leader.and_then(|id| self.image.brokers.get(&id));
-        let endpoint = leader.and_then(|broker| broker.endpoint(&self.ctx.connection.listener));
+        let me = self.ctx.services.config.node_id;
+        let listener = &self.ctx.connection.listener;
+        let endpoint = leader.and_then(|it| self.image.client_endpoint(it, me, listener));
         if let (Some(broker), Some(endpoint)) = (leader, endpoint) {
             self.endpoints
                 .entry(broker.id)

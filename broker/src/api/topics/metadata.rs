@@ -273,7 +273,7 @@ impl View<'_> {
     /// connects again after an empty list.
     fn brokers(&self) -> Vec<MetadataResponseBroker> {
         let all = self.seen_by.image.brokers.values();
-        let known = all.filter_map(|it| Some((it, it.endpoint(self.seen_by.listener)?)));
+        let known = all.filter_map(|it| Some((it, self.seen_by.endpoint(it)?)));
         let known: Vec<_> = known.collect();
         let are_all_fenced = known.iter().all(|(broker, _)| broker.fenced);
         let listed = known.into_iter().filter(|(broker, _)| {

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use odradek_metadata::{MetadataImage, PartitionImage, TopicImage};
+use odradek_metadata::{BrokerImage, Endpoint, MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::{BrokerId, ErrorCode};
 
 /// The broker to which clients send requests for the controller. Every broker forwards them, so
@@ -57,6 +57,12 @@ impl<'a> Reachability<'a> {
         numbered.map(move |(index, image)| self.see(index, image, offline_here.contains(&index)))
     }
 
+    /// The address at which the client reaches `broker`.
+    pub(in crate::api) fn endpoint(&self, broker: &'a BrokerImage) -> Option<&'a Endpoint> {
+        self.image
+            .client_endpoint(broker, self.node_id, self.listener)
+    }
+
     fn see(
         &self,
         index: i32,
@@ -66,8 +72,7 @@ impl<'a> Reachability<'a> {
         let serves = |id: BrokerId| !(is_offline_here && id == self.node_id);
         let unfenced = |id: BrokerId| self.image.brokers.get(&id).filter(|broker| !broker.fenced);
         let reachable = |id: BrokerId| {
-            serves(id)
-                && unfenced(id).is_some_and(|broker| broker.endpoint(self.listener).is_some())
+            serves(id) && unfenced(id).is_some_and(|broker| self.endpoint(broker).is_some())
         };
         let error_code = match image.leader.filter(|id| unfenced(*id).is_some()) {
             Some(leader) if reachable(leader) => ErrorCode::None,
