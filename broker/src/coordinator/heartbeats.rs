@@ -62,7 +62,12 @@ impl Coordinator {
             if request.epoch == JOIN {
                 shard.make_consumer_group(&mut state, group, kind)?;
             }
-            state.of_kind(group, kind)?;
+            match state.of_kind(group, kind) {
+                // The group has converted or expired without this member. Clients join again after
+                // this error, and give up after one about the group.
+                Err(_) if JOIN < request.epoch => return Err(GroupError::UnknownMember),
+                found => found?,
+            };
             let answer =
                 shard.on_consumer_group(&mut state, group, |it, cx| it.heartbeat(request, cx))?;
             (answer, shard.barrier(&mut state, group))

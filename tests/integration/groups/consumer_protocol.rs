@@ -241,4 +241,15 @@ async fn a_group_id_has_one_kind() {
     assert_eq!(joined.error_code, ErrorCode::InconsistentGroupProtocol);
     assert_eq!(commit(&mut wire, "other", &position), [ErrorCode::None]);
     assert_eq!(share(&mut wire, "other"), ErrorCode::GroupIdNotFound);
+    // A member whose group has become another kind, or has expired, must join again.
+    for group in ["other", "gone"] {
+        let request = ShareGroupHeartbeatRequest {
+            group_id: group.to_owned(),
+            member_id: "x".to_owned(),
+            member_epoch: 3,
+            ..Default::default()
+        };
+        let response: ShareGroupHeartbeatResponse = wire.call(1, &request);
+        assert_eq!(response.error_code, ErrorCode::UnknownMemberId);
+    }
 }
