@@ -357,9 +357,7 @@ fn gone(
 /// Whether an empty group has had members since its last offset was copied. It has moved, although
 /// it has not committed: some clients commit nothing while they get no record.
 fn has_run_on_copies(group: &AnyGroup, offsets: &GroupOffsets) -> bool {
-    let (OffsetsAge::SinceEmpty(left_ms) | OffsetsAge::SinceEmptyAndCommit(left_ms)) =
-        group.offsets_age()
-    else {
+    let OffsetsAge::SinceEmpty(left_ms) = group.offsets_age() else {
         return false;
     };
     let copies = offsets.iter().filter(|it| it.2.origin == Origin::Copied);

@@ -65,10 +65,7 @@ impl Expiry {
     fn has_expired(self, group: &AnyGroup, topic: &str, committed: &CommittedOffset) -> bool {
         let since_ms = match group.offsets_age() {
             OffsetsAge::Never => return false,
-            OffsetsAge::SinceEmpty(since_ms) => since_ms,
-            OffsetsAge::SinceEmptyAndCommit(since_ms) => {
-                since_ms.max(committed.commit_timestamp_ms)
-            }
+            OffsetsAge::SinceEmpty(since_ms) => since_ms.max(committed.commit_timestamp_ms),
             OffsetsAge::SinceCommit if group.is_subscribed_to(topic) => return false,
             OffsetsAge::SinceCommit => committed.commit_timestamp_ms,
         };

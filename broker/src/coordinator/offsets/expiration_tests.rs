@@ -83,6 +83,8 @@ fn positions_of_an_empty_group_age_from_when_it_lost_its_last_member() {
     let oldest = NOW_MS - RETENTION_MS;
     assert!(has_expired(&group(empty_since(oldest)), &old));
     assert!(!has_expired(&group(empty_since(oldest + 1)), &old));
+    let reset_by_a_tool = committed_at(oldest + 1);
+    assert!(!has_expired(&group(empty_since(oldest)), &reset_by_a_tool));
     // Old Kafka records do not say when the group became empty.
     assert!(has_expired(&group(empty_since(-1)), &committed_at(oldest)));
     assert!(!has_expired(

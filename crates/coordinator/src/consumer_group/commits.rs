@@ -51,7 +51,7 @@ impl ConsumerGroup {
             OffsetsAge::Never
         } else if self.is_empty() {
             // The last assignment was made when the last member went.
-            OffsetsAge::SinceEmptyAndCommit(self.state.target.timestamp_ms)
+            OffsetsAge::SinceEmpty(self.state.target.timestamp_ms)
         } else {
             OffsetsAge::SinceCommit
         }

@@ -109,10 +109,7 @@ fn a_member_that_keeps_its_partitions_is_removed_after_its_rebalance_timeout() {
     );
     world.wait(SESSION);
     world.store();
-    assert_eq!(
-        world.group.offsets_age(),
-        OffsetsAge::SinceEmptyAndCommit(7)
-    );
+    assert_eq!(world.group.offsets_age(), OffsetsAge::SinceEmpty(7));
 }
 
 #[test]

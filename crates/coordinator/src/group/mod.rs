@@ -150,10 +150,9 @@ pub enum Storing {
 /// The time from which the age of a committed offset is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetsAge {
-    /// From when the group became empty, in milliseconds since 1970.
+    /// From when the group became empty, in milliseconds since 1970, or from when the offset was
+    /// committed if that is later.
     SinceEmpty(i64),
-    /// Like `SinceEmpty`, or from when the offset was committed if that is later.
-    SinceEmptyAndCommit(i64),
     /// From when the offset was committed, unless a member is subscribed to its topic.
     SinceCommit,
     /// Offsets do not age: the group is in use.
