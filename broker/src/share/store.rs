@@ -12,7 +12,7 @@ use odradek_replication::Purpose;
 use odradek_storage::timestamps::TimestampQuery;
 use tokio::time::sleep;
 
-use super::{error::ShareError, parts::millis, queue::Queue};
+use super::{error::ShareError, parts::millis, queue::Queue, scan::readable_end};
 use crate::coordinator::{
     internal_topic::SHARE_STATE_TOPIC,
     share_state::operation::{Operation, State},
@@ -117,15 +117,17 @@ async fn load(queue: &Queue) -> Result<(i32, i64), ShareError> {
 async fn first_offset(queue: &Queue) -> Result<i64, ShareError> {
     let parts = &queue.parts;
     let partition = &queue.partition;
+    let settings = parts.settings(&queue.key.group);
     let end = async {
         loop {
             match partition.latest_offset() {
-                Some(end) => return end,
+                // With `read_committed`, the group must not begin inside an open transaction.
+                Some(_) => return readable_end(partition, settings.read_committed),
                 None => sleep(PAUSE / 10).await,
             }
         }
     };
-    match parts.settings(&queue.key.group).offset_reset {
+    match settings.offset_reset {
         OffsetReset::Earliest => Ok(partition.log_start()),
         OffsetReset::Latest => Ok(end.await),
         OffsetReset::ByDuration(age) => {
