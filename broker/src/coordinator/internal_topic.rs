@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use odradek_config::{Config, Offsets, Transactions, group::ShareGroups};
 use odradek_metadata::decide::{create_topics::NewTopic, internal_topics::InternalTopic};
-use odradek_protocol::ErrorCode;
+use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::state_log::StateTopic;
 use crate::metadata::{ChangeError, MetadataHandle, request::TopicSettings};
@@ -28,21 +28,35 @@ const CREATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// All internal topics, with the number of replicas that they should have.
 pub(crate) fn all(config: &Config) -> Vec<InternalTopic> {
-    let topic = |name, replicas: i16| InternalTopic {
-        name,
-        replicas: replicas as usize,
-    };
     vec![
-        topic(OFFSETS_TOPIC, config.offsets.topic_replication_factor),
-        topic(
-            TRANSACTIONS_TOPIC,
-            config.transactions.topic_replication_factor,
-        ),
-        topic(
-            SHARE_STATE_TOPIC,
-            config.share_groups.topic_replication_factor,
-        ),
+        offsets(&config.offsets),
+        transactions(&config.transactions),
+        share_state(&config.share_groups),
     ]
+}
+
+const fn offsets(config: &Offsets) -> InternalTopic {
+    InternalTopic {
+        name: OFFSETS_TOPIC,
+        replicas: config.topic_replication_factor as usize,
+        min_in_sync: None,
+    }
+}
+
+const fn transactions(config: &Transactions) -> InternalTopic {
+    InternalTopic {
+        name: TRANSACTIONS_TOPIC,
+        replicas: config.topic_replication_factor as usize,
+        min_in_sync: Some(config.topic_min_in_sync as usize),
+    }
+}
+
+const fn share_state(config: &ShareGroups) -> InternalTopic {
+    InternalTopic {
+        name: SHARE_STATE_TOPIC,
+        replicas: config.topic_replication_factor as usize,
+        min_in_sync: Some(config.topic_min_in_sync as usize),
+    }
 }
 
 /// The settings for appends to `__consumer_offsets`.
@@ -63,13 +77,11 @@ pub(super) async fn ensure_offsets_topic(
     config: &Offsets,
 ) -> Result<(), ChangeError> {
     let topic = NewTopic {
-        name: OFFSETS_TOPIC.to_owned(),
         partitions: config.topic_partitions,
-        replication_factor: config.topic_replication_factor,
         configs: configs(&[("segment.bytes", &config.topic_segment_bytes.to_string())]),
         ..NewTopic::default()
     };
-    ensure(metadata, topic, "groups and their offsets").await
+    ensure(metadata, offsets(config), topic, "groups and their offsets").await
 }
 
 /// Like [`ensure_offsets_topic`], for `__transaction_state`. This topic decides whether clients'
@@ -80,17 +92,14 @@ pub(super) async fn ensure_transactions_topic(
     config: &Transactions,
 ) -> Result<(), ChangeError> {
     let topic = NewTopic {
-        name: TRANSACTIONS_TOPIC.to_owned(),
         partitions: config.topic_partitions,
-        replication_factor: config.topic_replication_factor,
         configs: configs(&[
             ("segment.bytes", &config.topic_segment_bytes.to_string()),
-            ("min.insync.replicas", &config.topic_min_in_sync.to_string()),
             ("unclean.leader.election.enable", "false"),
         ]),
         ..NewTopic::default()
     };
-    ensure(metadata, topic, "transactions").await
+    ensure(metadata, transactions(config), topic, "transactions").await
 }
 
 /// Like [`ensure_transactions_topic`], for `__share_group_state`. Only its coordinator deletes
@@ -106,19 +115,16 @@ pub(super) async fn ensure_share_state_topic(
         ("retention.bytes", "-1"),
         ("max.message.bytes", "16777216"),
         ("segment.bytes", &config.topic_segment_bytes.to_string()),
-        ("min.insync.replicas", &config.topic_min_in_sync.to_string()),
         ("unclean.leader.election.enable", "false"),
     ];
     let topic = NewTopic {
-        name: SHARE_STATE_TOPIC.to_owned(),
         partitions: config.topic_partitions,
-        replication_factor: config.topic_replication_factor,
         configs: configs
             .map(|(key, value)| (key.to_owned(), Some(value.to_owned())))
             .into(),
         ..NewTopic::default()
     };
-    ensure(metadata, topic, "share groups").await
+    ensure(metadata, share_state(config), topic, "share groups").await
 }
 
 /// The topic configs, as in Kafka: compaction keeps the last record of each key, and batches keep
@@ -135,21 +141,31 @@ fn configs(more: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
 
 /// Creates the topic if it does not exist. If the cluster has fewer brokers than the replication
 /// factor, each broker gets one replica, so that a small cluster can have groups too. Voters that
-/// have not registered yet count as brokers. Otherwise a new cluster would begin with a single
-/// replica.
+/// have not registered in any role yet count as brokers. Otherwise a new cluster would begin with a
+/// single replica.
 async fn ensure(
     metadata: &MetadataHandle,
+    internal: InternalTopic,
     mut topic: NewTopic,
     what: &str,
 ) -> Result<(), ChangeError> {
     let image = metadata.image();
-    if image.topic(&topic.name).is_some() {
+    if image.topic(internal.name).is_some() {
         return Ok(());
     }
     let members = metadata.quorum().status().members;
-    let voters = members.iter().filter(|member| member.is_voter).count();
-    let brokers = i16::try_from(image.brokers.len().max(voters)).unwrap_or(i16::MAX);
-    topic.replication_factor = topic.replication_factor.min(brokers.max(1));
+    let voters = members.iter().filter(|member| member.is_voter);
+    let voters = voters.filter(|it| !image.controllers.contains_key(&BrokerId(it.key.node_id)));
+    let brokers = image.brokers.len().max(voters.count());
+    let replicas = internal.replicas.min(brokers.max(1));
+    internal.name.clone_into(&mut topic.name);
+    topic.replication_factor = replicas as i16;
+    if let Some(min_in_sync) = internal.min_in_sync_with(replicas) {
+        let value = Some(min_in_sync.to_string());
+        topic
+            .configs
+            .push(("min.insync.replicas".to_owned(), value));
+    }
     let settings = TopicSettings {
         default_partitions: topic.partitions,
         default_replication_factor: topic.replication_factor,

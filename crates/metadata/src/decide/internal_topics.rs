@@ -19,10 +19,12 @@ use super::{
 use crate::{
     duty::Duty,
     features::MOVES,
-    image::{ConfigMap, MetadataImage, partition_record},
+    image::{ConfigMap, ConfigResource, MetadataImage, config_record, partition_record},
     records::Record,
     topic_name::INTERNAL,
 };
+
+const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// An internal topic and its configured number of replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +33,28 @@ pub struct InternalTopic {
     pub name: &'static str,
     /// The value of its `replication.factor` key, at least 1.
     pub replicas: usize,
+    /// The value of its `min.isr` key, if it has one.
+    pub min_in_sync: Option<usize>,
+}
+
+impl InternalTopic {
+    /// Its `min.insync.replicas` while it has this many replicas. A cluster that is too small for
+    /// the factor must still survive the stop of one broker. For one replica any value means 1.
+    pub fn min_in_sync_with(&self, replicas: usize) -> Option<usize> {
+        let is_short = (2..self.replicas).contains(&replicas);
+        let limit = if is_short { replicas - 1 } else { usize::MAX };
+        Some(self.min_in_sync?.min(limit))
+    }
+
+    /// The change of that config for one more than `replicas`, unless a person has set another.
+    fn grow_min_in_sync(&self, image: &MetadataImage, replicas: usize) -> Option<Record> {
+        let before = self.min_in_sync_with(replicas)?.to_string();
+        let after = self.min_in_sync_with(replicas + 1)?.to_string();
+        let resource = ConfigResource::topic(self.name);
+        let is_ours = **image.configs.of(&resource).get(MIN_IN_SYNC)? == before;
+        (is_ours && before != after)
+            .then(|| config_record(&resource, MIN_IN_SYNC, Some(&after)).into())
+    }
 }
 
 /// Adds a replica on `broker` to each partition that has too few replicas although it is on all
@@ -113,6 +137,9 @@ fn moves_to(
             if replicas.len() < others || internal.replicas <= replicas.len() {
                 continue;
             }
+            if index == 0 {
+                records.extend(internal.grow_min_in_sync(image, replicas.len()));
+            }
             let moving = present.moving.as_deref();
             let from = moving.map_or(&present.replicas, |moving| &moving.from);
             let assigned = on_the_way(present, from, &[replicas, &[broker]].concat());
@@ -158,7 +185,6 @@ mod tests {
     use crate::{
         decide::sample_cluster::{Cluster, RULES},
         duty::CORDONED,
-        image::{ConfigResource, config_record},
     };
 
     /// Registers a broker, and returns the current or target replicas of partition 0.
@@ -166,6 +192,7 @@ mod tests {
         let topics = [InternalTopic {
             name: "t",
             replicas: 3,
+            min_in_sync: Some(2),
         }];
         let moves = extend_to(&cluster.image, BrokerId(broker), &topics, RULES);
         cluster.register(cluster.registration(broker));
@@ -184,6 +211,21 @@ mod tests {
     }
 
     #[test]
+    fn two_brokers_do_not_depend_on_each_other_and_the_third_brings_the_minimum_back() {
+        let resource = ConfigResource::topic("t");
+        for (first, expected) in [("2", ["1", "2"]), ("3", ["3", "3"])] {
+            let mut cluster = Cluster::new(1, &[&[1]]);
+            cluster.commit(vec![
+                config_record(&resource, MIN_IN_SYNC, Some(first)).into(),
+            ]);
+            for (broker, expected) in (2..).zip(expected) {
+                register(&mut cluster, broker);
+                assert_eq!(&*cluster.image.configs.of(&resource)[MIN_IN_SYNC], expected);
+            }
+        }
+    }
+
+    #[test]
     fn a_cordoned_broker_gets_its_replicas_when_the_cordon_ends() {
         let mut cluster = Cluster::new(1, &[&[1]]);
         let cordon = |id, value| -> Vec<Record> {
@@ -196,6 +238,7 @@ mod tests {
         let topics = [InternalTopic {
             name: "t",
             replicas: 3,
+            min_in_sync: Some(2),
         }];
         for id in [2, 3] {
             let moves = extend_after_cordon(&cluster.image, &cordon(id, None), &topics, RULES);
