@@ -63,6 +63,7 @@ pub(super) async fn run(tier: &Tier) {
             } else {
                 check_claimed(&tier.metadata.image(), began)
             };
+            owner_watch.note(&stepped);
             let is_early = began.elapsed() < BROKERS_EXPECTED_WITHIN;
             let stepped = match stepped {
                 Err(TierError::Refused(Reason::WaitingForBrokers, _)) if is_early => Ok(()),

@@ -40,26 +40,41 @@ use crate::{
 /// The clocks of this broker and of the store may differ by this much. S3 allows no more.
 const SKEW_MS_MAX: i64 = 15 * 60 * 1000;
 
-/// Detects that the original cluster has stopped writing. Holds the newest owner generation and
-/// checkpoint of the prefix, and when this controller first saw them.
+/// Detects that the original cluster has stopped writing.
 #[derive(Debug, Default)]
-pub(super) struct OwnerWatch(Option<((i32, CheckpointName), Instant)>);
+pub(super) struct OwnerWatch {
+    /// The newest owner generation and checkpoint of the prefix, and since when this controller
+    /// has seen them at every look.
+    seen: Option<((i32, CheckpointName), Instant)>,
+    /// Whether the store has failed. It may have failed for the original too, so the age of its
+    /// last checkpoint proves nothing.
+    has_seen_outage: bool,
+}
 
 impl OwnerWatch {
+    /// Only time in which the store was seen to work counts as silence.
+    pub(super) fn note(&mut self, stepped: &Result<(), TierError>) {
+        if !matches!(stepped, Err(TierError::Refused(Reason::OwnerActive, _))) {
+            self.seen = None;
+        }
+        self.has_seen_outage |= matches!(stepped, Err(TierError::Store(_)));
+    }
+
     /// Fails while the owner with this generation may still run.
     async fn check(&mut self, tier: &Tier, owner: i32) -> Result<(), TierError> {
         let checkpoints = tier.bucket()?.checkpoints().await?;
         let (name, newest) = checkpoints.last().ok_or(TierError::Outdated)?;
-        self.0.take_if(|(known, _)| *known != (owner, *name));
+        self.seen.take_if(|(known, _)| *known != (owner, *name));
         let watched = self
-            .0
+            .seen
             .get_or_insert_with(|| ((owner, *name), Instant::now()))
             .1
             .elapsed();
         let age_ms =
             u64::try_from(tier.clock.now_ms() - newest.modified_ms - SKEW_MS_MAX).unwrap_or(0);
         // An owner without a checkpoint is another restore, which may have just begun.
-        let age_ms = if name.generation < owner { 0 } else { age_ms };
+        let is_age_known = owner <= name.generation && !self.has_seen_outage;
+        let age_ms = if is_age_known { age_ms } else { 0 };
         let times: Vec<_> = checkpoints.iter().map(|it| it.1.modified_ms).collect();
         let needed = owners::silence_needed(&times, tier.config.tier.interval);
         if needed <= watched.max(Duration::from_millis(age_ms)) {
