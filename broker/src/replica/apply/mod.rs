@@ -144,7 +144,7 @@ impl Applier {
         } = changes;
         for topic in &deleted {
             let slots = replicas.catalog.write().remove_topic(&topic.name);
-            self.finish_backup(&before, topic, &slots);
+            self.finish_backup(&before, image, topic, &slots);
             for (index, slot) in slots {
                 state
                     .logs
@@ -189,14 +189,21 @@ impl Applier {
         self.work.notify_one();
     }
 
-    /// Hands the partitions of a deleted topic that this broker has led to the backup.
+    /// Hands the partitions of a deleted topic that this broker has led to the backup. One step
+    /// may bring both its dismissal and the deletion, and then its log does not count.
     fn finish_backup(
         &self,
         before: &Arc<MetadataImage>,
+        image: &MetadataImage,
         topic: &TopicImage,
         slots: &[(i32, Slot)],
     ) {
-        let led = slots.iter().filter_map(|(_, slot)| match slot {
+        let leaders = image.topics.last_leaders(topic.id);
+        let me = Some(self.replicas.config.node_id);
+        let own = slots
+            .iter()
+            .filter(|(index, _)| leaders.get(*index as usize) == Some(&me));
+        let led = own.filter_map(|(_, slot)| match slot {
             Slot::Online(it) => Some((Arc::clone(it), it.leads_in()?)),
             Slot::Offline(_) | Slot::NotHere => None,
         });

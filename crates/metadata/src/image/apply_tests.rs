@@ -280,6 +280,18 @@ fn a_topic_made_again_under_its_name_is_deleted_and_created_and_keeps_no_configs
 }
 
 #[test]
+fn a_reader_who_skips_images_learns_who_led_a_deleted_topic_last() {
+    let topic_id = Uuid::from_u128(1);
+    let mut image = MetadataImage::default();
+    apply_all(&mut image, new_topic("t", topic_id, 1), 1);
+    apply_all(&mut image, vec![partition_record(topic_id, 0, 2)], 2);
+    apply_all(&mut image, vec![RemoveTopicRecord { topic_id }.into()], 3);
+    let leader = odradek_protocol::BrokerId(2);
+    assert_eq!(image.topics.last_leaders(topic_id), [Some(leader)]);
+    assert!(image.topics.last_leaders(Uuid::from_u128(2)).is_empty());
+}
+
+#[test]
 fn the_ids_of_the_last_ten_thousand_deleted_topics_are_remembered() {
     let mut image = MetadataImage::default();
     for topic_id in (1..=10_002).map(Uuid::from_u128) {

@@ -22,11 +22,25 @@ const DELETED_MAX: usize = 10_000;
 pub struct TopicsImage {
     topics: OrdMap<Uuid, Arc<TopicImage>>,
     ids: OrdMap<Arc<str>, Uuid>,
-    deleted: Vector<Uuid>,
+    deleted: Vector<Deleted>,
     /// The names with a dot, by their collision key. Every other name is its own key.
     dotted: OrdMap<Arc<str>, Arc<str>>,
     /// A broker without replicas has no entry.
     loads: OrdMap<BrokerId, Load>,
+}
+
+/// A topic that was deleted.
+#[derive(Debug, Clone)]
+struct Deleted {
+    id: Uuid,
+    /// The last leader of each partition. A snapshot does not have them.
+    leaders: Arc<[Option<BrokerId>]>,
+}
+
+impl PartialEq for Deleted {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
 }
 
 /// The partitions that are assigned to one broker.
@@ -70,7 +84,14 @@ impl TopicsImage {
     /// The ids of the topics that were deleted last, oldest first. A broker that was down learns
     /// from this list which of its folders it may delete.
     pub fn deleted(&self) -> impl DoubleEndedIterator<Item = Uuid> {
-        self.deleted.iter().copied()
+        self.deleted.iter().map(|it| it.id)
+    }
+
+    /// The leaders of a topic's partitions at its deletion. Empty if the deletion came with a
+    /// snapshot.
+    pub fn last_leaders(&self, id: Uuid) -> &[Option<BrokerId>] {
+        let deleted = self.deleted.iter().rev().find(|it| it.id == id);
+        deleted.map_or(&[], |it| &it.leaders)
     }
 
     /// The name of the topic that has this collision key.
@@ -110,7 +131,8 @@ impl TopicsImage {
         if self.deleted.len() == DELETED_MAX {
             self.deleted.pop_front();
         }
-        self.deleted.push_back(id);
+        let leaders = topic.partitions.iter().map(|it| it.leader).collect();
+        self.deleted.push_back(Deleted { id, leaders });
         Some(topic)
     }
 

@@ -225,6 +225,10 @@ fn add_tails(image: &mut MetadataImage, topic_id: Uuid, endings: &[Ending]) {
                     .backup_end();
                 it.topic_id == topic_id && own.contains(&it.partition) && end < it.end
             });
+            // Readers take the chunks from the tail's own index, which has the refused ones too.
+            if chunks.is_empty() {
+                continue;
+            }
             let number = image.tier.next_tail();
             let object = tail.object.clone();
             apply(
