@@ -2,6 +2,10 @@
 
 use crate::records::{Compression, recompress::TargetCompression};
 
+/// The metadata of a redrive's committed offset begins with this. Such an offset does not expire,
+/// because the next redrive would then send the same letters again.
+pub const REDRIVE_PREFIX: &str = "redrive ";
+
 /// The prefix of all headers that the broker adds. Their values are text.
 pub const HEADER_PREFIX: &str = "__dlq.errors.";
 /// The name of the source topic.

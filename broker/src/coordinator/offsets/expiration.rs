@@ -3,13 +3,14 @@
 //! The offsets of an empty group age from when it lost its last member. The offsets of a consumer
 //! with manual assignment age from when they were committed. In a group with members, only the
 //! offsets of topics without a subscriber age. A client from before KIP-211 may have set its own
-//! expiry time. An empty group without offsets is deleted too. Share groups never expire.
+//! expiry time. An empty group without offsets is deleted too. Share groups and the progress of a
+//! redrive never expire.
 
 use std::{sync::Arc, time::Duration};
 
 use odradek_coordinator::{consumer_group::Kind, group::OffsetsAge, kind::AnyGroup};
 use odradek_metadata::{MetadataImage, decide::tier::holds};
-use odradek_protocol::{TopicPartition, group_records::StateKey};
+use odradek_protocol::{TopicPartition, dead_letter::REDRIVE_PREFIX, group_records::StateKey};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -63,6 +64,9 @@ impl Expiry {
 
     /// Whether the group's committed offset in this topic has expired.
     fn has_expired(self, group: &AnyGroup, topic: &str, committed: &CommittedOffset) -> bool {
+        if committed.metadata.starts_with(REDRIVE_PREFIX) {
+            return false;
+        }
         let since_ms = match group.offsets_age() {
             OffsetsAge::Never => return false,
             OffsetsAge::SinceEmpty(since_ms) => since_ms.max(committed.commit_timestamp_ms),

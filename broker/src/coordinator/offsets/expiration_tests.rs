@@ -132,3 +132,13 @@ fn a_time_that_the_client_set_counts_instead() {
     assert!(!has_expired(&simple, &until(NOW_MS + 1)));
     assert!(!has_expired(&group(subscribed_to(&["t"])), &until(NOW_MS)));
 }
+
+#[test]
+fn the_progress_of_a_redrive_does_not_expire() {
+    let simple = AnyGroup::Classic(Group::new("g".into(), &settings(), now()));
+    let progress = CommittedOffset {
+        metadata: "redrive jobs 0123456789abcdef".into(),
+        ..committed_at(0)
+    };
+    assert!(!has_expired(&simple, &progress));
+}

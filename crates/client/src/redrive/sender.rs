@@ -4,7 +4,8 @@
 //! below it. Each commit carries the id of its run, so an older run notices a newer one and stops.
 
 use odradek_protocol::{
-    ErrorCode, dead_letter,
+    ErrorCode,
+    dead_letter::{self, REDRIVE_PREFIX},
     records::{BatchBuilder, recompress::recompress},
 };
 
@@ -47,7 +48,7 @@ impl<'a> Sender<'a> {
         let committed = CommittedOffset {
             offset: start,
             leader_epoch: None,
-            metadata: format!("redrive {} {:016x}", to.name, fastrand::u64(..)),
+            metadata: format!("{REDRIVE_PREFIX}{} {:016x}", to.name, fastrand::u64(..)),
         };
         let mut sender = Self {
             admin,
@@ -158,7 +159,7 @@ impl<'a> Sender<'a> {
 
 /// The source topic in the metadata of a commit, if a redrive made it.
 pub(super) fn source_in(metadata: &str) -> Option<&str> {
-    metadata.strip_prefix("redrive ")?.split(' ').next()
+    metadata.strip_prefix(REDRIVE_PREFIX)?.split(' ').next()
 }
 
 /// Whether a smaller batch may succeed.
