@@ -28,7 +28,7 @@ pub fn select<'a>(
         return Err(refuse(format!("it is longer than {LENGTH_MAX} bytes")));
     }
     // Names are ASCII, and classes are far smaller without Unicode. Only `\p` and the like need it.
-    let plain = without_quotes(pattern);
+    let plain = with_plain_classes(&without_quotes(pattern));
     let automaton = compile(&plain, false).or_else(|_| compile(&plain, true));
     let automaton = automaton.map_err(refuse)?;
     let mut cache = automaton.create_cache();
@@ -89,6 +89,74 @@ fn without_quotes(mut rest: &str) -> String {
     plain + rest
 }
 
+/// Escapes what is text in a class of RE2, but a set operation or an error in Rust's syntax:
+/// `[`, `&`, `~`, and a dash that forms no range.
+fn with_plain_classes(mut rest: &str) -> String {
+    let mut plain = String::new();
+    while let Some(first) = take_item(&mut rest) {
+        plain.push_str(first);
+        if first == "[" {
+            copy_class(&mut rest, &mut plain);
+        }
+    }
+    plain
+}
+
+/// Copies a class from after its `[` up to and including its `]`.
+fn copy_class(rest: &mut &str, plain: &mut String) {
+    let push = |plain: &mut String, item: &str| {
+        if matches!(item, "[" | "]" | "&" | "~" | "-") {
+            plain.push('\\');
+        }
+        plain.push_str(item);
+    };
+    if let Some(after) = rest.strip_prefix('^') {
+        plain.push('^');
+        *rest = after;
+    }
+    let start = plain.len();
+    loop {
+        if rest.starts_with("[:")
+            && let Some(end) = rest.find(":]")
+        {
+            let named;
+            (named, *rest) = rest.split_at(end + 2);
+            plain.push_str(named);
+            continue;
+        }
+        let Some(item) = take_item(rest) else { return };
+        if item == "]" && start < plain.len() {
+            return plain.push(']');
+        }
+        push(plain, item);
+        let letter = item.strip_prefix('\\').unwrap_or_default();
+        let is_set = letter.starts_with(['d', 'D', 's', 'S', 'w', 'W', 'p', 'P']);
+        if !is_set && let Some(after) = rest.strip_prefix('-').filter(|it| !it.starts_with(']')) {
+            *rest = after;
+            plain.push('-');
+            push(plain, take_item(rest).unwrap_or_default());
+        }
+    }
+}
+
+/// Takes one character, or one escape such as `\.`, `\pL`, `\x2d` or `\p{Greek}`.
+fn take_item<'a>(rest: &mut &'a str) -> Option<&'a str> {
+    let count = match rest.as_bytes() {
+        [] => return None,
+        [b'\\', b'p' | b'P' | b'x', b'{', ..] => {
+            rest.chars().take_while(|it| *it != '}').count() + 1
+        }
+        [b'\\', b'x', ..] => 4,
+        [b'\\', b'p' | b'P', ..] => 3,
+        [b'\\', ..] => 2,
+        _ => 1,
+    };
+    let end = rest.char_indices().nth(count).map_or(rest.len(), |it| it.0);
+    let item;
+    (item, *rest) = rest.split_at(end);
+    Some(item)
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -106,6 +174,29 @@ mod tests {
             (r"a\.b", "a.b"),
             (r"(?i)A\w{1,200}", "ab axb"),
             (r"\p{L}{2}", "ab ba"),
+        ] {
+            let found = Vec::from_iter(select(pattern, names.iter()).unwrap());
+            assert_eq!(found.join(" "), expected, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_class_means_what_it_means_in_re2() {
+        let names = ["-", ".", "7", "a", "m"].map(Arc::from);
+        for (pattern, expected) in [
+            (r"[\w-.]", "- . 7 a m"),
+            (r"[\d-a]", "- 7 a"),
+            ("[a-z--]", "- a m"),
+            ("[a-c-m]", "- a m"),
+            ("[a-z&&m]", "a m"),
+            ("[a~~a]", "a"),
+            ("[[a]", "a"),
+            ("[]a]", "a"),
+            ("[^]a-]", ". 7 m"),
+            ("[--.]", "- ."),
+            ("[[:digit:]-a]", "- 7 a"),
+            (r"[\x61-\x{6d}]", "a m"),
+            (r"[\p{Nd}-a]|\[", "- 7 a"),
         ] {
             let found = Vec::from_iter(select(pattern, names.iter()).unwrap());
             assert_eq!(found.join(" "), expected, "{pattern}");
