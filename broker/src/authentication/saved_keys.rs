@@ -30,11 +30,16 @@ impl SavedKeys {
         }
     }
 
+    /// A failure removes the old file, which may have a key that the provider has withdrawn.
     /// Blocks.
     pub(super) fn write(&self, document: &[u8]) -> io::Result<()> {
         let next = self.path.with_extension("tmp");
-        fs::write(&next, [self.first_line.as_bytes(), document].concat())?;
-        fs::rename(next, &self.path)
+        let content = [self.first_line.as_bytes(), document].concat();
+        let written = fs::write(&next, &content).and_then(|()| fs::rename(next, &self.path));
+        if written.is_err() && fs::read(&self.path).is_ok_and(|old| old != content) {
+            fs::remove_file(&self.path)?;
+        }
+        written
     }
 
     /// `None` without recent keys from this URL. Blocks.
