@@ -3,7 +3,7 @@
 //! Open connections outlive an expired certificate, a renewal with the wrong name or key usage,
 //! and a changed password. Only a restarted broker would notice them.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, thread, time::Duration};
 
 use futures_util::future::join_all;
 use odradek_config::{Config, console::CONSOLE_LISTENER, security::ADMIN_LISTENER};
@@ -16,7 +16,7 @@ use odradek_protocol::{
     },
 };
 use odradek_security::tls::server::ClientAuth;
-use tokio::{runtime::Handle, time::timeout};
+use tokio::{runtime::Handle, sync::oneshot, time::timeout};
 
 use super::Observed;
 use crate::{
@@ -62,12 +62,27 @@ impl Observed {
         of_crls.or(of_files).or(of_peers)
     }
 
-    /// A running listener keeps its last usable files.
+    /// A running listener keeps its last usable files. Their volume may hang, so one thread at a
+    /// time reads them, and no client depends on it.
     async fn unusable_files(&self) -> Option<String> {
         let services = Arc::clone(&self.services);
-        let reading = self.services.disk.run(move || check_files(&services).err());
-        let unusable = timeout(2 * ANSWER_TIME_MAX, reading).await.ok()?.ok()?;
-        unusable.map(|it| self.shown(&it))
+        let reading = async {
+            let turn = Arc::clone(&self.file_check).lock_owned().await;
+            let (sender, receiver) = oneshot::channel();
+            let check = move || {
+                let _ = sender.send(check_files(&services));
+                drop(turn);
+            };
+            thread::Builder::new()
+                .name("file-check".to_owned())
+                .spawn(check)
+                .ok()?;
+            receiver.await.ok()
+        };
+        match timeout(2 * ANSWER_TIME_MAX, reading).await {
+            Ok(Some(checked)) => checked.err().map(|it| self.shown(&it)),
+            Ok(None) | Err(_) => Some("the TLS files could not be read in time".to_owned()),
+        }
     }
 
     /// Why a new connection to another broker or voter is refused, or one to this node.

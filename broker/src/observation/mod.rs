@@ -109,6 +109,8 @@ pub(crate) struct Observed {
     pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,
     /// The URL of the console, while one runs.
     pub(crate) console: Mutex<Option<String>>,
+    /// Held while a thread reads the files that a start needs.
+    pub(crate) file_check: Arc<tokio::sync::Mutex<()>>,
     pub(crate) earlier_totals: Arc<zones::EarlierTotals>,
     /// The start time of the process.
     pub(crate) began: Instant,

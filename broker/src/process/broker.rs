@@ -460,6 +460,7 @@ fn observed(
         watchdog: monitor::watchdog(&node.services, &ports.network, readiness, runtime.handle()),
         addresses: ports.addresses.subscribe(),
         console: Mutex::default(),
+        file_check: Arc::default(),
         earlier_totals: Arc::default(),
         began,
     })
