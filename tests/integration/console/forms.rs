@@ -101,6 +101,11 @@ fn no_form_destroys_an_internal_topic() {
     }
     visitor
         .post("/topic/config", fields)
+        .expect(400)
+        .shows("cleanup.policy");
+    let fields = "topic=__consumer_offsets&key=delete.retention.ms&value=1";
+    visitor
+        .post("/topic/config", fields)
         .shows("can lose their state");
     assert!(tool(&broker, "consumer-groups --describe --group billing").contains("orders"));
 }

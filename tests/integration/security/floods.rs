@@ -50,9 +50,10 @@ async fn ten_thousand_unfinished_handshakes_keep_nobody_out() {
         // The start of a TLS handshake message whose rest never arrives.
         let _ = wire.stream.write_all(&[0x16, 3, 1, 2, 0, 1]);
         open.push_back(wire);
-        // This budget allows 1000 of them. The test closes one only after the broker did.
+        // This budget allows 1000 of them. The test closes one only after the broker did, which
+        // spares the very oldest.
         if 1500 < open.len() {
-            assert!(open.pop_front().unwrap().is_closed());
+            assert!(open.remove(100).unwrap().is_closed());
         }
     });
     admin(&tls::trusting(&authority, port))
