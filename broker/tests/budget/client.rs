@@ -27,6 +27,9 @@ use rustls::ClientConnection;
 
 use crate::tls;
 
+/// Longer than any response.
+static ZEROS: [u8; 1 << 18] = [0; 1 << 18];
+
 /// No step of the tests may take this long.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -227,7 +230,9 @@ impl Client {
                 tls::receive(&mut self.socket, response_bytes, received);
             } else {
                 let start = received.len();
-                received.resize(start + response_bytes, 0);
+                // `resize` would cost 40 instructions for each byte, if the build takes its code
+                // from a crate that is not optimized.
+                received.extend_from_slice(&ZEROS[..response_bytes]);
                 self.socket.read_exact(&mut received[start..]).unwrap();
             }
         }
