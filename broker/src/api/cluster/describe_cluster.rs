@@ -165,11 +165,10 @@ mod tests {
             .unwrap();
         for (broker_id, listener, fenced) in [(1, "A", false), (2, "A", true), (3, "B", false)] {
             let host = format!("host-{broker_id}");
-            let listener = listener.to_owned();
             let endpoint = BrokerEndpoint {
-                listener,
+                listener: listener.to_owned(),
                 host,
-                port: 9092,
+                port: if listener == "A" { 9092 } else { 9093 },
                 security_protocol: 0,
             };
             let endpoints = vec![endpoint];

@@ -22,7 +22,7 @@ fn image() -> MetadataImage {
         let endpoints = listeners.iter().map(|listener| BrokerEndpoint {
             listener: (*listener).to_owned(),
             host: format!("{}-{broker_id}", listener.to_lowercase()),
-            port: 9092,
+            port: if *listener == "PUBLIC" { 9092 } else { 9091 },
             security_protocol: 0,
         });
         let broker = RegisterBrokerRecord {
