@@ -24,6 +24,10 @@ use crate::coordinator::share_state::SharePartitionId;
 /// a time.
 const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
+/// The longest wait for records of other partitions, after an error that the next fetch will
+/// meet again. Clients ask again at once, and queue each error before their records.
+const ERROR_PAUSE: Duration = Duration::from_millis(500);
+
 /// A result for each partition.
 pub(crate) type Results<T> = BTreeMap<SharePartitionId, Result<T, ShareError>>;
 
@@ -74,7 +78,7 @@ impl Queues {
         let Wanted {
             room,
             bytes_min,
-            deadline,
+            mut deadline,
         } = wanted;
         let ids = session.fetched();
         let mut results = Results::new();
@@ -93,6 +97,9 @@ impl Queues {
             if checked_index.replace(index) != Some(index) || waiting.has_ended_queue() {
                 waiting.leave();
                 for &id in &ids {
+                    if results.contains_key(&id) {
+                        continue;
+                    }
                     match may_read(id).and_then(|()| self.seat(session, id)) {
                         Ok(seat) => {
                             seat.queue.waiters.add(&waiting.waiter);
@@ -104,9 +111,12 @@ impl Queues {
             }
             let mut room = self.room_for(session, room);
             let was_open = !room.is_full();
-            let is_last = deadline <= Instant::now() || !results.is_empty() || ids.is_empty();
+            let is_last = deadline <= Instant::now() || has_news(&results) || ids.is_empty();
             if is_last || waiting.has_bytes(bytes_min) {
                 for (id, seat) in &waiting.seats {
+                    if results.contains_key(id) {
+                        continue;
+                    }
                     let found = seat.acquire(&mut room).await;
                     if !found.as_ref().is_ok_and(|it| it.acquired.is_empty()) {
                         *session.last_served.lock() = Some(*id);
@@ -114,11 +124,14 @@ impl Queues {
                     }
                 }
                 if was_open {
-                    self.update_isolation(session, room.is_full() && results.is_empty());
+                    self.update_isolation(session, room.is_full() && !has_news(&results));
                 }
             }
-            if is_last || !results.is_empty() {
+            if is_last || has_news(&results) {
                 break;
+            }
+            if !results.is_empty() {
+                deadline = deadline.min(Instant::now() + ERROR_PAUSE);
             }
             if room.is_full() {
                 waiting.leave();
@@ -167,6 +180,12 @@ impl Queues {
         };
         Ok(Arc::clone(place.insert(seat)))
     }
+}
+
+/// Whether there are records, or an error that makes the client do something else.
+fn has_news(results: &Results<Delivery>) -> bool {
+    let lasts = |it: &_| matches!(it, Err(ShareError::TopicDenied | ShareError::Unreadable));
+    !results.values().all(lasts)
 }
 
 impl Waiting {

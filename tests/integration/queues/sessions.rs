@@ -1,5 +1,7 @@
 //! Share sessions: their end, their limits, and wrong requests.
 
+use std::time::Instant;
+
 use odradek_protocol::{ErrorCode, messages::share_fetch::ForgottenTopic};
 use uuid::Uuid;
 
@@ -7,7 +9,7 @@ use super::{
     Jobs, configure_group,
     member::{ACCEPT, Member},
 };
-use crate::raw::produce::now_ms;
+use crate::{cli::said, raw::produce::now_ms};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_or_a_lost_connection_releases_records_after_the_current_back_off() {
@@ -81,4 +83,20 @@ async fn wrong_requests_get_kafkas_error_codes() {
         jobs.member("bob").call().error_code,
         ErrorCode::ShareSessionLimitReached
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denied_topic_does_not_make_a_consumer_spin() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let of_broker = [
+        ("authorizer.class.name", authorizer),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ];
+    let jobs = Jobs::start_with(&of_broker, &[], &[]).await;
+    let deny = "acls --add --deny-principal User:ANONYMOUS --operation Read --topic jobs";
+    assert_eq!(said(&jobs.broker, deny, "").0, 0);
+    let mut ann = jobs.member("ann");
+    let began = Instant::now();
+    assert_eq!(ann.fetch().error_code, ErrorCode::TopicAuthorizationFailed);
+    assert!(500 <= began.elapsed().as_millis());
 }
