@@ -3,10 +3,13 @@
 //! Such a broker would accept records that it can never commit, and name itself as their leader. So
 //! while no controller accepts its heartbeats, it asks the other brokers. If one of them has newer
 //! metadata in which it is fenced, it disconnects and refuses clients until it has that metadata.
+//! It does the same while most other brokers say that its certificate has expired or is revoked,
+//! because they then cannot tell it more.
 //!
 //! **Invariant:** silence alone refuses no client. Without a controller, all brokers go on serving.
 
 use std::{
+    collections::BTreeSet,
     pin::pin,
     sync::{
         Arc,
@@ -15,6 +18,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_metadata::BrokerImage;
 use odradek_protocol::messages::peer_hello::PROBE;
 use tokio::{
     sync::{Notify, futures::Notified, watch},
@@ -93,17 +97,45 @@ impl Staleness {
         dialler: Dialler,
         listener: String,
     ) {
+        let mut refusing = BTreeSet::new();
         for turn in 0.. {
             sleep(PAUSE).await;
             let is_unanswered =
                 heartbeats.has_session_expired() && heartbeats.exclusion().is_none();
             self.is_unanswered.store(is_unanswered, Relaxed);
-            if heartbeats.has_session_expired()
-                && let Ok(Some(index)) =
-                    timeout(ANSWER_TIME_MAX, self.ask(turn, &dialler, &listener)).await
-            {
-                self.refuse_below(index).await;
+            let image = self.metadata.image();
+            let others = image
+                .brokers
+                .values()
+                .filter(|it| it.id != dialler.me.node_id);
+            let others: Vec<_> = others.collect();
+            let next = usize::checked_rem(turn, others.len()).map(|it| others[it]);
+            match next.filter(|_| heartbeats.has_session_expired()) {
+                Some(other) => match ask(other, &dialler, &listener).await {
+                    Answer::CertificateVoid => drop(refusing.insert(other.id)),
+                    Answer::FencedAt(index) => {
+                        refusing.clear();
+                        self.refuse_below(index).await;
+                    }
+                    Answer::Admitted => refusing.clear(),
+                    Answer::Silence => {}
+                },
+                None => refusing.clear(),
             }
+            if others.len() < 2 * refusing.len() {
+                self.refuse("the other brokers refuse its expired or revoked certificate");
+            } else {
+                self.is_stale.store(false, Relaxed);
+                self.refuses_connections.send_if_modified(std::mem::take);
+            }
+        }
+    }
+
+    fn refuse(&self, cause: &str) {
+        self.refuses_connections.send_replace(true);
+        if !self.is_stale.swap(true, Relaxed) {
+            self.became_stale.notify_waiters();
+            tracing::warn!("this broker is fenced, and {cause}: it refuses clients");
         }
     }
 
@@ -117,23 +149,31 @@ impl Staleness {
         self.refuses_connections.send_replace(true);
         // A connection that has just been accepted still gets its first answer.
         if timeout(PAUSE, &mut arrived).await.is_err() {
-            self.is_stale.store(true, Relaxed);
-            self.became_stale.notify_waiters();
-            tracing::warn!("this broker is fenced, and its metadata is stale: it refuses clients");
+            self.refuse("its metadata is stale");
             arrived.await;
         }
-        self.is_stale.store(false, Relaxed);
-        self.refuses_connections.send_replace(false);
     }
+}
 
-    /// Asks another broker in each turn.
-    async fn ask(&self, turn: usize, dialler: &Dialler, listener: &str) -> Option<u64> {
-        let image = self.metadata.image();
-        let me = dialler.me.node_id;
-        let others: Vec<_> = image.brokers.values().filter(|it| it.id != me).collect();
-        let other = others[turn.checked_rem(others.len())?];
-        let address = directory::address_of(other, listener)?;
-        let peer = dialler.dial(Some(other.id), &address, PROBE, PAUSE).await;
-        peer.ok()?.fenced_at_index
+/// What another broker says about this one.
+enum Answer {
+    Silence,
+    Admitted,
+    /// Its metadata with this index has this broker as fenced.
+    FencedAt(u64),
+    CertificateVoid,
+}
+
+async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str) -> Answer {
+    let Some(address) = directory::address_of(other, listener) else {
+        return Answer::Silence;
+    };
+    let dialling = dialler.dial(Some(other.id), &address, PROBE, PAUSE);
+    match timeout(ANSWER_TIME_MAX, dialling).await {
+        Ok(Ok(peer)) => peer
+            .fenced_at_index
+            .map_or(Answer::Admitted, Answer::FencedAt),
+        Ok(Err(error)) if error.is_own_certificate_void() => Answer::CertificateVoid,
+        Ok(Err(_)) | Err(_) => Answer::Silence,
     }
 }

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_connection::{
-    Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Network,
+    Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Lost, Network,
     budget::ResponseBudget,
     watchdog::{Activity, Watchdog},
 };
@@ -16,6 +16,7 @@ use odradek_protocol::{
         LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse, QUORUM, REPLICATION,
     },
 };
+use rustls::AlertDescription;
 use uuid::Uuid;
 
 use super::{identity::PeerIdentity, resolver::Resolver, security::PeerSecurity};
@@ -76,6 +77,30 @@ pub(crate) enum DialError {
         /// The reason.
         code: ErrorCode,
     },
+}
+
+impl DialError {
+    /// Whether the other broker says that this one's certificate has expired or is revoked.
+    pub(crate) fn is_own_certificate_void(&self) -> bool {
+        let error = match self {
+            Self::Connect(ConnectError::Tls { source, .. }) => source,
+            Self::Connect(ConnectError::Handshake {
+                reason: Lost::Io(error),
+                ..
+            })
+            | Self::Introduce(CallError::Lost {
+                reason: Lost::Io(error),
+                ..
+            }) => &**error,
+            _ => return false,
+        };
+        matches!(
+            error.get_ref().and_then(|it| it.downcast_ref()),
+            Some(rustls::Error::AlertReceived(
+                AlertDescription::CertificateExpired | AlertDescription::CertificateRevoked
+            ))
+        )
+    }
 }
 
 impl Dialler {

@@ -1,9 +1,9 @@
-//! The steps of docs/operations/security.md that move a running cluster to TLS between brokers.
+//! TLS between brokers, and the steps of docs/operations/security.md that move a cluster to it.
 
 use std::time::Duration;
 
 use odradek_client::{Address, Admin, ClientConfig};
-use odradek_harness::{broker::Broker, certificates::Authority, port, wait};
+use odradek_harness::{broker::Broker, certificates::Authority, http, port, wait};
 
 use super::{
     Cluster, address,
@@ -71,4 +71,59 @@ async fn three_rolls_move_a_cluster_to_tls_while_a_client_writes() {
         let log = cluster.broker(node).printed();
         log.contains("the TLS handshake failed").then_some(())
     });
+}
+
+#[test]
+fn a_broker_with_a_revoked_certificate_refuses_clients_until_it_has_a_new_one() {
+    let mut cluster = Cluster::start();
+    let authority = Authority::new();
+    let crl = authority.revoke(1, &[], 2100);
+    let tls = |keystore: &str| {
+        let protocols = "PLAINTEXT:PLAINTEXT,REPLICATION:SSL,CONTROLLER:SSL";
+        [
+            ("listener.security.protocol.map", protocols.to_owned()),
+            ("inter.broker.listener.name", "REPLICATION".to_owned()),
+            ("ssl.keystore.location", keystore.to_owned()),
+            ("ssl.truststore.location", authority.trusted()),
+            ("ssl.client.auth", "required".to_owned()),
+            ("ssl.crl.location", crl.clone()),
+        ]
+    };
+    let keystore = authority.issue("voter");
+    for (node, controller_port, _) in cluster.plan.voters.clone() {
+        let broker = cluster.broker_mut(node);
+        broker.kill();
+        let [clients, brokers, controllers] =
+            [broker.port(), port::unused(), controller_port].map(address);
+        let listeners =
+            format!("PLAINTEXT://{clients},REPLICATION://{brokers},CONTROLLER://{controllers}");
+        broker.set("listeners", &listeners);
+        for (key, value) in tls(&keystore) {
+            broker.set(key, &value);
+        }
+    }
+    cluster.brokers.iter_mut().for_each(Broker::launch_again);
+    cluster
+        .brokers
+        .iter_mut()
+        .for_each(Broker::wait_until_ready);
+    let setup = cluster.plan.setup(4).set("process.roles", "broker");
+    let setup = tls(&authority.issue("fourth"))
+        .iter()
+        .fold(setup, |setup, (key, value)| setup.set(key, value))
+        .listener("REPLICATION", port::unused());
+    let fourth = setup.start_on(|folder| cluster.plan.format(4, "", folder, &[]));
+    let wait_for_status = |expected| {
+        wait::until("the readiness changes", || {
+            let (status, _) = http::get(fourth.admin_port(), "/readyz").unwrap();
+            (status == expected).then_some(())
+        });
+    };
+
+    authority.revoke(2, &["fourth"], 2100);
+    fourth.wait_for_line("revoked certificate: it refuses clients");
+    wait_for_status(503);
+    let renewed = std::fs::read_to_string(authority.issue("renewed")).unwrap();
+    authority.write("fourth.pem", &renewed);
+    wait_for_status(200);
 }
