@@ -107,7 +107,10 @@ impl Thinner {
                 continue;
             }
             load(bucket, &mut points, [kept, name, next]).await?;
-            if matches!(&points[..], [a, b, c] if !is_needed(&a.image, &b.image, &c.image)) {
+            if let [before, point, after] = &points[..]
+                && point.checkpoint.defaults == after.checkpoint.defaults
+                && !is_needed(&before.image, &point.image, &after.image)
+            {
                 if deleted == 0 && !is_owner(bucket, claim).await? {
                     break;
                 }
