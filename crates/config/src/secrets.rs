@@ -45,7 +45,8 @@ pub(super) fn resolve_providers(
             continue;
         }
         let place = place(&entry.origin, &entry.key);
-        let key = Key::find(&entry.key).or_else(|| Some(ListenerKey::parse(&entry.key)?.general));
+        let lowercase = entry.key.to_lowercase();
+        let key = Key::find(&entry.key).or_else(|| Some(ListenerKey::parse(&lowercase)?.general));
         let is_password = key.is_some_and(|it| it.kind == Kind::Password);
         let is_unresolved = is_password && providers.has_unknown_reference(&entry.value);
         if is_unresolved && !providers.is_empty() {

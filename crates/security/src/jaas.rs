@@ -114,12 +114,12 @@ impl FromStr for JaasConfig {
     }
 }
 
-/// Words, quoted texts, `=` and `;`.
+/// Words, quoted texts, `=` and `;`. Comments between them are skipped.
 struct Tokens<'a>(&'a str);
 
 impl Tokens<'_> {
     fn next(&mut self) -> Result<Option<String>, JaasError> {
-        self.0 = self.0.trim_start();
+        self.skip_space_and_comments();
         let Some(first) = self.0.chars().next() else {
             return Ok(None);
         };
@@ -137,6 +137,18 @@ impl Tokens<'_> {
                 self.0 = rest;
                 Ok(Some(word.to_owned()))
             }
+        }
+    }
+
+    fn skip_space_and_comments(&mut self) {
+        loop {
+            self.0 = self.0.trim_start();
+            let end = match self.0.get(..2) {
+                Some("//") => "\n",
+                Some("/*") => "*/",
+                _ => return,
+            };
+            self.0 = self.0[2..].split_once(end).map_or("", |(_, rest)| rest);
         }
     }
 
@@ -187,6 +199,14 @@ mod tests {
             .map(|(name, value)| (name, value.reveal()))
             .collect();
         assert_eq!(users, [("me", "a b"), ("a.b", "q\"=;\\")]);
+    }
+
+    #[test]
+    fn a_user_in_a_comment_is_no_user() {
+        let text = "a.PlainLoginModule required user_a=\"//\"\n//user_b=\"b\" user_c=\"c\"\n\
+                    /* user_d=\"d\" */ user_e=e; // the end";
+        let config: JaasConfig = text.parse().unwrap();
+        assert!(config.users().map(|it| it.0).eq(["a", "e"]));
     }
 
     #[test]
