@@ -153,9 +153,35 @@ impl Options {
     }
 }
 
-/// The arguments after the tool's name, as they were given.
+/// The arguments after the tool's name, as they were given. One that may hold a secret is hidden.
 fn arguments() -> String {
     let arguments = std::env::args().skip(1);
     let options = arguments.skip_while(|argument| !argument.starts_with('-'));
-    options.collect::<Vec<_>>().join(" ")
+    options.map(without_secret).collect::<Vec<_>>().join(" ")
+}
+
+fn without_secret(argument: String) -> String {
+    let lowercase = argument.to_lowercase();
+    let words = ["password", "secret", "jaas", "keystore.key"];
+    if argument.contains('=') && words.iter().any(|it| lowercase.contains(it)) {
+        "[hidden]".to_owned()
+    } else {
+        argument
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_repeats_no_secret() {
+        for (argument, expected) in [
+            ("SCRAM-SHA-512=[iterations=1,password=x]", "[hidden]"),
+            ("--add-config=ssl.key.password=x", "[hidden]"),
+            ("retention.ms=1", "retention.ms=1"),
+        ] {
+            assert_eq!(without_secret(argument.to_owned()), expected);
+        }
+    }
 }
