@@ -3,7 +3,7 @@
 //! Such a broker would accept records that it can never commit, and name itself as their leader. So
 //! while no controller accepts its heartbeats, it asks the other brokers. If one of them has newer
 //! metadata in which it is fenced, it disconnects and refuses clients until it has that metadata.
-//! It does the same while most other brokers say that its certificate has expired or is revoked,
+//! It does the same while most other brokers refuse its expired or revoked certificate,
 //! because they then cannot tell it more.
 //!
 //! **Invariant:** silence alone refuses no client. Without a controller, all brokers go on serving.
@@ -90,12 +90,14 @@ impl Staleness {
             .await;
     }
 
-    /// Runs until it is dropped. Brokers reach each other at `listener`.
+    /// Runs until it is dropped. Brokers reach each other at `listener`. `is_revoked` says whether
+    /// the CRLs of a listener revoke this broker's certificate.
     pub(crate) async fn watch(
         self: Arc<Self>,
         heartbeats: Arc<Heartbeats>,
         dialler: Dialler,
         listener: String,
+        is_revoked: impl Fn(&str) -> bool,
     ) {
         let mut refusing = BTreeSet::new();
         for turn in 0.. {
@@ -111,7 +113,7 @@ impl Staleness {
             let others: Vec<_> = others.collect();
             let next = usize::checked_rem(turn, others.len()).map(|it| others[it]);
             match next.filter(|_| heartbeats.has_session_expired()) {
-                Some(other) => match ask(other, &dialler, &listener).await {
+                Some(other) => match ask(other, &dialler, &listener, is_revoked(&listener)).await {
                     Answer::CertificateVoid => drop(refusing.insert(other.id)),
                     Answer::FencedAt(index) => {
                         refusing.clear();
@@ -155,7 +157,7 @@ impl Staleness {
     }
 }
 
-/// What another broker says about this one.
+/// The answer of another broker about this one.
 enum Answer {
     Silence,
     Admitted,
@@ -164,7 +166,7 @@ enum Answer {
     CertificateVoid,
 }
 
-async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str) -> Answer {
+async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str, is_revoked: bool) -> Answer {
     let Some(address) = directory::address_of(other, listener) else {
         return Answer::Silence;
     };
@@ -173,7 +175,10 @@ async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str) -> Answer {
         Ok(Ok(peer)) => peer
             .fenced_at_index
             .map_or(Answer::Admitted, Answer::FencedAt),
-        Ok(Err(error)) if error.is_own_certificate_void() => Answer::CertificateVoid,
+        // A broker checks its CRLs after the handshake, and closes the connection without an alert.
+        Ok(Err(error)) if error.is_certificate_alert() || is_revoked && error.is_dropped() => {
+            Answer::CertificateVoid
+        }
         Ok(Err(_)) | Err(_) => Answer::Silence,
     }
 }

@@ -53,6 +53,7 @@ struct Problems {
     unchecked_issuers: BTreeSet<String>,
     /// Why the listener refuses its own certificate.
     lockout: Option<String>,
+    is_own_revoked: bool,
 }
 
 impl RevocationFeed {
@@ -121,6 +122,8 @@ impl RevocationFeed {
                 problems.of_file = read.err().map(|error| ErrorChain(&error).to_string());
                 problems.expiring = lists.expiring(UnixTime::now());
                 problems.cas_without_list = lists.cas_without_list();
+                let reason = own_refusal.as_ref().map(|it| &it.reason);
+                problems.is_own_revoked = reason == Some(&Reason::Revoked);
                 problems.lockout = own_refusal.map(|it| it.to_string());
                 if problems.of_file.is_none() {
                     self.unchecked_issuers.lock().clear();
@@ -190,6 +193,7 @@ impl Problems {
         CrlReport {
             problems: self.sentences().into_iter().map(|it| it.0).collect(),
             lockout: self.lockout.clone(),
+            is_own_revoked: self.is_own_revoked,
         }
     }
 

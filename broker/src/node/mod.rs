@@ -292,10 +292,12 @@ impl Node {
             Arc::clone(&self.heartbeats.reachability).run(dialler.clone(), listener.clone());
         tracker.spawn(stop.clone().run_until_cancelled_owned(probing));
         let staleness = Arc::clone(&self.services.staleness);
+        let metrics = Arc::clone(&self.services.metrics);
         let asking = staleness.watch(
             Arc::clone(&self.heartbeats),
             dialler.clone(),
             listener.clone(),
+            move |listener| metrics.crls.is_own_revoked(listener),
         );
         tracker.spawn(stop.clone().run_until_cancelled_owned(asking));
     }

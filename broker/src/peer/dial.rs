@@ -80,8 +80,18 @@ pub(crate) enum DialError {
 }
 
 impl DialError {
+    /// Whether the other broker has accepted the connection, and then ended it.
+    pub(crate) const fn is_dropped(&self) -> bool {
+        matches!(
+            self,
+            Self::Connect(ConnectError::Handshake { reason, .. })
+                | Self::Introduce(CallError::Lost { reason, .. })
+                if matches!(reason, Lost::ClosedByPeer | Lost::Io(_))
+        )
+    }
+
     /// Whether the other broker says that this one's certificate has expired or is revoked.
-    pub(crate) fn is_own_certificate_void(&self) -> bool {
+    pub(crate) fn is_certificate_alert(&self) -> bool {
         let error = match self {
             Self::Connect(ConnectError::Tls { source, .. }) => source,
             Self::Connect(ConnectError::Handshake {

@@ -24,6 +24,8 @@ pub(crate) struct CrlReport {
     pub(crate) problems: Vec<String>,
     /// Why the listener refuses its own certificate.
     pub(crate) lockout: Option<String>,
+    /// Whether the cause is a revocation.
+    pub(crate) is_own_revoked: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -82,6 +84,12 @@ impl CrlMetrics {
             );
         }
         all
+    }
+
+    /// Whether the CRLs of the listener revoke its own certificate.
+    pub(crate) fn is_own_revoked(&self, listener: &str) -> bool {
+        let reports = self.reports.lock();
+        reports.get(listener).is_some_and(|it| it.is_own_revoked)
     }
 
     /// Why the listener refuses its own certificate.
