@@ -10,7 +10,8 @@ use odradek_metadata::{
     MetadataImage,
     decide::mirror::{
         access::{
-            Merged, copy_access, fence, has_acl, is_cancelled_fence, keep_closed, named_topic,
+            Merged, copy_access, fence, freeze_general_rules, has_acl, is_cancelled_fence,
+            keep_closed, named_topic,
         },
         tombstones,
     },
@@ -24,7 +25,7 @@ use odradek_protocol::{
         create_acls::AclCreation,
         describe_acls::DescribeAclsRequest,
         describe_client_quotas::{DescribeClientQuotasRequest, EntryData},
-        mirror::MirrorProblem,
+        mirror::{MirrorProblem, promotion, state},
     },
 };
 use uuid::Uuid;
@@ -58,7 +59,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     let mut acls = None;
     let mut quotas = None;
     if stored.mirror.settings.copies_acls {
-        match all_acls(&source, &stored).await {
+        match acls_to_merge(ctx, &source, &stored).await {
             Ok(None) => findings
                 .notes
                 .push("the source has no authorizer, so no ACLs".to_owned()),
@@ -71,7 +72,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     }
     protections::compare(ctx, &stored, acls.as_deref(), &mut findings).await;
     if stored.mirror.settings.copies_quotas {
-        match all_quotas(&source).await {
+        match quotas_to_merge(&source, &stored).await {
             Ok(found) => quotas = found,
             Err(problem) => findings.problems.push(problem),
         }
@@ -131,7 +132,7 @@ async fn expire_tombstones(ctx: &Context, stored: &StoredMirror) -> Result<(), M
     let mut acls = None;
     let mut quotas = None;
     if ours.copies_acls && theirs.iter().any(|it| it.spec.acls) {
-        acls = all_acls(&source, stored).await?;
+        acls = all_acls(ctx, &source, stored).await?;
     }
     if ours.copies_quotas && theirs.iter().any(|it| it.spec.quotas) {
         quotas = Some(all_quotas(&source).await?.unwrap_or_default());
@@ -223,7 +224,7 @@ pub(super) async fn acls_for_new_topics(
     }
     expire_tombstones(ctx, stored).await?;
     let mirror = ctx.name.clone();
-    let acls = all_acls(&ctx.source(stored), stored).await?;
+    let acls = acls_to_merge(ctx, &ctx.source(stored), stored).await?;
     Ok(Some(Change::CopyAccess {
         mirror,
         acls,
@@ -331,9 +332,47 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
     }
 }
 
+/// Whether the source has promoted a copy without a planned switch, and this cluster has not given
+/// up the original. That may be a drill, whose rules must not reach production.
+async fn may_be_drill(source: &Source, stored: &StoredMirror) -> Result<bool, MirrorProblem> {
+    let image = &stored.image;
+    let theirs = mirrors_of(&source.any_broker().await?).await?;
+    let theirs = theirs.unwrap_or_default().mirrors.into_iter();
+    let theirs = theirs.filter(|it| image.cluster_id.as_deref() == Some(&it.source_cluster_id));
+    Ok(theirs.flat_map(|it| it.topics).any(|it| {
+        it.state == state::PROMOTED
+            && it.promotion != promotion::FENCED
+            && image.topic_by_id(it.source_topic_id).is_some()
+    }))
+}
+
+async fn acls_to_merge(
+    ctx: &Context,
+    source: &Source,
+    stored: &StoredMirror,
+) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
+    let mut found = all_acls(ctx, source, stored).await?;
+    if let Some(all) = &mut found
+        && may_be_drill(source, stored).await?
+    {
+        freeze_general_rules(&stored.image, &stored.mirror.name, all);
+    }
+    Ok(found)
+}
+
+async fn quotas_to_merge(
+    source: &Source,
+    stored: &StoredMirror,
+) -> Result<Option<Vec<EntryData>>, MirrorProblem> {
+    let found = all_quotas(source).await?;
+    let may_be_drill = may_be_drill(source, stored).await?;
+    Ok(found.filter(|_| !may_be_drill))
+}
+
 /// The source's ACLs, except for topics that the mirror does not select. `stored` is from before
 /// the request, so the DENY that a cancelled promotion is removing from the source is left out too.
 async fn all_acls(
+    ctx: &Context,
     source: &Source,
     stored: &StoredMirror,
 ) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
@@ -345,8 +384,11 @@ async fn all_acls(
                 && named_topic(it)
                     .is_none_or(|name| selection.copies_topic(name) || stored.topic(name).is_some())
         });
+        let config = ctx.parts.replicas.live_config().now();
+        let authorization = config.authorization.as_ref();
+        let is_open = authorization.is_none_or(|it| it.allow_without_rules);
         for topic in deleted_in_source(source, stored, all).await? {
-            keep_closed(&stored.image, &stored.mirror.name, &topic, all);
+            keep_closed(&stored.image, &stored.mirror.name, &topic, is_open, all);
         }
     }
     Ok(found)

@@ -7,7 +7,8 @@
 //!   exceptions that keep a copy as strict as its original. A DENY of the source comes back. An ACL
 //!   that both clusters have ends with the source's, unless a writable topic may need it.
 //! - Once a topic is promoted, its clients depend on this cluster while the source is dismantled.
-//!   From then on, a deletion is copied only for an ACL on topics, none of which is promoted.
+//!   From then on, a deletion is copied only for an ACL on topics, none of which is promoted, and a
+//!   new DENY only if it also reaches a copy.
 //! - After a switch, two clusters share their rules: whichever has made one, it follows the
 //!   source for as long as both have the same.
 
@@ -96,8 +97,15 @@ pub fn named_topic(acl: &AclCreation) -> Option<&str> {
 }
 
 /// Changes the source's `acls` so that nobody gains access to the copy of `topic`. The source has
-/// deleted that topic, so its rules for the name are no longer about these records.
-pub fn keep_closed(image: &MetadataImage, mirror: &str, topic: &str, acls: &mut Vec<AclCreation>) {
+/// deleted that topic, so its rules for the name are no longer about these records. `is_open`
+/// says whether everybody may use a topic without ACLs here.
+pub fn keep_closed(
+    image: &MetadataImage,
+    mirror: &str,
+    topic: &str,
+    is_open: bool,
+    acls: &mut Vec<AclCreation>,
+) {
     let is_named = |acl: &AclCreation| named_topic(acl) == Some(topic);
     acls.retain(|it| !is_named(it) || it.permission_type == DENY || has_acl(image, it));
     let mut allowing = Vec::new();
@@ -105,15 +113,7 @@ pub fn keep_closed(image: &MetadataImage, mirror: &str, topic: &str, acls: &mut 
         if !names_topic(pattern) || *pattern.name != *topic {
             continue;
         }
-        let acl = AclCreation {
-            resource_type: pattern.resource_type,
-            resource_name: topic.to_owned(),
-            resource_pattern_type: pattern.pattern_type,
-            principal: rule.principal.to_string(),
-            host: rule.host.to_string(),
-            operation: rule.operation,
-            permission_type: rule.permission,
-        };
+        let acl = creation_of(pattern, rule);
         let is_copied = image.mirrors.in_ledger(mirror, &acl_key(pattern, rule));
         if !is_copied || acls.contains(&acl) {
             continue;
@@ -124,9 +124,37 @@ pub fn keep_closed(image: &MetadataImage, mirror: &str, topic: &str, acls: &mut 
             allowing.push(acl);
         }
     }
-    // A topic without any ACL may be open to everybody.
-    if !acls.iter().any(is_named) {
+    if is_open && !acls.iter().any(is_named) {
         acls.append(&mut allowing);
+    }
+}
+
+/// Changes the source's `acls` so that a merge leaves all rules as they are, except those that name
+/// one topic.
+pub fn freeze_general_rules(image: &MetadataImage, mirror: &str, acls: &mut Vec<AclCreation>) {
+    let is_known = |pattern: &ResourcePattern, rule: &AccessRule| {
+        let key = acl_key(pattern, rule);
+        let has = |key: &str| image.mirrors.in_ledger(mirror, key);
+        has(&key) || has(&format!("{OWN}{key}"))
+    };
+    acls.retain(|it| {
+        let (pattern, rule) = binding(it);
+        names_topic(&pattern) || !image.acls.contains(&pattern, &rule) && is_known(&pattern, &rule)
+    });
+    let ours = image.acls.iter();
+    let ours = ours.filter(|(pattern, rule)| !names_topic(pattern) && is_known(pattern, rule));
+    acls.extend(ours.map(|(pattern, rule)| creation_of(pattern, rule)));
+}
+
+fn creation_of(pattern: &ResourcePattern, rule: &AccessRule) -> AclCreation {
+    AclCreation {
+        resource_type: pattern.resource_type,
+        resource_name: pattern.name.to_string(),
+        resource_pattern_type: pattern.pattern_type,
+        principal: rule.principal.to_string(),
+        host: rule.host.to_string(),
+        operation: rule.operation,
+        permission_type: rule.permission,
     }
 }
 
@@ -148,7 +176,13 @@ pub fn copy_access(
         return Merged::default();
     };
     let is_shared = is_shared(image, &mirror.name);
-    let promoted = topics().filter(|it| !is_shared && it.is_promoted());
+    // Teams may move out of one source with a mirror each.
+    let siblings = image.mirrors.iter();
+    let siblings = siblings.filter(|it| it.source_cluster_id == mirror.source_cluster_id);
+    let promoted = siblings.flat_map(|it| image.mirrors.topics_of(&it.name));
+    let promoted = promoted.filter(|it| !is_shared && it.is_promoted());
+    let copies = topics().filter(|it| it.state.is_mirrored());
+    let name_of = |id| Some(&*image.topic_by_id(id)?.name);
     let writable = image.topics.iter();
     let writable =
         writable.filter(|it| !it.is_internal() && !image.mirrors.state(it.id).is_mirrored());
@@ -156,9 +190,8 @@ pub fn copy_access(
         image,
         mirror,
         is_shared,
-        promoted: promoted
-            .filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name))
-            .collect(),
+        promoted: promoted.filter_map(|it| name_of(it.topic_id)).collect(),
+        copies: copies.filter_map(|it| name_of(it.topic_id)).collect(),
         writable: writable.map(|it| &*it.name).collect(),
         merged: Merged::default(),
     };
@@ -177,6 +210,8 @@ struct Merge<'a> {
     is_shared: bool,
     /// The topics whose clients keep their rules.
     promoted: BTreeSet<&'a str>,
+    /// The topics that follow the source.
+    copies: BTreeSet<&'a str>,
     /// The topics that are no copies.
     writable: BTreeSet<&'a str>,
     merged: Merged,
@@ -250,7 +285,11 @@ impl Merge<'_> {
         let acls: Vec<_> = acls.map(binding).collect();
         let there = acls.iter().zip(create_rules(self.image, &acls));
         let there = there.map(|((pattern, rule), creation)| {
-            let creation = self.covers(pattern, rule).then_some(creation);
+            // Such a DENY keeps clients that have moved from returning to the source.
+            let locks_out = rule.permission == DENY
+                && may_serve(pattern, &self.promoted)
+                && !may_serve(pattern, &self.copies);
+            let creation = (self.covers(pattern, rule) && !locks_out).then_some(creation);
             let value = String::new();
             let is_of_copy = names_topic(pattern) && self.image.topic(&pattern.name).is_some();
             let returns = match rule.permission {

@@ -11,7 +11,7 @@ use odradek_protocol::{
 };
 
 use super::{
-    access::{copy_access, fence, has_acl},
+    access::{copy_access, fence, freeze_general_rules, has_acl, keep_closed},
     tests::{add, identify, name},
     tombstones::{self, GRACE_MS},
 };
@@ -262,5 +262,38 @@ fn an_acl_that_both_clusters_had_ends_with_the_sources_unless_a_writable_topic_m
         standby.commit(merged.records);
         let present = grants.each_ref().map(|it| has_acl(&standby.image, it));
         assert_eq!(present, [false, true]);
+    }
+}
+
+#[test]
+fn a_drill_adds_and_removes_no_general_rule() {
+    let mut active = with_mirror();
+    active.change(add("drill")).unwrap();
+    let [old, new] = ["old.", "new."].map(|prefix| AclCreation {
+        resource_pattern_type: PREFIXED,
+        ..fence(prefix)
+    });
+    let mut acls = vec![old.clone()];
+    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
+    acls = vec![new.clone(), fence("drill")];
+    freeze_general_rules(&active.image, &name(), &mut acls);
+    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
+    let present = [old, new, fence("drill")].map(|it| has_acl(&active.image, &it));
+    assert_eq!(present, [true, false, true]);
+}
+
+#[test]
+fn a_revoked_grant_of_a_deleted_topic_stays_only_if_its_end_would_open_the_copy() {
+    let mut standby = with_mirror();
+    standby.change(add("a")).unwrap();
+    let grant = [AclCreation {
+        permission_type: ALLOW,
+        ..fence("a")
+    }];
+    standby.commit(copy_access(&standby.image, &name(), Some(&grant), None).records);
+    for is_open in [false, true] {
+        let mut acls = Vec::new();
+        keep_closed(&standby.image, &name(), "a", is_open, &mut acls);
+        assert_eq!(acls == grant, is_open);
     }
 }
