@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use super::{
     findings::problem,
-    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror},
+    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror, Topic},
 };
 use crate::Selection;
 
@@ -118,12 +118,11 @@ pub fn replaceable<'a>(
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
-    (stored.has_durability_level()
-        && is_in_the_way
-        && is_ordinary
-        && is_original
-        && !found.values().any(SourceTopic::is_outgoing))
-    .then_some(local)
+    let is_forced = |it: &Topic<'_>| it.record.is_promoted() && it.record.is_forced();
+    let is_active = found.values().any(SourceTopic::is_outgoing)
+        || source.peer.is_some() && stored.topics().iter().any(is_forced);
+    (stored.has_durability_level() && is_in_the_way && is_ordinary && is_original && !is_active)
+        .then_some(local)
 }
 
 /// The id of our original, if the source has promoted its copy without a planned switch, and
@@ -150,14 +149,20 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
         excluded_principals: peer.excluded_principals.clone(),
         ..Takeover::default()
     };
+    let mut has_given_up = false;
+    let mut has_diverged = false;
     for (name, source) in found {
-        if matches!(topic_action(stored, name, source), TopicAction::Reverse(_)) {
+        let action = topic_action(stored, name, source);
+        if matches!(action, TopicAction::Reverse(_)) {
             takeover.topics.push(name.clone());
         } else if let Some(id) = given_up(stored, source) {
-            takeover
-                .topics
-                .extend((!is_taken(image, mirror, id)).then(|| name.clone()));
+            if !is_taken(image, mirror, id) {
+                takeover.topics.push(name.clone());
+                has_given_up = true;
+            }
             takeover.diverged.push(id);
+        } else {
+            has_diverged |= matches!(action, TopicAction::Skip(it) if it.reason == DIVERGED);
         }
     }
     let is_first =
@@ -165,8 +170,9 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
     if takeover.topics.is_empty() && !is_first {
         return None;
     }
-    takeover.is_complete =
-        !takeover.topics.is_empty() && !found.values().any(SourceTopic::is_outgoing);
+    // After a disaster, the source begins to copy the topics that it had not got before.
+    takeover.is_complete = has_given_up && !has_diverged
+        || !takeover.topics.is_empty() && !found.values().any(SourceTopic::is_outgoing);
     if takeover.is_complete {
         let ours = stored.selection().ok()?;
         let theirs = Selection::new(&peer.topics, &peer.excluded_topics).ok()?;

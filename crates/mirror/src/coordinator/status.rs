@@ -106,13 +106,11 @@ pub fn observed(
     status
 }
 
-/// Whether the source has taken this topic over, so that it must become a copy again. An outage
-/// then is no end of a migration.
+/// Whether another cluster has taken this topic over, so that it must become a copy again. An
+/// outage then is no end of a migration. A source that was rebuilt has another cluster id.
 fn awaits_reversal(stored: &StoredMirror, topic: &MirrorTopicStatus) -> bool {
     let record = stored.image.mirrors.topic(topic.topic_id);
-    record.is_some_and(|it| {
-        it.state == TopicState::Fenced && it.fenced_by == stored.mirror.source_cluster_id
-    })
+    record.is_some_and(|it| it.state == TopicState::Fenced)
 }
 
 fn observed_topics<'a>(
