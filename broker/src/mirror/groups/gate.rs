@@ -104,6 +104,17 @@ impl Groups {
         Ok(())
     }
 
+    /// Whether a group has committed here, in a topic that this mirror copies or has promoted.
+    fn has_moved(&self, mirror: &Mirror, group: &str) -> Result<bool, GroupError> {
+        let image = self.metadata.image();
+        for topic in image.mirrors.topics_of(&mirror.record.name) {
+            if topic.is_promoted() && self.coordinator.has_committed(group, topic.topic_id)? {
+                return Ok(true);
+            }
+        }
+        Ok(!self.coordinator.moved_topics(group)?.is_empty())
+    }
+
     /// Whether a group is about to start in a promoted topic, without offsets of its own.
     fn may_be_stale(&self, group: &str, topic_id: Uuid) -> Result<bool, GroupError> {
         Ok(!self.coordinator.has_members(group)?
@@ -240,14 +251,14 @@ impl Groups {
             .await;
         let unsettled = self.store(mirror, &group, &offsets, &unchanged).await?;
         drop(lock);
-        if topics
-            .values()
-            .any(|it| is_copy(it) && !unchanged.contains(&it.id))
-        {
-            return Err("a topic is deleted or re-created there".into());
+        let copies: Vec<_> = topics.values().filter(|it| is_copy(it)).collect();
+        if !copies.is_empty() && !self.has_moved(mirror, name)? {
+            if copies.iter().any(|it| !unchanged.contains(&it.id)) {
+                return Err("a topic is deleted or re-created there".into());
+            }
+            // The next round reports the failures.
+            self.copy_configs(mirror, &[&group]).await;
         }
-        // The next round reports the failures.
-        self.copy_configs(mirror, &[&group]).await;
         let ends = self.high_watermarks(&offsets.stable).await;
         let is_ahead = is_any_ahead(&source, &offsets.stable, &ends).await?;
         Ok(unsettled

@@ -152,13 +152,17 @@ impl Groups {
         let present = shares.read(group, &partitions).await;
         let image = self.metadata.image();
         let last_copies = mirror.start_offsets.lock().get(group).cloned();
+        let has_forgotten = last_copies.is_none();
         let last_copies = last_copies.unwrap_or_default();
         let mut copies = BTreeMap::new();
         let mut changed = Vec::new();
         for ((it, end), present) in source.iter().zip(ends).zip(present) {
-            let present = present.map_err(|_| GroupError::Busy)?.0.start_offset;
+            let summary = present.map_err(|_| GroupError::Busy)?.0;
+            let present = summary.start_offset;
             let key = (it.topic.id, it.partition);
-            let is_copy = present == Some(it.offset) || present == last_copies.get(&key).copied();
+            let is_copy = present == Some(it.offset) || present == last_copies.get(&key).copied()
+                // No member has fetched here since the offset was set.
+                || has_forgotten && summary.leader_epoch < 0;
             let raised = end
                 .map(|end| end.min(it.offset))
                 .filter(|it| present < Some(*it));
