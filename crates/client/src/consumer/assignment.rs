@@ -72,6 +72,8 @@ pub(crate) struct Assigned {
 pub(crate) struct Assignment {
     by_place: BTreeMap<TopicPartition, Assigned>,
     turns: u64,
+    /// The cluster that the topic ids are from.
+    cluster_id: Option<String>,
     /// The last partition that a poll read. The next poll starts after it, so that none starves.
     last_polled: Option<TopicPartition>,
 }
@@ -132,6 +134,17 @@ impl Assignment {
             topic_id: None,
         };
         true
+    }
+
+    /// Forgets the topic ids if the cluster is another one. A standby has the same offsets under
+    /// other ids.
+    pub(crate) fn follow_cluster(&mut self, id: &str) {
+        if self.cluster_id.as_deref() != Some(id) {
+            self.cluster_id = Some(id.to_owned());
+            for assigned in self.by_place.values_mut() {
+                assigned.topic_id = None;
+            }
+        }
     }
 
     /// Resets the positions in topics that were deleted and created again. `id_of` gives the
@@ -355,6 +368,16 @@ mod tests {
         for (id, has_position) in [(0, true), (1, true), (0, true), (1, true), (2, false)] {
             assignment.follow_topic_ids(|_| Some(Uuid::from_u128(id)));
             assert_eq!(assignment.position(&place("t", 0)).is_some(), has_position);
+        }
+    }
+
+    #[test]
+    fn a_position_survives_a_move_to_a_standby() {
+        let mut assignment = assignment([1, 1]);
+        for (cluster, id) in [("east", 1), ("west", 2)] {
+            assignment.follow_cluster(cluster);
+            assignment.follow_topic_ids(|_| Some(Uuid::from_u128(id)));
+            assert!(assignment.position(&place("t", 0)).is_some());
         }
     }
 }

@@ -100,6 +100,9 @@ impl Positions {
     pub(crate) fn ask(&self, image: &ClusterImage, now: Instant) {
         let mut questions = Questions::default();
         let mut assignment = self.shared.assignment.lock();
+        if let Some(id) = &image.cluster_id {
+            assignment.follow_cluster(id);
+        }
         assignment.follow_topic_ids(|name| Some(image.topics.get(name)?.id));
         for (place, assigned) in assignment.iter_mut() {
             self.question(place, assigned, image, now, &mut questions);
