@@ -1,6 +1,6 @@
 //! Commits the consumer's positions.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::Instant;
 
@@ -10,6 +10,9 @@ use super::{
     record::ConsumerRecord,
 };
 use crate::{TopicPartition, admin::group_offsets::CommittedOffset, error::Error};
+
+/// A waiting poll commits no more often than this.
+const WAITING_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// The state of automatic commits.
 #[derive(Debug)]
@@ -93,20 +96,19 @@ impl Consumer {
         offsets::fetch(&self.group()?.coordinator, partitions).await
     }
 
-    /// Commits the positions of earlier polls, if the auto-commit interval has passed.
-    pub(super) fn auto_commit(&mut self, now: Instant) {
-        if !self.config.auto_commit || now < self.auto_commit.due_at {
-            return;
+    /// Commits the positions of earlier polls, if the auto-commit interval has passed. Returns when
+    /// a waiting poll must call this again.
+    pub(super) fn auto_commit(&mut self, now: Instant) -> Option<Instant> {
+        let group = self.group.clone().filter(|_| self.config.auto_commit)?;
+        if self.auto_commit.due_at <= now {
+            self.auto_commit.due_at = now + self.config.auto_commit_interval;
+            let offsets = self.positions_to_commit(|_| true);
+            // Unchanged offsets are committed too: without a member, the broker lets them expire.
+            if self.auto_commit.is_free() && !offsets.is_empty() {
+                self.auto_commit.under_way = Some(group.commits.begin(offsets));
+            }
         }
-        let Some(group) = self.group.clone() else {
-            return;
-        };
-        self.auto_commit.due_at = now + self.config.auto_commit_interval;
-        let offsets = self.positions_to_commit(|_| true);
-        // Unchanged offsets are committed too: without a member, the broker lets them expire.
-        if self.auto_commit.is_free() && !offsets.is_empty() {
-            self.auto_commit.under_way = Some(group.commits.begin(offsets));
-        }
+        Some(self.auto_commit.due_at.max(now + WAITING_INTERVAL_MIN))
     }
 
     pub(super) fn group(&self) -> Result<&Group, Error> {

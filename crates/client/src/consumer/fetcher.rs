@@ -40,8 +40,8 @@ use crate::{
 /// The capacity of the fetcher's event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
 
-/// While a response is this much overdue, the consumer asks whether the leader has changed. A frozen
-/// broker closes no connection.
+/// While a response is this much overdue, the consumer asks whether the leader has changed. A
+/// frozen broker closes no connection.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// See the module's documentation.

@@ -368,8 +368,8 @@ impl Consumer {
     ) -> Result<Vec<ConsumerRecord>, Error> {
         let now = Instant::now();
         let deadline = now.checked_add(timeout).unwrap_or(now + LONGEST_POLL);
-        self.auto_commit(now);
         loop {
+            let commit_at = self.auto_commit(Instant::now());
             if let Some(group) = &self.group {
                 group.link.polled(Instant::now());
             }
@@ -384,7 +384,7 @@ impl Consumer {
             }
             // A long wait counts as polling: wake up before `max.poll.interval.ms` ends.
             let alive_at = Instant::now() + self.config.max_poll_interval / 2;
-            let wake_at = deadline.min(alive_at);
+            let wake_at = deadline.min(alive_at).min(commit_at.unwrap_or(deadline));
             let arrived = timeout_at(wake_at, self.shared.arrived.notified()).await;
             if arrived.is_err() && wake_at == deadline {
                 return Ok(Vec::new());

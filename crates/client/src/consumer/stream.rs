@@ -3,11 +3,12 @@
 use std::{
     borrow::BorrowMut,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
 use futures_core::Stream;
+use tokio_util::sync::CancellationToken;
 
 use super::{Consumer, record::ConsumerRecord};
 use crate::error::Error;
@@ -28,7 +29,11 @@ pub struct Records<'c, C> {
 
 enum State<'c, C> {
     Idle(C),
-    Polling(Pin<Box<dyn Future<Output = Polled<C>> + Send + 'c>>),
+    /// The token ends the poll at once.
+    Polling(
+        Pin<Box<dyn Future<Output = Polled<C>> + Send + 'c>>,
+        CancellationToken,
+    ),
     /// Set only during a change of state, and after a panic in that change.
     Neither,
 }
@@ -68,18 +73,28 @@ impl<C: BorrowMut<Consumer>> Records<'_, C> {
     pub fn consumer(&self) -> Option<&Consumer> {
         match &self.state {
             State::Idle(consumer) => Some(consumer.borrow()),
-            State::Polling(_) | State::Neither => None,
+            State::Polling(..) | State::Neither => None,
         }
     }
 }
 
 impl Records<'static, Consumer> {
-    /// Returns the consumer, so that you can close it. `None` only while the stream waits for a
-    /// record.
+    /// Returns the consumer, so that you can close it. A running poll is cancelled, which loses
+    /// no record. `None` only after a panic in a poll.
     pub fn into_consumer(self) -> Option<Consumer> {
         match self.state {
             State::Idle(consumer) => Some(consumer),
-            State::Polling(_) | State::Neither => None,
+            State::Polling(mut polling, stop) => {
+                stop.cancel();
+                match polling
+                    .as_mut()
+                    .poll(&mut Context::from_waker(Waker::noop()))
+                {
+                    Poll::Ready((consumer, _)) => Some(consumer),
+                    Poll::Pending => None,
+                }
+            }
+            State::Neither => None,
         }
     }
 }
@@ -91,14 +106,21 @@ impl<'c, C: BorrowMut<Consumer> + Send + Unpin + 'c> Stream for Records<'c, C> {
         loop {
             match std::mem::replace(&mut self.state, State::Neither) {
                 State::Idle(mut consumer) => {
-                    self.state = State::Polling(Box::pin(async move {
-                        let polled = consumer.borrow_mut().poll_up_to(1, WAIT).await;
+                    let stop = CancellationToken::new();
+                    let stopped = stop.clone().cancelled_owned();
+                    let polling = async move {
+                        let polled = tokio::select! {
+                            biased; // A poll that goes on could take a record.
+                            () = stopped => Ok(Vec::new()),
+                            polled = consumer.borrow_mut().poll_up_to(1, WAIT) => polled,
+                        };
                         (consumer, polled)
-                    }));
+                    };
+                    self.state = State::Polling(Box::pin(polling), stop);
                 }
-                State::Polling(mut polling) => match polling.as_mut().poll(context) {
+                State::Polling(mut polling, stop) => match polling.as_mut().poll(context) {
                     Poll::Pending => {
-                        self.state = State::Polling(polling);
+                        self.state = State::Polling(polling, stop);
                         return Poll::Pending;
                     }
                     Poll::Ready((consumer, polled)) => {
