@@ -408,9 +408,10 @@ impl Sender {
             // An earlier attempt wrote the batch, and its response was lost.
             ErrorCode::DuplicateSequenceNumber => self.delivered(item, None),
             ErrorCode::MessageTooLarge => self.split(item, error),
-            // An earlier batch has failed. Retrying both restores the order.
+            // An earlier batch has failed. Retrying both restores the order, after the pause of
+            // that one.
             ErrorCode::OutOfOrderSequenceNumber if self.is_behind_others(&item) => {
-                self.again(item, error);
+                self.again_after(Duration::ZERO, item, error);
             }
             // The broker has lost the previous batch or the producer's state, or it has another
             // epoch. The batch was not written, so retry it with a new identity. A transaction
@@ -423,7 +424,12 @@ impl Sender {
                 if let Some(lane) = self.lanes.get_mut(&item.place) {
                     lane.forget_identity();
                 }
-                self.again(item, error);
+                // Each refused record leaves such a gap, and a new identity has none.
+                if result.error_code == ErrorCode::OutOfOrderSequenceNumber {
+                    self.again_after(Duration::ZERO, item, error);
+                } else {
+                    self.again(item, error);
+                }
             }
             _ => self.failed(asked, item, error),
         }
