@@ -1,7 +1,7 @@
-//! The signals that ask a tool to end: Ctrl-C and SIGTERM.
+//! The signals that ask a tool to end: Ctrl-C, SIGTERM, and the SIGHUP of a closed terminal.
 
 use std::{
-    future,
+    fs, future,
     task::{Context, Poll},
 };
 
@@ -12,7 +12,7 @@ use crate::Outcome;
 /// Once this is created, these signals no longer kill the process. The owner must wait for them.
 #[derive(Debug)]
 pub(crate) struct EndSignals {
-    all: [(SignalKind, Signal); 2],
+    all: Vec<(SignalKind, Signal)>,
 }
 
 impl EndSignals {
@@ -24,8 +24,11 @@ impl EndSignals {
                 signal(kind).expect("a handler of this signal is allowed"),
             )
         };
+        let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        kinds.extend(heeds_hangup(&status).then(SignalKind::hangup));
         Self {
-            all: [SignalKind::interrupt(), SignalKind::terminate()].map(listen),
+            all: kinds.into_iter().map(listen).collect(),
         }
     }
 
@@ -43,5 +46,24 @@ impl EndSignals {
             }
         }
         Poll::Pending
+    }
+}
+
+/// False under `nohup`, which a handler would undo, and if the `status` of the process is unknown.
+fn heeds_hangup(status: &str) -> bool {
+    let ignored = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|it| u64::from_str_radix(it.trim(), 16).ok());
+    ignored.is_some_and(|mask| mask & 1 == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tool_under_nohup_outlives_its_terminal() {
+        assert!(heeds_hangup("Name:\tx\nSigIgn:\t0000000000001000\n"));
+        assert!(!heeds_hangup("Name:\tx\nSigIgn:\t0000000000001001\n"));
+        assert!(!heeds_hangup(""));
     }
 }
