@@ -101,6 +101,8 @@ fn the_usual_tutorial_works_as_it_is_written() {
     assert_eq!(described.lines().count(), 5);
     ok("topics --delete --topic keyed", "");
     assert_eq!(ok("topics --list --exclude-internal", ""), "test\n");
+    ok("topics --delete --topic _.* --if-exists", "");
+    assert!(ok("topics --list", "").contains("__consumer_offsets"));
 }
 
 #[test]

@@ -134,7 +134,26 @@ fn check(options: &Options) -> Result<(), String> {
                 .to_owned(),
         );
     }
-    Ok(())
+    check_principals(options)
+}
+
+/// Without a principal, these options would be ignored, and `--remove` would remove all ACLs.
+fn check_principals(options: &Options) -> Result<(), String> {
+    let has_allowed = !options.allow_principal.is_empty();
+    let has_denied = !options.deny_principal.is_empty();
+    let selects = options.producer || options.consumer || !options.operation.is_empty();
+    let message = if options.add && !has_allowed && !has_denied {
+        return Ok(());
+    } else if !options.allow_host.is_empty() && !has_allowed {
+        "--allow-host needs --allow-principal"
+    } else if !options.deny_host.is_empty() && !has_denied {
+        "--deny-host needs --deny-principal"
+    } else if options.remove && selects && !has_allowed && !has_denied {
+        "To remove only some ACLs of a resource, give --allow-principal or --deny-principal too"
+    } else {
+        return Ok(());
+    };
+    Err(message.to_owned())
 }
 
 fn resources(options: &Options) -> Vec<AclResource> {
@@ -312,5 +331,18 @@ mod tests {
             let problem = read(arguments).unwrap_err();
             assert!(problem.contains(expected), "{arguments}: {problem}");
         }
+    }
+
+    #[test]
+    fn no_option_is_ignored_for_lack_of_a_principal() {
+        for arguments in [
+            "--remove --topic t --operation Write",
+            "--remove --topic t --producer",
+            "--remove --topic t --allow-host 10.0.0.1",
+            "--add --topic t --allow-principal User:a --deny-host 10.0.0.1",
+        ] {
+            assert!(read(arguments).unwrap_err().contains("-principal"));
+        }
+        assert!(read("--remove --topic t").unwrap().is_empty());
     }
 }

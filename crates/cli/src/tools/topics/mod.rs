@@ -309,7 +309,11 @@ async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
             return Err(Failure::NoSuchTopicId(id.clone()));
         }
     } else if let (Some(filter), Some(name)) = (filter, &options.topic) {
-        topics.retain(|name, _| filter.matches(name));
+        // Groups and transactions need the internal topics, so no pattern deletes one.
+        let is_named = |topic: &str| name.split([',', '|']).any(|it| it.trim() == topic);
+        topics.retain(|it, topic| {
+            filter.matches(it) && (!options.delete || !topic.internal || is_named(it))
+        });
         if topics.is_empty() && !is_optional {
             let meant = suggest::nearest(name, all.keys().map(AsRef::as_ref));
             return Err(Failure::NoSuchTopic {
