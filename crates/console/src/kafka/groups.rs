@@ -4,7 +4,7 @@
 //! create the topic for offsets.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     ops::Add,
 };
 
@@ -73,6 +73,17 @@ impl Group {
 }
 
 impl Position {
+    fn without_offset(topic: &str, partition: i32, end: Option<i64>) -> Self {
+        Self {
+            topic: topic.to_owned(),
+            partition,
+            offset: -1,
+            end,
+            lag: None,
+            given_up: None,
+        }
+    }
+
     pub(crate) fn known_offset(&self) -> Option<i64> {
         (0 <= self.offset).then_some(self.offset)
     }
@@ -114,7 +125,8 @@ pub(crate) async fn find(admin: &Admin, id: &str) -> Result<Group, Problem> {
         })
 }
 
-/// The positions of the groups in the topics that `is_wanted` accepts.
+/// The positions of the groups in the topics that `is_wanted` accepts. A group with members has one
+/// for each partition of its topics, so that its lag shows those that it has never committed.
 pub(crate) async fn positions(
     admin: &Admin,
     groups: &[&Group],
@@ -153,10 +165,19 @@ pub(crate) async fn positions(
         .map(|it| it.topic.as_str());
     let topics = topics::list(admin, Some(names.collect())).await?;
     let ends = topics::offsets(admin, &topics, OffsetSpec::End).await;
+    let counts: HashMap<_, _> = topics
+        .iter()
+        .map(|it| (&*it.name, it.partitions.len()))
+        .collect();
+    let active = groups.iter().filter(|it| !it.is_idle());
+    let active: HashSet<_> = active.map(|it| &it.id).collect();
     let completed = found.into_iter().map(|(id, is_share, mut positions)| {
+        if !is_share && active.contains(&id) {
+            positions.extend(uncommitted(&positions, &counts));
+        }
         for it in &mut positions {
             it.end = ends.get(&it.topic, it.partition);
-            if !is_share {
+            if !is_share && 0 <= it.offset {
                 it.lag = it.end.map(|end| end.saturating_sub(it.offset));
             }
         }
@@ -166,12 +187,32 @@ pub(crate) async fn positions(
     Ok(completed.collect())
 }
 
-/// The positions of one group.
+/// The other partitions of the topics in `committed`. `counts` has their numbers by topic.
+fn uncommitted(committed: &[Position], counts: &HashMap<&str, usize>) -> Vec<Position> {
+    let known: HashSet<_> = committed
+        .iter()
+        .map(|it| (&*it.topic, it.partition))
+        .collect();
+    let topics: HashSet<_> = known.iter().map(|it| it.0).collect();
+    let all = topics.into_iter().flat_map(|topic| {
+        let count = counts.get(topic).copied().unwrap_or(0);
+        (0..count as i32).map(move |partition| (topic, partition))
+    });
+    let missing = all.filter(|it| !known.contains(it));
+    missing
+        .map(|(topic, partition)| Position::without_offset(topic, partition, None))
+        .collect()
+}
+
+/// The stored positions of one group.
 pub(crate) async fn positions_of(admin: &Admin, group: &Group) -> Result<Vec<Position>, Problem> {
     let found = positions(admin, &[group], &|_| true)
         .await?
         .remove(&group.id);
-    found.ok_or_else(|| Problem::unavailable("The coordinator did not send the group's offsets."))
+    let missing = || Problem::unavailable("The coordinator did not send the group's offsets.");
+    let mut found = found.ok_or_else(missing)?;
+    found.retain(|it| group.is_share() || 0 <= it.offset);
+    Ok(found)
 }
 
 /// Adds the assigned partitions that have no offset yet.
@@ -188,13 +229,8 @@ pub(crate) async fn add_assigned(
     let missing: Vec<_> = assigned.filter(is_missing).collect();
     let topics = topics::list(admin, Some(missing.iter().map(|it| it.0).collect())).await?;
     let ends = topics::offsets(admin, &topics, OffsetSpec::End).await;
-    positions.extend(missing.into_iter().map(|(topic, partition)| Position {
-        topic: topic.to_owned(),
-        partition,
-        offset: -1,
-        end: ends.get(topic, partition),
-        lag: None,
-        given_up: None,
+    positions.extend(missing.into_iter().map(|(topic, partition)| {
+        Position::without_offset(topic, partition, ends.get(topic, partition))
     }));
     positions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
     Ok(())
@@ -284,4 +320,20 @@ async fn start_offsets(
             (group.group_id, positions.collect())
         });
     Ok(each.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_without_a_commit_counts_in_a_topic_that_has_one() {
+        let committed = [Position {
+            offset: 5,
+            ..Position::without_offset("a", 1, None)
+        }];
+        let missing = uncommitted(&committed, &[("a", 3), ("b", 1)].into());
+        let missing = missing.iter().map(|it| (&*it.topic, it.partition));
+        assert!(missing.eq([("a", 0), ("a", 2)]));
+    }
 }
