@@ -494,6 +494,12 @@ fn data_folder(
     };
     let folders: Vec<_> = settings.list(key).collect();
     match folders[..] {
+        // An existing folder of such a name has the data.
+        [folder] if folder.starts_with(['~', '$', '"', '\'']) && !Path::new(folder).exists() => {
+            let what = format!("{folder} would be a relative path, because no shell expands it");
+            problems.push(settings.problem(key, what, "write the full path, without quotes"));
+            None
+        }
         [folder] => Some(PathBuf::from(folder)),
         [] => {
             let folder = surroundings.data_folder();

@@ -409,3 +409,11 @@ fn bitnamis_initial_controllers_are_a_static_quorum_without_directory_ids() {
     let expected = [(0, "a:9093".to_owned()), (1, "b:9093".to_owned())];
     assert_eq!(quorum::voters(&loaded.config.settings), expected.into());
 }
+
+#[test]
+fn a_data_folder_that_needs_a_shell_is_refused() {
+    for folder in ["~/kafka", "$HOME/kafka", "\"/var/kafka\""] {
+        let problems = of_file(&format!("log.dirs={folder}"), &[]).unwrap_err();
+        assert!(problems.to_string().contains("no shell expands it"));
+    }
+}
