@@ -34,9 +34,13 @@ const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
 const ASKED_MAX: usize = 2;
 
 impl Observed {
-    /// Why this node, or one of the `leaving` brokers, could not come back after a restart. Only a
-    /// node itself sees its files. May be cancelled.
-    pub(super) async fn lockout(&self, leaving: &[i32], runtime: &Handle) -> Option<String> {
+    /// This node or one of the `leaving` brokers, if it could not come back after a restart, and
+    /// the cause. Only a node itself sees its files. May be cancelled.
+    pub(super) async fn lockout(
+        &self,
+        leaving: &[i32],
+        runtime: &Handle,
+    ) -> Option<(BrokerId, String)> {
         let others = leaving.iter().map(|id| BrokerId(*id));
         let others = others.filter(|id| *id != self.services.config.node_id);
         let asked = others.map(async |id| {
@@ -47,9 +51,10 @@ impl Observed {
             let asking = self.ask_broker(id, request, runtime);
             let response = timeout(3 * ANSWER_TIME_MAX, asking).await.ok()??;
             let reason: Option<String> = serde_json::from_slice(&response.json).ok()?;
-            Some(format!("broker {id}: {}", reason?))
+            Some((id, format!("broker {id}: {}", reason?)))
         });
         let (own, of_others) = tokio::join!(self.own_lockout(), join_all(asked));
+        let own = own.map(|it| (self.services.config.node_id, it));
         own.or_else(|| of_others.into_iter().flatten().next())
     }
 

@@ -308,7 +308,7 @@ impl Observed {
             restart_safety::of(brokers, &image, &metadata.quorum().status(), |topic| {
                 defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
             });
-        safety.lockout = lockout;
+        (safety.locked_out, safety.lockout) = lockout.map(|(id, why)| (id.0, why)).unzip();
         // Without a quorum, the metadata keeps naming live brokers and full ISRs.
         let staleness = &self.services.staleness;
         safety.quorum_goes_on &= !staleness.lacks_quorum() && !staleness.is_stale();
@@ -316,8 +316,9 @@ impl Observed {
         safety
     }
 
-    /// Asks another broker for one of its documents, on the `runtime` of the connections to brokers.
-    /// A fenced broker is not asked, so that a dead machine delays nothing. May be cancelled.
+    /// Asks another broker for one of its documents, on the `runtime` of the connections to
+    /// brokers. A fenced broker is not asked, so that a dead machine delays nothing. May be
+    /// cancelled.
     pub(crate) async fn ask_broker(
         &self,
         broker: BrokerId,

@@ -28,4 +28,6 @@ pub struct RestartSafety {
     pub too_few_voters: bool,
     /// Why a restarted broker could not connect to the others. No restart is safe then.
     pub lockout: Option<String>,
+    /// The node whose files or login `lockout` is about.
+    pub locked_out: Option<i32>,
 }

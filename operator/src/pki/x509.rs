@@ -45,7 +45,8 @@ impl Certificate {
         timestamp(self.fields().validity().not_after)
     }
 
-    pub(super) fn begins_at(&self) -> Timestamp {
+    /// The start of its validity.
+    pub(crate) fn begins_at(&self) -> Timestamp {
         timestamp(self.fields().validity().not_before)
     }
 

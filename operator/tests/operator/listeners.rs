@@ -154,7 +154,7 @@ async fn no_broker_restarts_before_the_secret_of_its_certificate_exists() {
 }
 
 #[tokio::test]
-async fn no_broker_switches_to_an_expired_certificate() {
+async fn no_broker_switches_to_a_certificate_that_is_not_valid_now() {
     let hosts = ["*.demo-brokers.default.svc"];
     let valid = super::handshakes::Company::new().issue(None, "kafka", &hosts);
     let key = KeyPair::generate().unwrap();
@@ -172,6 +172,15 @@ async fn no_broker_switches_to_an_expired_certificate() {
     world.change(json!({ "listeners": [listener] }));
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidCertificate", "has expired");
+    let mut parameters = CertificateParams::new(hosts.map(str::to_owned)).unwrap();
+    parameters.not_before = date_time_ymd(2999, 1, 1);
+    let early = Identity {
+        chain: parameters.self_signed(&key).unwrap().pem(),
+        key: key.serialize_pem().into(),
+        bundle: String::new(),
+    };
+    put(&early);
+    assert!(world.settle().await.is_empty());
     put(&valid);
     assert_eq!(world.settle().await.len(), 3);
     put(&expired);

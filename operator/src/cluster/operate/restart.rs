@@ -31,7 +31,10 @@ use crate::{
             objects::Observed,
             pods::BrokerPod,
         },
-        resources::apply::{WriteError, assign, only, refused},
+        resources::{
+            apply::{WriteError, assign, only, refused},
+            revision,
+        },
     },
     crd::cluster::KafkaCluster,
     kubernetes::events::{tell, warn_about},
@@ -264,7 +267,9 @@ impl<'a, B: Brokers> Restart<'a, B> {
     /// Asks every serving broker, because one may learn later than the others that a replica has
     /// fallen behind.
     async fn objections(&self, round: &Round<'_>, leaving: &Broker<'_>) -> Objections {
-        let answers = round.ready().map(|pod| self.objections_of(pod, leaving));
+        let answers = round
+            .ready()
+            .map(|pod| self.objections_of(round, pod, leaving));
         let mut all = Objections::default();
         for answer in join_all(answers).await {
             all.awaited = all.awaited.or(answer.awaited);
@@ -275,7 +280,26 @@ impl<'a, B: Brokers> Restart<'a, B> {
         all
     }
 
-    async fn objections_of(&self, asked: &BrokerPod, leaving: &Broker<'_>) -> Objections {
+    /// Whether the pod has a `certificateSecret` that its successor lacks. Its lockout then says
+    /// nothing about that successor, and the restart may be the remedy.
+    fn leaves_a_certificate(&self, pod: &BrokerPod) -> bool {
+        let target = revision::startup(self.cluster, self.observed);
+        let is_wanted = |secret| {
+            let mut listeners = target.network().listeners.iter();
+            listeners.any(|it| it.certificate_secret.as_ref() == Some(secret))
+        };
+        let running = pod.startup.iter().flat_map(|it| &it.network().listeners);
+        running
+            .filter_map(|it| it.certificate_secret.as_ref())
+            .any(|it| !is_wanted(it))
+    }
+
+    async fn objections_of(
+        &self,
+        round: &Round<'_>,
+        asked: &BrokerPod,
+        leaving: &Broker<'_>,
+    ) -> Objections {
         if asked.is_standalone() {
             return Objections {
                 awaited: None,
@@ -286,10 +310,21 @@ impl<'a, B: Brokers> Restart<'a, B> {
         let name = &leaving.name;
         let brokers = &self.context.brokers;
         match brokers.restart_safety(&address, leaving.id).await {
-            Ok(safety) => Objections {
-                awaited: awaited(&safety).map(|it| format!("{name} waits for {it}")),
-                never_safe: safety.never_safe,
-            },
+            Ok(mut safety) => {
+                let is_locked_out = |it: &&Broker<'_>| Some(it.id as i32) == safety.locked_out;
+                let broker = round.brokers.iter().find(is_locked_out);
+                if broker
+                    .and_then(|it| it.pod)
+                    .is_some_and(|it| self.leaves_a_certificate(it))
+                {
+                    safety.lockout = None;
+                    safety.is_safe = safety.quorum_goes_on;
+                }
+                Objections {
+                    awaited: awaited(&safety).map(|it| format!("{name} waits for {it}")),
+                    never_safe: safety.never_safe,
+                }
+            }
             Err(error) => {
                 let asked = &asked.name;
                 let cause = root_cause(&error);
@@ -368,14 +403,12 @@ const EVICTION_MAX: Duration = Duration::from_secs(5);
 fn awaited(safety: &RestartSafety) -> Option<String> {
     // One name changes less often than a number, and each change is a write of the status.
     let partition = safety.offline.iter().chain(&safety.under_min_isr).next();
-    match partition {
-        Some(partition) => Some(format!("{partition} to be in sync")),
-        None if safety.lockout.is_some() => {
-            Some("usable TLS files and logins, see lockout in /v1/restart-safety".to_owned())
-        }
+    match (partition, &safety.lockout) {
+        (Some(partition), _) => Some(format!("{partition} to be in sync")),
+        (None, Some(cause)) => Some(format!("usable TLS files and logins ({cause:.400})")),
         // A cluster of two brokers has one voter, and must be able to restart it.
-        None if safety.is_safe || safety.too_few_voters => None,
-        None => Some("a majority of the controllers".to_owned()),
+        (None, None) if safety.is_safe || safety.too_few_voters => None,
+        (None, None) => Some("a majority of the controllers".to_owned()),
     }
 }
 
@@ -427,7 +460,7 @@ mod tests {
             lockout: Some("the keystore is empty".to_owned()),
             ..RestartSafety::default()
         };
-        assert!(awaited(&safety).unwrap().contains("lockout"));
+        assert!(awaited(&safety).unwrap().contains("the keystore is empty"));
     }
 
     #[test]

@@ -88,13 +88,21 @@ fn check_certificate(input: &TlsInput<'_>, name: &str, findings: &mut Findings) 
     findings.block(Obstacle::permanent("InvalidCertificate", message));
 }
 
-/// Keeps running brokers from switching to an expired certificate. One that expires while they
-/// present it holds nothing up, because a restart then makes nothing worse.
+/// Keeps running brokers from switching to a certificate that is not valid now. One that expires
+/// while they present it holds nothing up, because a restart then makes nothing worse.
 fn check_expiry(input: &TlsInput<'_>, name: &str, findings: &mut Findings) {
-    let has_expired = leaf(input, name).is_some_and(|it| it.expires_at() <= input.renewal.now());
-    if has_expired && !input.running.is_empty() && !input.is_mounted(name) {
+    let is_switch = !input.running.is_empty() && !input.is_mounted(name);
+    let Some(leaf) = leaf(input, name).filter(|_| is_switch) else {
+        return;
+    };
+    let now = input.renewal.now();
+    if leaf.expires_at() <= now {
         let message = format!("the certificate in the Secret {name} has expired: renew it");
         findings.block(Obstacle::permanent("InvalidCertificate", message));
+    } else if now < leaf.begins_at() {
+        let begin = leaf.begins_at();
+        let message = format!("the certificate in the Secret {name} is not valid before {begin}");
+        findings.wait("WaitingForCertificate", message);
     }
 }
 
