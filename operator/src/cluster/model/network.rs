@@ -2,7 +2,7 @@
 //! Pure. Brokers read these settings when they start, so they are part of
 //! [`Startup`](super::pod_revision::Startup).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem::take};
 
 use odradek_client::Address;
 use serde::{Deserialize, Serialize};
@@ -214,6 +214,41 @@ impl Network {
             || self.moves_a_broker_of(running)
     }
 
+    /// Takes the addresses of the brokers that were added since from `newer`.
+    pub fn add_brokers_of(&mut self, newer: &Self) {
+        self.addresses = newer
+            .addresses
+            .clone()
+            .into_iter()
+            .chain(take(&mut self.addresses))
+            .collect();
+        self.node_ports = newer
+            .node_ports
+            .clone()
+            .into_iter()
+            .chain(take(&mut self.node_ports))
+            .collect();
+        let Some(known) = &mut self.brokers else {
+            return;
+        };
+        for &id in newer.brokers.iter().flatten() {
+            if known.contains(&id) {
+                continue;
+            }
+            known.push(id);
+            for listener in &mut self.listeners {
+                let same = newer.listeners.iter().filter(|it| it.name == listener.name);
+                let entry = same
+                    .flat_map(|it| &it.brokers)
+                    .find(|it| it.broker == id as i32);
+                if let Some(entry) = entry {
+                    listener.brokers.retain(|it| it.broker != entry.broker);
+                    listener.brokers.push(entry.clone());
+                }
+            }
+        }
+    }
+
     /// Whether an entry of `brokers` gives another address to a broker that both networks have.
     fn moves_a_broker_of(&self, running: &Self) -> bool {
         let address = |listener, id| {
@@ -330,4 +365,20 @@ impl Network {
 fn has_changed_entry<T: PartialEq>(new: &BTreeMap<String, T>, old: &BTreeMap<String, T>) -> bool {
     new.iter()
         .any(|(key, value)| old.get(key).is_some_and(|it| it != value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_settings_get_the_address_of_an_added_broker_and_keep_their_own() {
+        let with_ports = |ports: &[(&str, i32)]| Network {
+            node_ports: ports.iter().map(|it| (it.0.to_owned(), it.1)).collect(),
+            ..Network::default()
+        };
+        let mut stable = with_ports(&[("out-0", 30_000)]);
+        stable.add_brokers_of(&with_ports(&[("out-0", 31_000), ("out-1", 31_001)]));
+        assert_eq!(stable, with_ports(&[("out-0", 30_000), ("out-1", 31_001)]));
+    }
 }

@@ -56,8 +56,12 @@ pub(crate) fn current(target: &Startup, observed: &Observed) -> Option<RolloutSt
     };
     let crash = observed.pods.iter().find_map(|pod| crash(pod, target));
     let crash = crash.filter(|_| !matches!(phase, Phase::Failed(_)));
+    let mut stable = stable.with_pools_of(target);
+    let mut network = stable.network().clone();
+    network.add_brokers_of(target.network());
+    stable.set_network(network);
     Some(RolloutState {
-        stable: stable.with_pools_of(target),
+        stable,
         target: target.clone(),
         phase: crash.map_or(phase, Phase::Failed),
     })
