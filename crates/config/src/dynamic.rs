@@ -70,8 +70,9 @@ impl Config {
         left_out.into_iter().next().map_or(Ok(config), Err)
     }
 
-    /// Like [`with_listeners`](Self::with_listeners), but leaves out the listeners for clients whose
-    /// TLS or SASL settings have a problem, such as a missing file. Also returns these problems.
+    /// Like [`with_listeners`](Self::with_listeners), but leaves out the listeners for clients
+    /// whose TLS or SASL settings have a problem, such as a missing file. Also returns these
+    /// problems.
     pub fn with_usable_listeners(
         &self,
         configs: &ConfigsImage,

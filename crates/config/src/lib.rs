@@ -17,6 +17,7 @@
 //! - [`listeners`]: the rules that tie the listener keys together.
 //! - [`security`]: the TLS and SASL settings of each listener.
 //! - `spellings`: which of two keys for one such setting wins; `strimzi_oauth`: ignored options.
+//! - `oauth_keys`: the names of the keys for tokens.
 //! - [`console`]: the settings of the web console.
 //! - [`monitoring`]: the limits of metrics, and the detection of stalls.
 //! - [`client_racks`]: the rack of a client, for the metrics of the traffic between racks.
@@ -52,6 +53,7 @@ mod machine_size;
 pub mod mask;
 pub mod mirror;
 pub mod monitoring;
+mod oauth_keys;
 pub mod problem;
 pub mod quorum;
 pub mod raw;

@@ -27,6 +27,10 @@ use odradek_security::{
 
 use crate::{
     listeners::{self, Listener},
+    oauth_keys::{
+        AUDIENCE, CLOCK_SKEW, GROUPS_CLAIM, ISSUER, JWKS_REFRESH, JWKS_URL, SUBJECT_CLAIM,
+        VALIDATOR,
+    },
     problem::Problem,
     security_protocol::SecurityProtocol,
     settings::Settings,
@@ -38,15 +42,7 @@ use crate::{
 const JAAS: &str = "sasl.jaas.config";
 pub(super) const PLAIN_JAAS: &str = "plain.sasl.jaas.config";
 const HANDLER: &str = "sasl.server.callback.handler.class";
-const VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
 const SESSION_MAX: &str = "connections.max.reauth.ms";
-const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
-const CLOCK_SKEW: &str = "sasl.oauthbearer.clock.skew.seconds";
-pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
-pub(super) const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
-const JWKS_REFRESH: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
-const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-pub(super) const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 
 /// The name of the admin port in `listener.name.NAME.` and in metrics.
 pub const ADMIN_LISTENER: &str = "ADMIN";

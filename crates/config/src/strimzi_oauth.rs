@@ -5,7 +5,7 @@
 
 use odradek_security::jaas::JaasConfig;
 
-use crate::security::{GROUPS_CLAIM, ISSUER, SUBJECT_CLAIM};
+use crate::oauth_keys::{GROUPS_CLAIM, ISSUER, SUBJECT_CLAIM};
 
 /// Each option, and the key that does its job, if there is one.
 const OPTIONS: [(&str, Option<&str>); 10] = [

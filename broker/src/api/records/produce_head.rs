@@ -11,7 +11,7 @@ use crate::replica::Replicas;
 /// Enough for a usual client id, transactional id and topic name.
 const HEAD_BYTES_MAX: usize = 512;
 
-/// What the records of a Produce request may wait for, before they are appended.
+/// The cause for which the records of a Produce request may wait, before they are appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProduceWait {
     Nothing,

@@ -47,7 +47,8 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
 /// long for the client's retry.
 const KEPT_FOR_RETRY: Duration = Duration::from_mins(10);
 
-/// The same, for a refusal or a request for the newest records. Only an automatic retry comes this soon.
+/// The same, for a refusal or a request for the newest records. Only an automatic retry comes this
+/// soon.
 const KEPT_BRIEFLY: Duration = Duration::from_secs(2);
 
 /// The gap between two restore points is at most a sixteenth of their age. This leaves a margin.

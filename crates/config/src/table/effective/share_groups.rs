@@ -146,7 +146,8 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Short(1, i16::MAX),
         Some("2"),
         "The `min.insync.replicas` of `__share_group_state`. While the \
-         cluster is too small for the replication factor, it is lower, so that one broker may stop.",
+         cluster is too small for the replication factor, it is lower, so that one broker may \
+         stop.",
     ),
     key(
         "share.coordinator.state.topic.segment.bytes",

@@ -51,7 +51,8 @@ pub(super) const KEYS: &[Key] = &[
         POSITIVE,
         Some("2"),
         "The `min.insync.replicas` that `__transaction_state` is created with. While the \
-         cluster is too small for the replication factor, it is lower, so that one broker may stop.",
+         cluster is too small for the replication factor, it is lower, so that one broker may \
+         stop.",
     ),
     key(
         "transaction.state.log.segment.bytes",
