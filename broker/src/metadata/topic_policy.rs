@@ -12,6 +12,7 @@ use odradek_metadata::{
         create_partitions::{Growth, create_partitions},
         create_topics::{CreatedTopic, NewTopic, TopicRules, create_topics},
         election::ElectionRules,
+        mirror,
         policy_rules::Violation,
         reassign_partitions::{Reassignment, reassign_partitions},
         topic_policy::TopicPolicy,
@@ -107,6 +108,7 @@ impl PolicyGuard {
         let each = alterations.iter().zip(decided).map(|(asked, records)| {
             let records = records?;
             zone_configs::check(image, &records, self.has_relay_store)?;
+            mirror::check_client_configs(image, &asked.resource, &records)?;
             let checked = policy.admit_configs(&asked.resource, &records);
             self.report(checked).map(|()| records)
         });

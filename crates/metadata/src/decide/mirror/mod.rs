@@ -30,6 +30,7 @@ pub mod tombstones;
 mod tombstones_tests;
 mod topics;
 
+pub use self::topics::check_client_configs;
 use odradek_protocol::ErrorCode;
 use uuid::Uuid;
 

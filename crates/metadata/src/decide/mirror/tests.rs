@@ -457,3 +457,20 @@ fn a_restored_standby_is_paused_and_read_only() {
     });
     assert!(backup.image.next_producer_id < first && first != second);
 }
+
+#[test]
+fn a_client_changes_the_cleanup_of_a_copy_only_after_its_promotion() {
+    let (mut cluster, a, _) = mirrored();
+    let resource = crate::ConfigResource::topic(&*cluster.image.topic_by_id(a).unwrap().name);
+    let is_allowed = |cluster: &Cluster, key: &str| {
+        let record = crate::records::ConfigRecord {
+            key: key.to_owned(),
+            ..Default::default()
+        };
+        super::check_client_configs(&cluster.image, &resource, &[record.into()]).is_ok()
+    };
+    assert!(is_allowed(&cluster, "min.insync.replicas"));
+    assert!(!is_allowed(&cluster, "cleanup.policy"));
+    cluster.force(&[a]);
+    assert!(is_allowed(&cluster, "cleanup.policy"));
+}

@@ -149,6 +149,27 @@ pub(super) fn set_group_configs(
     configure(image, ConfigResource { kind, name }, configs, schema)
 }
 
+/// Refuses a client's change of the `cleanup.policy` of a copy. The mirror would take it back, but
+/// perhaps only after the cleaner has deleted records.
+pub fn check_client_configs(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    records: &[Record],
+) -> Result<(), Refusal> {
+    let topic = image.topic(&resource.name);
+    let topic = topic.filter(|_| resource.kind == ResourceKind::Topic);
+    let is_policy = |it: &Record| matches!(it, Record::Config(it) if it.key == "cleanup.policy");
+    if topic.is_some_and(|it| image.mirrors.state(it.id).is_mirrored())
+        && records.iter().any(is_policy)
+    {
+        let name = &resource.name;
+        return Err(invalid(format!(
+            "Topic '{name}' is the copy of a mirror. Change its cleanup.policy in the source."
+        )));
+    }
+    Ok(())
+}
+
 fn configure(
     image: &MetadataImage,
     resource: ConfigResource,
