@@ -54,7 +54,7 @@ impl Selection {
 fn compile(patterns: &[String]) -> Result<Vec<Regex>, InvalidPattern> {
     let compiled = patterns.iter().map(|pattern| {
         // The pattern must be valid by itself, or `a)|(b` would escape the anchors.
-        let anchored = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
+        let anchored = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?s:{pattern})$")));
         anchored.map_err(|error| {
             let text = error.to_string();
             let cause = text.lines().last().unwrap_or_default();

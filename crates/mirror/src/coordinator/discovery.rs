@@ -171,8 +171,8 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
         return None;
     }
     // After a disaster, the source begins to copy the topics that it had not got before.
-    takeover.is_complete = has_given_up && !has_diverged
-        || !takeover.topics.is_empty() && !found.values().any(SourceTopic::is_outgoing);
+    let has_all = has_given_up || !found.values().any(SourceTopic::is_outgoing);
+    takeover.is_complete = !takeover.topics.is_empty() && !has_diverged && has_all;
     if takeover.is_complete {
         let ours = stored.selection().ok()?;
         let theirs = Selection::new(&peer.topics, &peer.excluded_topics).ok()?;
