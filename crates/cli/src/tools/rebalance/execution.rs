@@ -11,6 +11,7 @@ use std::{
 use odradek_client::{
     Admin, Error, TopicPartition,
     admin::{elections::Election, reassignments::Reassignment},
+    cluster::image::Topic,
 };
 use odradek_placement::{
     load::Cluster,
@@ -128,6 +129,17 @@ pub(super) async fn carry_out(
     Ok(execution.finish().await)
 }
 
+/// Whether somebody else has given the partition a replica since the plan, which the move would
+/// delete.
+fn has_changed(topics: &[(String, Result<Topic, Error>)], planned: &Move<'_>) -> bool {
+    let topic = topics.iter().find(|it| it.0 == planned.topic);
+    let partition = topic.and_then(|it| it.1.as_ref().ok()?.partitions.get(&planned.index));
+    partition.is_some_and(|now| {
+        let from = &planned.from;
+        now.replicas.iter().any(|id| !from.contains(id))
+    })
+}
+
 fn by_partition(moves: Vec<Move<'_>>) -> Moving<'_> {
     let each = moves.into_iter();
     let each = each.map(|it| (TopicPartition::new(it.topic, it.index), it));
@@ -200,6 +212,21 @@ impl<'a> Execution<'a> {
             self.disks = Disks::of(&cluster);
         }
         let mut moves = by_partition(moves);
+        let topics: BTreeSet<_> = moves.values().map(|it| it.topic.to_owned()).collect();
+        let described = self.admin.describe_topics(&Vec::from_iter(topics)).await;
+        self.refused += moves
+            .extract_if(.., |at, it| {
+                let obstacle = match &described {
+                    Ok(_) if self.moving.contains_key(at) => None,
+                    Ok(topics) => has_changed(topics, it)
+                        .then(|| "its replicas have changed since the plan".to_owned()),
+                    Err(error) => Some(reason(error)),
+                };
+                obstacle
+                    .inspect(|it| output::error(&format!("{at} was not moved: {it}")))
+                    .is_some()
+            })
+            .count();
         self.refused += moves
             .extract_if(.., |at, it| !self.disks.admit(at, it))
             .count();
