@@ -22,6 +22,7 @@ pub(super) mod membership;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_protocol::ErrorCode;
+use tokio::time::Instant;
 
 use self::{
     config::TransactionalConfig,
@@ -34,8 +35,11 @@ use super::{
     record::ProducerRecord,
 };
 use crate::{
-    TopicPartition, admin::group_offsets::CommittedOffset, cluster::Cluster,
-    consumer::group::GroupMembership, error::Error,
+    TopicPartition,
+    admin::group_offsets::CommittedOffset,
+    cluster::{Cluster, image::Wanted},
+    consumer::group::GroupMembership,
+    error::Error,
 };
 
 /// A producer whose records belong to transactions, one after the other.
@@ -69,6 +73,8 @@ pub struct TransactionalProducer {
     identity: Identity,
     protocol: Protocol,
     standing: Standing,
+    /// When the metadata was last refreshed. The sender of one transaction does not live that long.
+    refreshed_at: Instant,
 }
 
 /// The state of the last transaction.
@@ -113,7 +119,23 @@ impl TransactionalProducer {
             identity,
             protocol,
             standing: Standing::Ready,
+            refreshed_at: Instant::now(),
         })
+    }
+
+    /// Learns of added partitions, in the background.
+    fn refresh_if_due(&mut self) {
+        if self.refreshed_at.elapsed() < self.config.client.metadata_max_age {
+            return;
+        }
+        self.refreshed_at = Instant::now();
+        let cluster = Arc::clone(&self.cluster);
+        let topics = Wanted::Named(cluster.image().topics.keys().cloned().collect());
+        tokio::spawn(async move {
+            if let Err(error) = cluster.refresh(&topics).await {
+                tracing::debug!(%error, "could not refresh the metadata");
+            }
+        });
     }
 
     /// Begins a transaction. First aborts the previous one, if it was dropped while open.
@@ -124,6 +146,7 @@ impl TransactionalProducer {
             (self.identity, self.protocol) = renewed;
             self.standing = Standing::Ready;
         }
+        self.refresh_if_due();
         let coordinator = Arc::clone(&self.coordinator);
         let membership = Membership::new(coordinator, self.identity, self.protocol);
         let membership = Arc::new(membership);
