@@ -175,7 +175,7 @@ async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str, is_revoked:
         Ok(Ok(peer)) => peer
             .fenced_at_index
             .map_or(Answer::Admitted, Answer::FencedAt),
-        // A broker checks its CRLs after the handshake, and closes the connection without an alert.
+        // The alert for a revoked certificate is the same as for a CRL that has expired.
         Ok(Err(error)) if error.is_certificate_alert() || is_revoked && error.is_dropped() => {
             Answer::CertificateVoid
         }

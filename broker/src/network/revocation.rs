@@ -108,7 +108,13 @@ impl RevocationFeed {
                 // The state comes first, so that a change during the read is noticed later.
                 let states: Vec<_> = reader.files().into_iter().map(state_of).collect();
                 let is_due = is_due || has_expired || states != known;
-                let read = is_due.then(|| (reader.reload(), reader.refusal_of_own_certificate()));
+                let read = is_due.then(|| {
+                    (
+                        reader.reload(),
+                        reader.refusal_of_own_certificate(),
+                        reader.is_own_certificate_revoked(),
+                    )
+                });
                 (states, read)
             });
             let Ok((states, read)) = looking.await else {
@@ -116,14 +122,13 @@ impl RevocationFeed {
             };
             known = states;
             let lists = file.now();
-            if let Some((read, own_refusal)) = read {
+            if let Some((read, own_refusal, is_own_revoked)) = read {
                 read_at = Instant::now();
                 self.lists.send_replace(Some(Arc::clone(&lists)));
                 problems.of_file = read.err().map(|error| ErrorChain(&error).to_string());
                 problems.expiring = lists.expiring(UnixTime::now());
                 problems.cas_without_list = lists.cas_without_list();
-                let reason = own_refusal.as_ref().map(|it| &it.reason);
-                problems.is_own_revoked = reason == Some(&Reason::Revoked);
+                problems.is_own_revoked = is_own_revoked;
                 problems.lockout = own_refusal.map(|it| it.to_string());
                 if problems.of_file.is_none() {
                     self.unchecked_issuers.lock().clear();

@@ -24,7 +24,7 @@ pub(crate) struct CrlReport {
     pub(crate) problems: Vec<String>,
     /// Why the listener refuses its own certificate.
     pub(crate) lockout: Option<String>,
-    /// Whether the cause is a revocation.
+    /// Whether the lists revoke that certificate.
     pub(crate) is_own_revoked: bool,
 }
 

@@ -69,6 +69,14 @@ impl CrlFile {
         self.now().refusal(&identity.chain, UnixTime::now())
     }
 
+    /// Whether the lists revoke the listener's own certificate, or one of its CAs. Blocks.
+    pub fn is_own_certificate_revoked(&self) -> bool {
+        let password = self.settings.key_password.as_ref();
+        let keystore = self.settings.keystore.as_ref();
+        let identity = keystore.and_then(|it| it.identity(password).ok());
+        identity.is_some_and(|it| self.now().revoked(&it.chain).is_some())
+    }
+
     /// The files after whose change [`reload`](Self::reload) is due. Blocks.
     pub fn files(&self) -> Vec<PathBuf> {
         self.settings.files().chain([self.path.clone()]).collect()
