@@ -21,6 +21,7 @@ use odradek_protocol::{
         describe_groups::DescribeGroupsRequest,
         describe_share_group_offsets::{
             DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+            DescribeShareGroupOffsetsResponse,
         },
         list_groups::{ListGroupsRequest, ListedGroup},
         list_offsets::{
@@ -397,16 +398,30 @@ impl SourceGroup {
         Ok(offsets)
     }
 
-    async fn start_offsets(&self, topics: &Topics) -> Result<Offsets, ReadError> {
+    /// The partitions in which a share group has finished every record, by topic name.
+    pub(super) async fn finished(&self) -> Result<BTreeSet<(String, i32)>, ReadError> {
+        let groups = self.describe_share_offsets().await?.groups;
+        let mut finished = BTreeSet::new();
+        for topic in groups.into_iter().flat_map(|it| it.topics) {
+            let partitions = topic.partitions.iter();
+            let done = partitions.filter(|it| it.lag == 0 && !it.error_code.is_error());
+            finished.extend(done.map(|it| (topic.topic_name.clone(), it.partition_index)));
+        }
+        Ok(finished)
+    }
+
+    async fn describe_share_offsets(&self) -> Result<DescribeShareGroupOffsetsResponse, ReadError> {
         let group_id = self.name().to_owned();
         let groups = vec![DescribeShareGroupOffsetsRequestGroup {
             group_id,
             topics: None,
         }];
-        let response = self
-            .coordinator
-            .call(&DescribeShareGroupOffsetsRequest { groups })
-            .await?;
+        let request = DescribeShareGroupOffsetsRequest { groups };
+        Ok(self.coordinator.call(&request).await?)
+    }
+
+    async fn start_offsets(&self, topics: &Topics) -> Result<Offsets, ReadError> {
+        let response = self.describe_share_offsets().await?;
         let mut offsets = Offsets::default();
         for group in response.groups {
             check(group.error_code)?;

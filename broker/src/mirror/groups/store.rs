@@ -57,7 +57,7 @@ impl Groups {
             IS_LOST,
         ));
         let stored = if group.is_share_group() {
-            self.copy_start_offsets(mirror, group.name(), &usable).await
+            self.copy_start_offsets(mirror, group, usable).await
         } else {
             let none = BTreeSet::new();
             let complete = if unsettled.is_empty() {
@@ -130,9 +130,10 @@ impl Groups {
     async fn copy_start_offsets(
         &self,
         mirror: &Mirror,
-        group: &str,
-        source: &[SourceOffset],
+        of_source: &SourceGroup,
+        mut source: Vec<SourceOffset>,
     ) -> Result<Unsettled, GroupError> {
+        let group = of_source.name();
         let mut unsettled = Unsettled::new();
         if self.coordinator.has_members(group)? {
             return Ok(unsettled);
@@ -145,8 +146,9 @@ impl Groups {
             .iter()
             .map(|it| (it.topic.id, it.partition))
             .collect();
-        let ends = self.high_watermarks(source).await;
-        let is_behind = is_any_ahead(&self.source(mirror), source, &ends)
+        let ends = self.high_watermarks(&source).await;
+        skip_finished(of_source, &mut source, &ends).await?;
+        let is_behind = is_any_ahead(&self.source(mirror), &source, &ends)
             .await
             .unwrap_or(true);
         let present = shares.read(group, &partitions).await;
@@ -192,6 +194,30 @@ impl Groups {
         mirror.start_offsets.lock().insert(group.to_owned(), copies);
         Ok(unsettled)
     }
+}
+
+/// Raises the start offsets to our `ends` where the group has no lag. Kafka stores a start offset
+/// only with the acknowledgement after the one that has moved it. The lag is read after the ends,
+/// so it covers all records below them.
+async fn skip_finished(
+    group: &SourceGroup,
+    offsets: &mut [SourceOffset],
+    ends: &[Option<i64>],
+) -> Result<(), GroupError> {
+    if offsets
+        .iter()
+        .zip(ends)
+        .all(|(it, end)| *end <= Some(it.offset))
+    {
+        return Ok(());
+    }
+    let finished = group.finished().await.map_err(|_| GroupError::Busy)?;
+    for (it, end) in offsets.iter_mut().zip(ends) {
+        if finished.contains(&(it.topic.name.to_string(), it.partition)) {
+            it.offset = it.offset.max(end.unwrap_or(0));
+        }
+    }
+    Ok(())
 }
 
 fn all(topics: impl IntoIterator<Item = Arc<str>>, why: &'static str) -> Unsettled {
