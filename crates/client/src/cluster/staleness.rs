@@ -73,7 +73,10 @@ impl Staleness {
 
     /// When the next refresh is due. A refresh in flight must end first.
     pub(crate) fn wake_at(&self) -> Instant {
-        if self.wrong.is_empty() || self.is_asked {
+        if self.is_asked {
+            // The answer wakes the caller. A time in the past would make it spin until then.
+            self.too_old_at.max(Instant::now() + self.max_age)
+        } else if self.wrong.is_empty() {
             self.too_old_at
         } else {
             self.not_before
