@@ -246,6 +246,10 @@ spec:
                 description: The value of `bootstrap.servers` for the listener that `client.properties` is for.
                 maxLength: 512
                 type: string
+              clusterUid:
+                description: The uid of the KafkaCluster that got these credentials. A restored one gets them again.
+                maxLength: 128
+                type: string
               conditions:
                 default: []
                 description: '`Ready`, `Reconciling`, `Stalled`, `Protected` and `Warning`.'

@@ -269,6 +269,10 @@ pub struct KafkaUserStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub secret_version: Option<String>,
+    /// The uid of the KafkaCluster that got these credentials. A restored one gets them again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    pub cluster_uid: Option<String>,
     /// `Ready`, `Reconciling`, `Stalled`, `Protected` and `Warning`.
     #[serde(default)]
     #[schemars(length(max = 16))]

@@ -280,9 +280,12 @@ impl<B: Brokers> Pass<'_, B> {
                 Some(work) => {
                     let wanted = self.wanted(work);
                     let tenant = self.tenant(work.user);
-                    plan::changes(&existing, &wanted, work.new_password(&existing), |acl| {
-                        tenant.as_ref().is_none_or(|it| it.may_have(acl))
-                    })
+                    plan::changes(
+                        &existing,
+                        &wanted,
+                        work.new_password(&existing, self.cluster),
+                        |acl| tenant.as_ref().is_none_or(|it| it.may_have(acl)),
+                    )
                 }
                 None if spared.get(account) == Some(&Spared::Placeholder) => {
                     let is_open = status::is_open_without_acls(&self.cluster.spec);
@@ -391,10 +394,12 @@ impl Work<'_> {
 
     /// The password, unless the brokers have it already. Brokers do not show passwords, so the
     /// status remembers which version of the Secret they got, unless a tool has replaced it since.
-    fn new_password(&self, existing: &Account) -> Option<Secret> {
+    fn new_password(&self, existing: &Account, cluster: &KafkaCluster) -> Option<Secret> {
         let stored = self.stored.as_ref()?;
         let status = self.user.status.as_ref();
-        let is_sent = status.is_some_and(|it| it.secret_version == stored.version);
+        let is_sent = status.is_some_and(|it| {
+            it.secret_version == stored.version && it.cluster_uid == cluster.metadata.uid
+        });
         let is_known = is_sent && existing.has_password && !existing.has_foreign_password;
         stored.password.clone().filter(|_| !is_known)
     }
@@ -419,6 +424,7 @@ impl Work<'_> {
             facts.secret_name = stored.name;
             if self.is_applied {
                 facts.secret_version = stored.version;
+                facts.cluster_uid.clone_from(&cluster.metadata.uid);
             }
         }
         if !self.is_owner {
