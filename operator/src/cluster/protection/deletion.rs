@@ -131,6 +131,13 @@ async fn doomed(
     if Location::of(names, &observed).service != names.any_broker() {
         return Ok(Vec::new());
     }
+    // Nor has one that was refused the PVCs of its predecessor.
+    let began = last.metadata.creation_timestamp.as_ref().map(|it| it.0);
+    let mut created = observed.claims.iter().filter_map(|it| it.created);
+    let has_pods = last.status.as_ref().is_some_and(|it| 0 < it.replicas);
+    if !has_pods && created.any(|it| Some(it) < began) {
+        return Ok(Vec::new());
+    }
     leftovers(client, names, observed).await
 }
 
