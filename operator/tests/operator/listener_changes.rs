@@ -125,6 +125,19 @@ async fn a_restarted_broker_gets_its_new_node_port_before_the_roll_ends() {
 }
 
 #[tokio::test]
+async fn no_broker_restarts_for_a_node_port_that_kubernetes_refuses() {
+    let world = World::new(spec(&[out("nodePort")])).await;
+    let mut listener = out("nodePort");
+    listener["nodePort"] = 20_000.into();
+    world.change(spec(&[listener]));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "PreflightFailed", "another nodePort");
+    world.change(spec(&[out("nodePort")]));
+    assert!(world.settle().await.is_empty());
+    world.assert_progress("Ready AllBrokersReady", "");
+}
+
+#[tokio::test]
 async fn the_bootstrap_service_keeps_the_port_of_a_removed_listener_during_the_roll() {
     let world = World::new(spec(&[out("internal")])).await;
     let has_port = || world.service("demo-kafka").to_string().contains("tls-9094");

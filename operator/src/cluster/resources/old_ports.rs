@@ -58,7 +58,8 @@ pub(super) fn keep(
                     None => !has_new_broker,
                 };
                 if is_old && Reach::of(old_spec) <= Reach::of(spec) {
-                    keep_port(spec, old_spec);
+                    let present = observed.objects.get(&(old.kind, old.name.clone()));
+                    keep_port(spec, old_spec, present);
                 }
             }
         }
@@ -86,14 +87,19 @@ fn has_moved_node_port(old: &[Manifest], wanted: &[Manifest]) -> bool {
     after.any(|(port, name)| before.get(&port).is_some_and(|it| *it != name))
 }
 
-/// The Service of an external listener has one port.
-fn keep_port(spec: &mut Value, old: &Value) {
+/// The Service of an external listener has one port. It keeps the node port that it has, because
+/// Kubernetes may have refused the one in `old`.
+fn keep_port(spec: &mut Value, old: &Value, present: Option<&Value>) {
     let port = &mut spec["ports"][0];
     // Only the Service behind a route has no protocol. The route names its new port.
     if port["appProtocol"].is_null() {
         port["targetPort"] = old["ports"][0]["targetPort"].clone();
     } else {
         *port = old["ports"][0].clone();
+        let number = present.and_then(|it| it["spec"]["ports"][0]["nodePort"].as_i64());
+        if let Some(number) = number.filter(|_| port["nodePort"].is_number()) {
+            port["nodePort"] = number.into();
+        }
     }
 }
 
