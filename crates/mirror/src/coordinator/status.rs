@@ -27,6 +27,7 @@ use super::{
         Topic,
     },
 };
+use crate::Selection;
 
 /// The status from the metadata alone, without a request to the source or to our leaders.
 pub fn stored(stored: &StoredMirror) -> MirrorStatus {
@@ -87,6 +88,7 @@ pub fn observed(
         Err(error) => add_outage(&mut status, error),
     }
     status.problems.dedup();
+    status.problems.extend(left_behind(&observation.stored));
     if observation.source.is_ok()
         && observation.stored.has_copies()
         && recent.len() < findings.len()
@@ -104,6 +106,29 @@ pub fn observed(
         status.notes.push(note.to_owned());
     }
     status
+}
+
+/// A problem if the source has taken over a topic that no mirror of it selects. That topic stays
+/// read-only and outdated here.
+fn left_behind(stored: &StoredMirror) -> Option<MirrorProblem> {
+    let image = &stored.image;
+    let source = &stored.mirror.source_cluster_id;
+    let siblings = image
+        .mirrors
+        .iter()
+        .filter(|it| it.source_cluster_id == *source);
+    let selections: Vec<_> = siblings
+        .filter_map(|it| Selection::new(&it.settings.topics, &it.settings.excluded_topics).ok())
+        .collect();
+    let fenced = image.mirrors.topics();
+    let fenced = fenced.filter(|it| it.state == TopicState::Fenced && it.fenced_by == *source);
+    let mut names = fenced.filter_map(|it| Some(&image.topic_by_id(it.topic_id)?.name));
+    let name = names.find(|name| !selections.iter().any(|it| it.copies_topic(name)))?;
+    let message = format!(
+        "the source has taken over the topic {name}, which no mirror copies back; add it with \
+         `odradek mirror alter --topics`, or delete it here"
+    );
+    Some(problem("FencedTopicNotSelected", message))
 }
 
 /// Whether another cluster has taken this topic over, so that it must become a copy again. An

@@ -323,6 +323,9 @@ fn the_lag_in_time_is_the_age_of_the_last_reached_end_and_grows_in_an_outage() {
 fn an_outage_is_a_problem_while_a_topic_waits_to_become_a_copy_again() {
     for (topic_state, problems) in [(TopicState::Writable, 0), (TopicState::Fenced, 1)] {
         let mut seen = in_sync();
+        let mut mirror = MirrorRecord::clone(&seen.stored.mirror);
+        mirror.settings.topics = vec!["t".to_owned()];
+        apply(&mut seen, mirror);
         let mut topic = record(topic_state);
         topic.fenced_by = seen.stored.mirror.source_cluster_id.clone();
         apply(&mut seen, topic);
@@ -511,4 +514,20 @@ fn the_active_cluster_copies_a_topic_of_its_standby_only_if_it_has_records() {
     assert!(is_copied(&active.stored, true, 1));
     assert!(is_copied(&active.stored, false, 0));
     assert!(is_copied(&standby.stored, true, 0));
+}
+
+#[test]
+fn a_topic_that_the_source_has_taken_over_must_be_selected() {
+    for (pattern, is_problem) in [("t", false), ("other", true)] {
+        let mut seen = in_sync();
+        let mut mirror = MirrorRecord::clone(&seen.stored.mirror);
+        mirror.settings.topics = vec![pattern.to_owned()];
+        apply(&mut seen, mirror);
+        let mut topic = record(TopicState::Fenced);
+        topic.fenced_by = seen.stored.mirror.source_cluster_id.clone();
+        apply(&mut seen, topic);
+        let status = status::observed(&seen, &[], &Lags::default(), Instant::now());
+        let mut reasons = status.problems.iter().map(|it| it.reason.as_str());
+        assert_eq!(reasons.any(|it| it == "FencedTopicNotSelected"), is_problem);
+    }
 }

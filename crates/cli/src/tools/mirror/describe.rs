@@ -79,6 +79,11 @@ async fn wait(
     // Under load, many topics are seldom in sync at the same moment.
     let mut caught_up = BTreeSet::<Uuid>::new();
     let waits_for = |mirror: &MirrorStatus| {
+        // No row of a topic shows this problem.
+        let mut problems = mirror.problems.iter();
+        if let Some(it) = problems.find(|it| it.reason == "FencedTopicNotSelected") {
+            return Err(Failure::Stopped(it.message.clone()));
+        }
         let names: Vec<_> = mirror.topics.iter().map(|it| it.name.as_str()).collect();
         let unmatched = patterns::unmatched(patterns, &names)?.into_iter();
         let mut reasons: Vec<_> = unmatched
