@@ -30,8 +30,15 @@ pub(super) async fn set(
 }
 
 /// Removes the throttles of these topics and of all brokers, also of those that are down, and
-/// prints that.
+/// prints that. Other moves that still run keep theirs.
 pub(super) async fn clear(admin: &Admin, topics: &BTreeSet<String>) -> Result<(), Error> {
+    let ongoing = admin.list_reassignments(None).await?;
+    if !ongoing.is_empty() {
+        let mut finished = topics.clone();
+        finished.retain(|topic| ongoing.keys().all(|it| *it.topic != **topic));
+        output::line("Other partitions are still moving, so their throttles stay.");
+        return throttle::clear_topics(admin, &finished).await;
+    }
     let brokers = admin.describe_registered_brokers().await?.brokers;
     let brokers: BTreeSet<i32> = brokers.into_keys().collect();
     output::line(&format!(
