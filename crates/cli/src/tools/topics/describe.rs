@@ -2,8 +2,10 @@
 //!
 //! Fields are separated by tabs, as scripts expect; on a terminal they are aligned as well.
 
+use std::sync::Arc;
+
 use odradek_client::{
-    Admin,
+    Admin, TopicPartition,
     admin::{
         configs::{ByResource, ConfigDetail, ConfigResource, ConfigSource, ConfigValue},
         eligible_leaders::{EligibleByTopic, EligibleLeaders},
@@ -29,6 +31,8 @@ pub(super) async fn describe(
     let eligible = admin
         .eligible_leaders(&names, options.partition_size_limit_per_response)
         .await?;
+    // As in Kafka's tool, a user who may not list the moves sees none.
+    let moves = admin.list_reassignments(None).await.unwrap_or_default();
     let is_of_partitions = options.only_some_partitions();
     for topic in topics.values() {
         let resource = ConfigResource::Topic(topic.name.to_string());
@@ -48,8 +52,18 @@ pub(super) async fn describe(
         if options.topics_with_overrides && overrides.is_empty() {
             continue;
         }
+        let factor = |partition: &Partition| {
+            let at = TopicPartition::new(Arc::clone(&topic.name), partition.index);
+            let adding = moves.get(&at).map_or(&[][..], |it| &it.adding);
+            partition
+                .replicas
+                .iter()
+                .filter(|id| !adding.contains(id))
+                .count()
+        };
         if !is_of_partitions {
-            output::line(&topic_line(topic, &overrides));
+            let factor = topic.partitions.values().next().map_or(0, factor);
+            output::line(&topic_line(topic, factor, &overrides));
         }
         if options.topics_with_overrides {
             continue;
@@ -58,7 +72,7 @@ pub(super) async fn describe(
         let wanted = topic
             .partitions
             .values()
-            .filter(|partition| options.wants(partition, in_sync_min));
+            .filter(|partition| options.wants(partition, factor(partition), in_sync_min));
         print(wanted.map(|it| fields(topic, it, eligible.as_ref())));
     }
     Ok(())
@@ -88,11 +102,12 @@ impl Options {
         self.under_min_isr_partitions || self.at_min_isr_partitions || self.topics_with_overrides
     }
 
-    fn wants(&self, partition: &Partition, in_sync_min: usize) -> bool {
+    /// `factor` does not count the replicas that a move is adding.
+    fn wants(&self, partition: &Partition, factor: usize, in_sync_min: usize) -> bool {
         let is_led = partition.leader.is_some();
         let in_sync = partition.isr.len();
         !self.only_some_partitions()
-            || self.under_replicated_partitions && in_sync < partition.replicas.len()
+            || self.under_replicated_partitions && in_sync < factor
             || self.unavailable_partitions && !is_led
             || self.under_min_isr_partitions && (!is_led || in_sync < in_sync_min)
             || self.at_min_isr_partitions && in_sync == in_sync_min
@@ -117,9 +132,7 @@ fn in_sync_min(configs: &[ConfigValue]) -> usize {
     value.unwrap_or(1)
 }
 
-fn topic_line(topic: &Topic, overrides: &str) -> String {
-    let replicas = topic.partitions.values().next();
-    let factor = replicas.map_or(0, |partition| partition.replicas.len());
+fn topic_line(topic: &Topic, factor: usize, overrides: &str) -> String {
     format!(
         "Topic: {}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {factor}\t\
          Configs: {overrides}",
