@@ -176,7 +176,7 @@ async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str, is_revoked:
             .fenced_at_index
             .map_or(Answer::Admitted, Answer::FencedAt),
         // The alert for a revoked certificate is the same as for a CRL that has expired.
-        Ok(Err(error)) if error.is_certificate_alert() || is_revoked && error.is_dropped() => {
+        Ok(Err(error)) if error.is_expiry_alert() || is_revoked && error.is_of_tls() => {
             Answer::CertificateVoid
         }
         Ok(Err(_)) | Err(_) => Answer::Silence,

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_connection::{
-    Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Lost, Network,
+    Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Network,
     budget::ResponseBudget,
     watchdog::{Activity, Watchdog},
 };
@@ -80,36 +80,21 @@ pub(crate) enum DialError {
 }
 
 impl DialError {
-    /// Whether the other broker has accepted the connection, and then ended it.
-    pub(crate) const fn is_dropped(&self) -> bool {
-        matches!(
-            self,
-            Self::Connect(ConnectError::Handshake { reason, .. })
-                | Self::Introduce(CallError::Lost { reason, .. })
-                if matches!(reason, Lost::ClosedByPeer | Lost::Io(_))
-        )
+    /// Whether the TLS handshake has failed.
+    pub(crate) const fn is_of_tls(&self) -> bool {
+        matches!(self, Self::Connect(ConnectError::Tls { .. }))
     }
 
-    /// Whether the other broker says that this one's certificate has expired or is revoked.
-    pub(crate) fn is_certificate_alert(&self) -> bool {
-        let error = match self {
-            Self::Connect(ConnectError::Tls { source, .. }) => source,
-            Self::Connect(ConnectError::Handshake {
-                reason: Lost::Io(error),
-                ..
-            })
-            | Self::Introduce(CallError::Lost {
-                reason: Lost::Io(error),
-                ..
-            }) => &**error,
-            _ => return false,
+    /// Whether the other broker says that this one's certificate has expired.
+    pub(crate) fn is_expiry_alert(&self) -> bool {
+        let Self::Connect(ConnectError::Tls { source, .. }) = self else {
+            return false;
         };
-        matches!(
-            error.get_ref().and_then(|it| it.downcast_ref()),
-            Some(rustls::Error::AlertReceived(
-                AlertDescription::CertificateExpired | AlertDescription::CertificateRevoked
+        let cause = source.get_ref().and_then(|it| it.downcast_ref());
+        cause
+            == Some(&rustls::Error::AlertReceived(
+                AlertDescription::CertificateExpired,
             ))
-        )
     }
 }
 
