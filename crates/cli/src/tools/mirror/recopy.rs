@@ -41,12 +41,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let name = &options.mirror.name;
     let mirror = admin.describe_mirror(name).await?;
     let mut topics = patterns::select(&mirror, &options.topics)?;
-    // If the clients of one topic have gone back to the source, so have those of the quiet ones.
-    let is_given_up = |it: &MirrorTopic| has_problem(it, "LateWrites") && is_unused(it);
-    let is_way_back = topics.iter().any(|it| is_given_up(it));
-    topics.retain(|it| {
-        cannot_continue(it) || is_way_back && it.state == MirrorState::Promoted && is_unused(it)
-    });
+    topics.retain(|it| cannot_continue(it));
     if topics.is_empty() {
         let message = "None of these topics has failed or diverged, so nothing is deleted.";
         return Err(Failure::Stopped(message.to_owned()));
@@ -103,16 +98,14 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
 
 /// Also true if the clients have gone back to the source, and have written nothing here.
 fn cannot_continue(topic: &MirrorTopic) -> bool {
+    let is_unused = topic
+        .partitions
+        .iter()
+        .all(|it| it.end_offset == it.promoted_offset);
     topic.state == MirrorState::Failed
         || has_problem(topic, "Diverged")
         || has_problem(topic, "PromotedAndDeleted")
-        || has_problem(topic, "LateWrites") && is_unused(topic)
-}
-
-/// Whether a promoted topic has got no record here.
-fn is_unused(topic: &MirrorTopic) -> bool {
-    let mut partitions = topic.partitions.iter();
-    partitions.all(|it| it.end_offset == it.promoted_offset)
+        || has_problem(topic, "LateWrites") && is_unused
 }
 
 fn is_in_source(topic: &MirrorTopic) -> bool {
