@@ -104,7 +104,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Whether a group has committed here, in a topic that this mirror copies or has promoted.
+    /// Whether a group has committed here, in a copy or in a topic that this mirror has promoted.
     fn has_moved(&self, mirror: &Mirror, group: &str) -> Result<bool, GroupError> {
         let image = self.metadata.image();
         for topic in image.mirrors.topics_of(&mirror.record.name) {
