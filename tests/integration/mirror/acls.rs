@@ -310,7 +310,8 @@ async fn a_forced_promotion_takes_the_rules_over_only_when_the_original_is_given
     }
     assert!(tool(&pair.source, "acls --list").contains("bob"));
 
-    delete_topic(&pair.source, "t").await;
+    let recopy = "recopy --topics t --execute --discard-records";
+    says(&pair.source, recopy, "Deleted t");
     wait_for_acls(&pair.source, "the takeover", |it| !it.contains("bob"));
 }
 

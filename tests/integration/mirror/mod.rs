@@ -2,6 +2,7 @@
 
 mod acls;
 mod disguise;
+mod drills;
 pub(crate) mod fetch;
 mod groups;
 mod imitation;

@@ -235,12 +235,9 @@ fn retired(image: &MetadataImage, request: &MirrorChange) -> Option<String> {
     let [LocalTopic { name, topic_id }] = &request.topics[..] else {
         return None;
     };
-    let is_retired = image
-        .mirrors
-        .get(&request.name)?
-        .retired_topics
-        .contains(name);
-    (is_retired && topic_id.is_nil()).then(|| name.clone())
+    let mirror = image.mirrors.get(&request.name)?;
+    let is_deleted = mirror.retired_topics.contains(name) || image.topic(name).is_none();
+    (is_deleted && topic_id.is_nil()).then(|| name.clone())
 }
 
 /// The ACLs were checked for the name, so the id may not belong to another topic. It is unknown if

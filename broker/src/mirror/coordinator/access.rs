@@ -33,7 +33,7 @@ use uuid::Uuid;
 use super::{
     context::Context,
     findings::{Findings, check, condense, problem, unanswered},
-    observation::{HIDDEN, SourceTopics, StoredMirror},
+    observation::{HIDDEN, SourceTopics, StoredMirror, UNFENCED},
     protections,
     source_rules::{acls, any_acl, broker_configs},
 };
@@ -187,8 +187,9 @@ fn write_denied_note(image: &MetadataImage, stored: &StoredMirror) -> Option<Str
     ))
 }
 
-/// Reports the selected topics that the source's ACLs name, but the mirror's user may not describe.
-pub(super) async fn find_hidden(
+/// Reports the selected topics that the source's ACLs name, but the mirror's user may not describe,
+/// and the promoted topics whose fence ACL is gone.
+pub(super) async fn check_acls(
     source: &Source,
     stored: &StoredMirror,
     found: &SourceTopics,
@@ -198,6 +199,19 @@ pub(super) async fn find_hidden(
         .await
         .ok()
         .flatten();
+    for topic in stored.topics() {
+        let name = topic.name();
+        let original = found.get(name).filter(|it| topic.is_from(it));
+        if topic.record.is_promoted()
+            && topic.record.fences_source
+            && original.is_some_and(|it| !it.is_odradek)
+            && known.as_ref().is_some_and(|it| !it.contains(&fence(name)))
+        {
+            let message = "its fence has been removed in the source; if the clients have gone back \
+                           there, use `odradek mirror recopy`, and otherwise delete the source topic";
+            findings.add(name, problem(UNFENCED, message));
+        }
+    }
     let mut names = probes(&known.unwrap_or_default(), &stored.selection()?);
     names.retain(|it| {
         !found.contains_key(it)

@@ -305,7 +305,8 @@ async fn mark_copies(
             }
         }
     }
-    let is_standby = topics.values().any(SourceTopic::is_outgoing);
+    let outgoing = topics.values().filter(|it| it.is_outgoing()).count();
+    let is_standby = stored.copies().len().max(1) <= outgoing;
     for topic in topics.values_mut() {
         topic.is_on_standby = is_standby;
     }

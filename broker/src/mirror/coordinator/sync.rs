@@ -13,6 +13,7 @@ use std::{
 
 use odradek_metadata::{
     ConfigMap, ResourceKind,
+    decide::mirror::recopy,
     mirror::{self, Change, ConfigValue},
 };
 use odradek_mirror::{ConfigRule, config_rule};
@@ -144,7 +145,7 @@ async fn discover(ctx: &Context, mut stored: StoredMirror) -> Result<Findings, M
     }
     let found = observe::for_sync(&ctx.source(&stored), &stored).await?;
     let mut findings = topics(ctx, &stored, &found).await?;
-    Box::pin(access::find_hidden(
+    Box::pin(access::check_acls(
         &ctx.source(&stored),
         &stored,
         &found,
@@ -291,14 +292,16 @@ impl Round {
         let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
         let mut configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
-            // The copy inherits the replication factor and the local configs of an empty topic that
-            // it replaces.
-            let own = local
-                .iter()
-                .filter(|it| config_rule(it.0, true) == ConfigRule::Skip);
+            // The copy inherits the local configs of the topic that it replaces, and the
+            // replication factor of an empty one.
+            let recopied = recopy::configs(&stored.image, &ctx.name, name);
+            let own = local.iter().map(|(key, value)| (&**key, &**value));
+            let own: BTreeMap<_, _> = recopied.into_iter().flatten().chain(own).collect();
+            let own = own.into_iter();
+            let own = own.filter(|it| config_rule(it.0, true) == ConfigRule::Skip);
             configs.extend(own.map(|(key, value)| ConfigValue {
-                key: key.to_string(),
-                value: Some(value.to_string()),
+                key: key.to_owned(),
+                value: Some(value.to_owned()),
             }));
             let blank = stored.image.topic(name).and_then(|it| it.partition(0));
             let usual = config

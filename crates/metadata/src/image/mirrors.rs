@@ -103,10 +103,15 @@ impl MirrorsImage {
         own.map(|((_, key), value)| (key.as_str(), value.as_str()))
     }
 
+    /// The value of this key in the ledger of a mirror.
+    pub fn ledger_entry(&self, mirror: &str, key: &str) -> Option<&str> {
+        let value = self.ledger.get(&(mirror.to_owned(), key.to_owned()));
+        value.map(String::as_str)
+    }
+
     /// Whether the ledger of a mirror has this key.
     pub fn in_ledger(&self, mirror: &str, key: &str) -> bool {
-        self.ledger
-            .contains_key(&(mirror.to_owned(), key.to_owned()))
+        self.ledger_entry(mirror, key).is_some()
     }
 
     /// The topics whose own record, or that of a partition, differs from `older`.

@@ -45,11 +45,13 @@ pub fn compare(
             continue;
         };
         let current = here.get(key).map(|it| &**it);
-        let is_ours = current.is_some() && TIER_KEYS.contains(&key);
+        let is_ours = TIER_KEYS.contains(&key) && current.is_some_and(|it| fits(key, it, source));
         if is_ours || config_rule(key, true) == ConfigRule::Skip {
             continue;
         }
         let wanted = match config_rule(key, config.config_source == SET_ON_TOPIC) {
+            // Somebody has set the source's default here, so that the copy behaves alike.
+            ConfigRule::Skip if current == Some(value.as_str()) => continue,
             ConfigRule::Skip => None,
             ConfigRule::CopyIfDifferent if defaults.get(key) == Some(value.as_str()) => None,
             _ => {
@@ -68,4 +70,14 @@ pub fn compare(
         }
     }
     difference
+}
+
+/// False for a local retention above the source's total one, which the controller would refuse.
+fn fits(key: &str, value: &str, source: &[DescribeConfigsResourceResult]) -> bool {
+    let total = key.strip_prefix("local.").and_then(|key| {
+        let config = source.iter().find(|it| it.name == key)?;
+        config.value.as_deref()?.parse::<i64>().ok()
+    });
+    let fits_into = |total| value.parse::<i64>().is_ok_and(|it| it != -1 && it <= total);
+    total.filter(|it| 0 <= *it).is_none_or(fits_into)
 }

@@ -60,8 +60,16 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
                  it again with `odradek mirror recopy`",
             ));
         }
+        if deleted_original(stored, source).is_some() && !stored.awaits_recopy(name) {
+            return TopicAction::Skip(problem(
+                RETIRED,
+                "it was deleted here, and the source has promoted its copy without a planned \
+                 switch; after a drill, delete it there too, and after a failover, use `odradek \
+                 mirror recopy`",
+            ));
+        }
         let is_unclaimed = source.as_copy.is_none() && !source.is_used();
-        if is_unclaimed && source.is_on_standby && !stored.has_copies() {
+        if is_unclaimed && source.is_on_standby {
             return TopicAction::Skip(problem(
                 "TopicOnlyOnStandby",
                 "it has no record, and a copy would be read-only on the active cluster; create the \
@@ -84,8 +92,9 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
         Some(_) => TopicAction::Skip(problem(
             DIVERGED,
             "the source has promoted its copy without a planned switch, so this topic may have \
-             records that the source lacks; save them with `odradek mirror export`, then use \
-             `odradek mirror recopy`",
+             records that the source lacks; after a drill, use `odradek mirror recopy` in the \
+             source; if the clients have moved there, save the records with `odradek mirror \
+             export`, then use `odradek mirror recopy` here",
         )),
         None => TopicAction::Skip(problem(
             EXISTS,
@@ -117,7 +126,9 @@ pub fn replaceable<'a>(
     let is_in_the_way =
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
-    let is_in_the_way = is_in_the_way && !stored.mirror.has_retired(name, source.id);
+    let is_in_the_way = is_in_the_way
+        && !stored.mirror.has_retired(name, source.id)
+        && deleted_original(stored, source).is_none();
     let is_forced = |it: &Topic<'_>| it.record.is_promoted() && it.record.is_forced();
     let is_active = found.values().any(SourceTopic::is_outgoing)
         || source.peer.is_some() && stored.topics().iter().any(is_forced);
@@ -126,11 +137,18 @@ pub fn replaceable<'a>(
 }
 
 /// The id of our original, if the source has promoted its copy without a planned switch, and
-/// somebody has deleted the original since. The promotion alone may be a drill.
-fn given_up(stored: &StoredMirror, source: &SourceTopic) -> Option<uuid::Uuid> {
+/// the original is gone.
+fn deleted_original(stored: &StoredMirror, source: &SourceTopic) -> Option<Uuid> {
     let copy = source.as_copy.as_ref().filter(|_| !source.is_outgoing())?;
     let id = copy.source_topic_id;
     (copy.promotion != promotion::FENCED && stored.image.topic_by_id(id).is_none()).then_some(id)
+}
+
+/// Like [`deleted_original`], but only after a recopy. The promotion may be a drill, during which
+/// this cluster's users go on deleting topics.
+fn given_up(stored: &StoredMirror, name: &str, source: &SourceTopic) -> Option<Uuid> {
+    let is_recopied = stored.awaits_recopy(name) || stored.topic(name).is_some_and(Topic::is_copy);
+    deleted_original(stored, source).filter(|_| is_recopied)
 }
 
 /// With mirrors in both directions: the change that lets our own ACLs and quotas follow the
@@ -155,7 +173,7 @@ pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Chan
         let action = topic_action(stored, name, source);
         if matches!(action, TopicAction::Reverse(_)) {
             takeover.topics.push(name.clone());
-        } else if let Some(id) = given_up(stored, source) {
+        } else if let Some(id) = given_up(stored, name, source) {
             if !is_taken(image, mirror, id) {
                 takeover.topics.push(name.clone());
                 has_given_up = true;

@@ -13,6 +13,7 @@ use std::{
 
 use odradek_metadata::{
     MetadataImage, TopicImage,
+    decide::mirror::recopy,
     features::DURABILITY,
     loss::Cause,
     mirror::{MirrorRecord, MirrorTopicRecord},
@@ -41,6 +42,8 @@ pub const RETIRED: &str = "PromotedAndDeleted";
 pub const HIDDEN: &str = "TopicHidden";
 /// Problem reason: the source topic has got more records after the promotion.
 pub const LATE_WRITES: &str = "LateWrites";
+/// Problem reason: a promoted topic has no record of its own, and its source accepts writes.
+pub const UNFENCED: &str = "SourceNotFenced";
 /// Problem reason: the copying of a partition has stopped with a permanent error.
 pub const FAILED: &str = "PartitionFailed";
 
@@ -80,7 +83,8 @@ pub struct SourceTopic {
     pub peer: Option<Arc<MirrorSpec>>,
     /// Whether the source is an Odradek with mirrors. It is read together with `peer`.
     pub is_odradek: bool,
-    /// Whether the source copies any topic from our cluster. It is read together with `peer`.
+    /// Whether the source copies topics from our cluster, and at least as many as we copy from it.
+    /// It is read together with `peer`.
     pub is_on_standby: bool,
 }
 
@@ -187,6 +191,11 @@ impl StoredMirror {
     /// Whether the metadata version is at least [`DURABILITY`], which has more mirror records.
     pub fn has_durability_level(&self) -> bool {
         DURABILITY <= self.image.metadata_version()
+    }
+
+    /// Whether a recopy has asked for a new copy of this topic, which does not exist yet.
+    pub fn awaits_recopy(&self, topic: &str) -> bool {
+        recopy::configs(&self.image, &self.mirror.name, topic).is_some()
     }
 
     /// Whether any topic still follows the source.

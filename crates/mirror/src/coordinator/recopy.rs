@@ -2,14 +2,14 @@
 //! copies it again from the source cluster.
 //!
 //! **Invariant:** a topic is deleted only if it has failed or diverged, or if it was promoted (made
-//! writable) but its producers have written only to the source since. A fresh status must show that
-//! the source has the topic.
+//! writable) and has got no record since, while the source accepts writes. A fresh status must show
+//! that the source has the topic.
 
 use crate::Selection;
-use odradek_protocol::messages::mirror::{MirrorStatus, state};
+use odradek_protocol::messages::mirror::{MirrorStatus, MirrorTopicStatus, state};
 use uuid::Uuid;
 
-use super::observation::{DIVERGED, LATE_WRITES, RECREATED};
+use super::observation::{DIVERGED, LATE_WRITES, RECREATED, UNFENCED};
 
 /// Why the topic with this id must stay, given a fresh status.
 pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
@@ -19,11 +19,8 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     let has = |reason| topic.problems.iter().any(|it| it.reason == reason);
     let has_ends = topic.partitions.iter().any(|it| 0 <= it.source_end_offset);
     let selection = Selection::new(&mirror.spec.topics, &mirror.spec.excluded_topics);
-    let is_unused = topic
-        .partitions
-        .iter()
-        .all(|it| it.end_offset == it.promoted_offset);
-    if topic.state != state::FAILED && !has(DIVERGED) && !(has(LATE_WRITES) && is_unused) {
+    let is_taken_back = (has(LATE_WRITES) || has(UNFENCED)) && is_unused(topic);
+    if topic.state != state::FAILED && !has(DIVERGED) && !is_taken_back {
         Some("The topic has neither failed nor diverged, or is being promoted")
     } else if !selection.is_ok_and(|it| it.matches(&topic.name)) {
         Some("The mirror no longer selects the topic")
@@ -32,6 +29,12 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     } else {
         None
     }
+}
+
+/// Whether a promoted topic is known to have got no record since its promotion.
+pub(super) fn is_unused(topic: &MirrorTopicStatus) -> bool {
+    let mut partitions = topic.partitions.iter();
+    partitions.all(|it| it.end_offset == it.promoted_offset)
 }
 
 /// Whether committed offsets in this topic would point to the same records in a new copy.

@@ -24,8 +24,9 @@ use super::{
     lag::Lags,
     observation::{
         FAILED, HIDDEN, LATE_WRITES, Observation, Partition, RECREATED, SourceTopic, StoredMirror,
-        Topic,
+        Topic, UNFENCED,
     },
+    recopy::is_unused,
 };
 use crate::Selection;
 
@@ -98,6 +99,7 @@ pub fn observed(
         status.problems.push(problem("SyncIsLate", message));
     }
     status.notes.extend(skipped_offsets(&observation.stored));
+    status.notes.extend(unselected_copies(&observation.stored));
     if status.state == state::IDLE && status.source_cluster_id.is_empty() {
         status.state = state::UNKNOWN;
     } else if status.state == state::IDLE {
@@ -183,6 +185,18 @@ pub fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
         return 0;
     }
     topic.partitions.iter().map(only_in_source).sum()
+}
+
+/// A note on the copies that a change of the patterns has left in the mirror.
+fn unselected_copies(stored: &StoredMirror) -> Option<String> {
+    let selection = stored.selection().ok()?;
+    let mut topics = stored.topics();
+    topics.retain(|it| it.is_copy() && !selection.copies_topic(it.name()));
+    let (count, first) = (topics.len(), topics.first()?.name());
+    Some(format!(
+        "{count} topic(s), such as {first}, no longer match the patterns, but are still copied, \
+         and `promote --all-topics` includes them; delete them here to end that"
+    ))
 }
 
 /// A note on the records that clients have deleted in the source before they were copied.
@@ -334,6 +348,14 @@ fn add_topic_action(status: &mut MirrorTopicStatus, stored: &StoredMirror, sourc
                     ..MirrorPartitionStatus::default()
                 }));
             status.problems.extend(late_writes(status));
+            let is_writable = stored.image.mirrors.state(status.topic_id) == TopicState::Writable;
+            let is_forced = status.promotion == promotion::FORCED;
+            if is_writable && is_forced && status.problems.is_empty() && is_unused(status) {
+                let message = "it has got no record since its forced promotion, and the source \
+                               still accepts writes; after a drill, use `odradek mirror recopy` \
+                               here, and after a failover, use it in the source";
+                status.problems.push(problem(UNFENCED, message));
+            }
         }
         TopicAction::Outgoing => {
             let is_fenced = stored.image.mirrors.state(status.topic_id) == TopicState::Fenced;

@@ -454,6 +454,32 @@ fn configs_follow_the_source_except_those_about_our_brokers() {
 }
 
 #[test]
+fn a_local_config_stays_if_it_agrees_with_the_source() {
+    let source = [
+        ("compression.type", "zstd", 5),
+        ("local.retention.ms", "100", SET_ON_TOPIC),
+        ("retention.ms", "300", SET_ON_TOPIC),
+    ];
+    let source = source.map(|(name, value, from)| DescribeConfigsResourceResult {
+        name: name.into(),
+        value: Some(value.into()),
+        config_source: from,
+        ..Default::default()
+    });
+    let defaults = Config::for_test(Path::new("/data"), "").topic_defaults;
+    for (local, changed) in [("200", None), ("700", Some("local.retention.ms"))] {
+        let here = ConfigMap::from_iter([
+            ("compression.type", "zstd"),
+            ("local.retention.ms", local),
+            ("retention.ms", "300"),
+        ]);
+        let found = compare(&source, &here, &defaults).changes;
+        let keys: Vec<_> = found.iter().map(|it| it.key.as_str()).collect();
+        assert_eq!(keys, changed.as_slice());
+    }
+}
+
+#[test]
 fn every_topic_key_has_a_rule() {
     for key in TOPIC_KEYS {
         assert_ne!(
@@ -509,11 +535,9 @@ fn the_active_cluster_copies_a_topic_of_its_standby_only_if_it_has_records() {
         };
         topic_action(stored, "new", &source) == TopicAction::Create
     };
-    let standby = in_sync();
     assert!(!is_copied(&active.stored, true, 0));
     assert!(is_copied(&active.stored, true, 1));
     assert!(is_copied(&active.stored, false, 0));
-    assert!(is_copied(&standby.stored, true, 0));
 }
 
 #[test]

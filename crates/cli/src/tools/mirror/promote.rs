@@ -5,7 +5,9 @@ use std::time::Duration;
 use odradek_client::admin::mirrors::{MirrorState, MirrorStatus, MirrorTopic, Promotion};
 use tokio::time::Instant;
 
-use super::{Failure, MirrorOptions, grouped::Grouped, patterns, report, watch};
+use super::{
+    Failure, MirrorOptions, grouped::Grouped, patterns, recopy::has_problem, report, watch,
+};
 use crate::output::{complain, say};
 
 #[derive(Debug, clap::Args)]
@@ -101,6 +103,14 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         _ => admin.describe_mirror(name).await?,
     };
     let names = promotable(topics.of(&mirror)?)?;
+    let mut selected = topics.of(&mirror)?.into_iter();
+    if let Some(topic) = selected.find(|it| has_problem(it, "SourceNotFenced")) {
+        let name = &topic.name;
+        let reasons = report::progress(topic).join("\n");
+        return Err(Failure::Stopped(format!(
+            "{name} is no longer a copy, so nothing is promoted.\n{reasons}"
+        )));
+    }
     // The promotion clears these failures, and not each of them has offsets to name.
     for topic in topics
         .of(&mirror)?

@@ -105,7 +105,7 @@ fn cannot_continue(topic: &MirrorTopic) -> bool {
     topic.state == MirrorState::Failed
         || has_problem(topic, "Diverged")
         || has_problem(topic, "PromotedAndDeleted")
-        || has_problem(topic, "LateWrites") && is_unused
+        || (has_problem(topic, "LateWrites") || has_problem(topic, "SourceNotFenced")) && is_unused
 }
 
 fn is_in_source(topic: &MirrorTopic) -> bool {
@@ -117,7 +117,7 @@ fn is_in_source(topic: &MirrorTopic) -> bool {
         || has_problem(topic, "SourceTopicRecreated")
 }
 
-fn has_problem(topic: &MirrorTopic, reason: &str) -> bool {
+pub(super) fn has_problem(topic: &MirrorTopic, reason: &str) -> bool {
     topic.problems.iter().any(|it| it.reason == reason)
 }
 

@@ -179,10 +179,21 @@ pub fn copy_access(
     // Teams may move out of one source with a mirror each.
     let siblings = image.mirrors.iter();
     let siblings = siblings.filter(|it| it.source_cluster_id == mirror.source_cluster_id);
-    let promoted = siblings.flat_map(|it| image.mirrors.topics_of(&it.name));
-    let promoted = promoted.filter(|it| !is_shared && it.is_promoted());
-    let copies = topics().filter(|it| it.state.is_mirrored());
+    let siblings: Vec<_> = siblings.collect();
     let name_of = |id| Some(&*image.topic_by_id(id)?.name);
+    let promoted = image.mirrors.topics().filter(|it| {
+        if siblings.iter().any(|sibling| sibling.name == it.mirror) {
+            it.is_promoted()
+        } else {
+            // A switch to a standby has replaced the record of where the topic came from.
+            1 < it.generation
+        }
+    });
+    let promoted = promoted.filter_map(|it| name_of(it.topic_id));
+    // The application stays here if its topic is deleted and created again.
+    let retired = siblings.iter().flat_map(|it| &it.retired_topics);
+    let promoted = promoted.chain(retired.map(String::as_str));
+    let copies = topics().filter(|it| it.state.is_mirrored());
     let writable = image.topics.iter();
     let writable =
         writable.filter(|it| !it.is_internal() && !image.mirrors.state(it.id).is_mirrored());
@@ -190,7 +201,7 @@ pub fn copy_access(
         image,
         mirror,
         is_shared,
-        promoted: promoted.filter_map(|it| name_of(it.topic_id)).collect(),
+        promoted: promoted.filter(|_| !is_shared).collect(),
         copies: copies.filter_map(|it| name_of(it.topic_id)).collect(),
         writable: writable.map(|it| &*it.name).collect(),
         merged: Merged::default(),

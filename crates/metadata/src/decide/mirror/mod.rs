@@ -20,6 +20,7 @@ mod lifecycle;
 mod lookup;
 mod partitions;
 mod promotion;
+pub mod recopy;
 mod standby;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -129,7 +130,7 @@ fn decide(
             topics::set_configs(image, *topic_id, configs, schema),
         Change::SetGroupConfigs { mirror, group, configs } =>
             topics::set_group_configs(image, mirror, group, configs, schema),
-        Change::CopyAgain { mirror, topic_id } => topics::copy_again(image, mirror, *topic_id),
+        Change::CopyAgain { mirror, topic_id } => recopy::copy_again(image, mirror, *topic_id),
         Change::RaiseEpoch { topic_id, partition, source_epoch } =>
             partitions::raise_epoch(image, (*topic_id, *partition), *source_epoch),
         Change::Fail { topic_id, partition, leader_epoch, cause } =>
@@ -151,7 +152,7 @@ fn decide(
         Change::ClaimFence { topic_id } => promotion::claim_fence(image, *topic_id),
         Change::DropBlank { topic_id, leader_epochs } =>
             topics::drop_blank(image, *topic_id, leader_epochs),
-        Change::Unretire { mirror, topic } => topics::unretire(image, mirror, topic),
+        Change::Unretire { mirror, topic } => recopy::unretire(image, mirror, topic),
         Change::ShareAccess { mirror, takeover } => ledger::share(image, mirror, takeover),
         Change::ExpireTombstones { mirror, acls, quotas, now_ms } =>
             Ok(tombstones::expire(image, mirror, acls.as_deref(), quotas.as_deref(), *now_ms)),

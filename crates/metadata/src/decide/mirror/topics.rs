@@ -10,6 +10,7 @@ use super::{
     Decision,
     lookup::{self, edited, invalid},
     partitions::epoch_above,
+    recopy,
 };
 use crate::{
     decide::{
@@ -83,13 +84,9 @@ pub(super) fn add(
     created
         .records
         .extend(edited(mirror, |it| it.forget_retired(name)));
+    let recopy = recopy::finish(image, &mirror.name, name);
+    created.records.extend(recopy);
     above_source(created.records, &source.source_epochs)
-}
-
-pub(super) fn unretire(image: &MetadataImage, mirror: &str, topic: &str) -> Decision {
-    Ok(edited(lookup::running_mirror(image, mirror)?, |it| {
-        it.forget_retired(topic);
-    }))
 }
 
 pub(super) fn add_partitions(image: &MetadataImage, id: Uuid, source_epochs: &[i32]) -> Decision {
@@ -184,35 +181,6 @@ fn configure(
         });
     let changes = Changes::Each(operations.collect());
     alter_configs(image, &[Alteration { resource, changes }], schema).remove(0)
-}
-
-/// The topic may also be an ordinary one, such as the original after a forced promotion elsewhere.
-pub(super) fn copy_again(image: &MetadataImage, mirror: &str, topic_id: Uuid) -> Decision {
-    let mirror = lookup::running_mirror(image, mirror)?;
-    let Some(topic) = image.topic_by_id(topic_id) else {
-        return Ok(Vec::new());
-    };
-    let name = &*topic.name;
-    if mirror.source_cluster_id.is_empty() {
-        return Err(invalid(
-            "The mirror has no usable source, so nothing is deleted.",
-        ));
-    } else if topic.is_internal() {
-        return Err(invalid(format!(
-            "The internal topic {name} cannot be mirrored."
-        )));
-    } else if image.mirrors.state(topic_id).is_mirrored() {
-        let copy = lookup::topic_of(image, mirror, topic_id)?;
-        if copy.state == TopicState::Draining || copy.fences_source {
-            return Err(invalid(format!(
-                "Topic '{name}' has a promotion. Cancel it, and wait until the source has no fence."
-            )));
-        }
-    }
-    // The removal of a promoted topic retires its name, so the mirror's record comes after it.
-    let mut mirror = mirror.clone();
-    mirror.forget_retired(name);
-    Ok(vec![RemoveTopicRecord { topic_id }.into(), mirror.into()])
 }
 
 /// The end of a fence raises the leader epochs, so in these epochs the topic stays without records.

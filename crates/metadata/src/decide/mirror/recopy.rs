@@ -1,0 +1,83 @@
+//! Replaces a topic with a new copy. The controller deletes the topic, and the mirror's next round
+//! creates it again. In between, the ledger has the request, with the deleted topic's configs.
+
+use uuid::Uuid;
+
+use super::{
+    Decision,
+    ledger::entry,
+    lookup::{self, edited, invalid},
+};
+use crate::{
+    image::MetadataImage,
+    mirror::TopicState,
+    records::{Record, RemoveTopicRecord},
+    topic_name,
+};
+
+fn key(topic: &str) -> String {
+    format!("recopy {topic}")
+}
+
+/// The configs that a topic had before its recopy. `None` unless one is under way.
+pub fn configs<'a>(
+    image: &'a MetadataImage,
+    mirror: &str,
+    topic: &str,
+) -> Option<impl Iterator<Item = (&'a str, &'a str)> + use<'a>> {
+    let lines = image.mirrors.ledger_entry(mirror, &key(topic))?.lines();
+    Some(lines.filter_map(|it| it.split_once('=')))
+}
+
+/// Ends the recopy of a topic, if there is one.
+pub(super) fn finish(image: &MetadataImage, mirror: &str, topic: &str) -> Option<Record> {
+    let key = key(topic);
+    let is_running = image.mirrors.in_ledger(mirror, &key);
+    is_running.then(|| entry(mirror, key, None))
+}
+
+/// Asks for a new copy of a topic that is already deleted.
+pub(super) fn unretire(image: &MetadataImage, mirror: &str, topic: &str) -> Decision {
+    let mirror = lookup::running_mirror(image, mirror)?;
+    topic_name::check(topic).map_err(|it| invalid(it.to_string()))?;
+    let mut records = edited(mirror, |it| it.forget_retired(topic));
+    if !image.mirrors.in_ledger(&mirror.name, &key(topic)) {
+        records.push(entry(&mirror.name, key(topic), Some(String::new())));
+    }
+    Ok(records)
+}
+
+/// The topic may also be an ordinary one, such as the original after a forced promotion elsewhere.
+pub(super) fn copy_again(image: &MetadataImage, mirror: &str, topic_id: Uuid) -> Decision {
+    let mirror = lookup::running_mirror(image, mirror)?;
+    let Some(topic) = image.topic_by_id(topic_id) else {
+        return Ok(Vec::new());
+    };
+    let name = &*topic.name;
+    if mirror.source_cluster_id.is_empty() {
+        return Err(invalid(
+            "The mirror has no usable source, so nothing is deleted.",
+        ));
+    } else if topic.is_internal() {
+        return Err(invalid(format!(
+            "The internal topic {name} cannot be mirrored."
+        )));
+    } else if image.mirrors.state(topic_id).is_mirrored() {
+        let copy = lookup::topic_of(image, mirror, topic_id)?;
+        if copy.state == TopicState::Draining || copy.fences_source {
+            return Err(invalid(format!(
+                "Topic '{name}' has a promotion. Cancel it, and wait until the source has no fence."
+            )));
+        }
+    }
+    let configs = image.configs.of_topic(name);
+    // The throttles name replicas of the deleted topic, and can be too long for one entry.
+    let configs = configs.iter().filter(|it| !it.0.contains(".throttled."));
+    let lines: Vec<_> = configs.map(|(key, it)| format!("{key}={it}")).collect();
+    let request = entry(&mirror.name, key(name), Some(lines.join("\n")));
+    // The removal of a promoted topic retires its name, so the mirror's record comes after it.
+    let mut mirror = mirror.clone();
+    mirror.forget_retired(name);
+    let removal = RemoveTopicRecord { topic_id };
+    Ok(vec![removal.into(), mirror.into(), request])
+}

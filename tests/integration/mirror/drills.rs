@@ -1,0 +1,139 @@
+//! Drills on a standby, and clients that do not move at the moment of a switch.
+
+use std::time::Duration;
+
+use odradek_harness::wait;
+
+use super::{
+    NAME, Pair, admin,
+    groups::{commit, wait_for_offset},
+    imitation::{Imitation, Kind},
+    lived_in::{FREEZE, WAIT, standby, switched, with_acls},
+    promotion::{turned, wait_for_reason},
+    setup, status_when,
+    sync::config,
+    tool::{create, fails, says, tool},
+};
+use crate::{
+    bucket::append,
+    librdkafka::client::{create_topic, delete_topic},
+};
+
+const RECOPY: &str = "recopy --topics .* --execute --discard-records";
+const SWITCH: &str = "promote --all-topics --fence-source";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_was_quiet_during_a_drill_is_copied_again_before_the_real_switch() {
+    let pair = standby(setup, "").await;
+    pair.force(&["t"]).await;
+    wait_for_reason(&pair, "t", "SourceNotFenced").await;
+    fails(&pair.target, SWITCH, "t is no longer a copy");
+    says(&pair.target, RECOPY, "Deleted t");
+    pair.wait_in_sync("t").await;
+    pair.assert_same_log("t", 0);
+    says(&pair.target, SWITCH, "Promoted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fence_that_was_removed_from_kafka_is_not_taken_for_granted() {
+    let pair = Pair::start_with(with_acls(), with_acls());
+    create_topic(&pair.source, "t", 1, &[]).await;
+    append(&pair.source, "t", 0..3);
+    let allow = "acls --add --allow-principal User:shop --operation All --topic t";
+    tool(&pair.source, allow);
+    let kafka = Imitation::start(&pair.source.bootstrap(), Kind::Distant(Duration::ZERO));
+    let create = format!("create --source {} --topics .*", kafka.bootstrap());
+    says(&pair.target, &create, "Created");
+    says(&pair.target, WAIT, "InSync");
+    says(&pair.target, SWITCH, "Promoted");
+    fails(&pair.target, RECOPY, "nothing is deleted");
+
+    tool(&pair.source, &format!("acls --remove --force {FREEZE} t"));
+    wait_for_reason(&pair, "t", "SourceNotFenced").await;
+    fails(&pair.target, SWITCH, "fence has been removed");
+    says(&pair.target, RECOPY, "Deleted t");
+    pair.wait_in_sync("t").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_production_deletes_during_a_drill_stays_deleted() {
+    let pair = standby(setup, "").await;
+    pair.force(&["t"]).await;
+    delete_topic(&pair.source, "t").await;
+    let back = turned(pair);
+    wait_for_reason(&back, "t", "PromotedAndDeleted").await;
+    assert_eq!(tool(&back.target, "topics --list --topic t").trim(), "");
+    says(&back.target, RECOPY, "copies t again");
+    back.wait_in_sync("t").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recopy_keeps_the_configs_that_mirrors_leave_alone() {
+    let pair = standby(setup, "").await;
+    let key = "unclean.leader.election.enable";
+    let alter = format!("configs --alter --topic t --add-config {key}=true");
+    tool(&pair.source, &alter);
+    pair.force(&["t"]).await;
+    let back = turned(pair);
+    wait_for_reason(&back, "t", "Diverged").await;
+    says(&back.target, RECOPY, "Deleted t");
+    back.wait_in_sync("t").await;
+    assert_eq!(config(&admin(&back.target), key).await, "true");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_of_the_standby_does_not_make_production_copy_empty_topics() {
+    let back = turned(standby(setup, "").await);
+    create_topic(&back.source, "canary", 1, &[]).await;
+    append(&back.source, "canary", 0..1);
+    back.wait_in_sync("canary").await;
+    create_topic(&back.source, "refunds", 1, &[]).await;
+    wait_for_reason(&back, "refunds", "TopicOnlyOnStandby").await;
+    create_topic(&back.target, "refunds", 1, &[]).await;
+    append(&back.target, "refunds", 0..1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_stays_on_the_old_cluster_is_followed_beyond_the_switch() {
+    let pair = standby(setup, "").await;
+    commit(&pair.source, "late", 2);
+    let pair = switched(pair);
+    append(&pair.source, "t", 3..9);
+    pair.wait_in_sync("t").await;
+    commit(&pair.target, "late", 8);
+    wait_for_offset(&pair.source, "late", Some(8));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_moved_application_keeps_its_acl_when_its_topic_is_created_again() {
+    let pair = Pair::start_with(with_acls(), with_acls());
+    for topic in ["shop.orders", "t"] {
+        create_topic(&pair.source, topic, 1, &[]).await;
+    }
+    let acl = "--allow-principal User:shop --resource-pattern-type prefixed --topic shop.";
+    tool(&pair.source, &format!("acls --add {acl}"));
+    create(&pair.target, &pair.source, ".* --acls");
+    says(&pair.target, WAIT, "InSync");
+    pair.promote(&["shop.orders"]).await;
+    delete_topic(&pair.target, "shop.orders").await;
+    tool(&pair.source, &format!("acls --remove --force {acl}"));
+    tool(
+        &pair.source,
+        "acls --add --allow-principal User:next --topic t",
+    );
+    let acls = wait::until("a later round", || {
+        Some(tool(&pair.target, "acls --list")).filter(|it| it.contains("User:next"))
+    });
+    assert!(acls.contains("User:shop"), "{acls}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_no_longer_matches_the_patterns_is_named() {
+    let pair = standby(setup, "").await;
+    says(&pair.target, "alter --exclude-topics t", "except t");
+    let is_named = |it: &String| it.contains("such as t, no longer match");
+    status_when(&pair.target, NAME, "the note", |status| {
+        status.notes.iter().any(is_named)
+    })
+    .await;
+}
