@@ -2,8 +2,8 @@
 //!
 //! **Invariants:**
 //! - A copy never replaces an offset that the group has committed here since the topic became a
-//!   copy. After the promotion a copy is not above the promoted end. Both are checked under the
-//!   shard's lock.
+//!   copy. After the promotion a copy is not above the promoted end, unless the source now copies
+//!   the topic from here. Both are checked under the shard's lock.
 //! - Only copies are deleted, and the originals of offsets that the source has copied.
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -120,12 +120,14 @@ impl Coordinator {
     }
 
     /// Follows a group that has gone on reading promoted topics in the source. A missing offset may
-    /// have been deleted here, so it is added only in the topics with `news` from the source.
+    /// have been deleted here, so it is added only in the topics with `news` from the source. The
+    /// source has our records beyond the promoted end in the `reversed` topics.
     pub(crate) async fn follow_promoted(
         &self,
         group: &str,
         source: &[SourceOffset],
         news: &BTreeSet<Uuid>,
+        reversed: &BTreeSet<Uuid>,
     ) -> Result<Late, GroupError> {
         let shard = self.shard_of(group)?;
         let mut late = Late::default();
@@ -149,7 +151,11 @@ impl Coordinator {
                     continue;
                 };
                 let topic = Arc::clone(&it.topic.name);
-                let offset = promoted.end.min(it.offset);
+                let offset = if reversed.contains(&id) {
+                    it.offset
+                } else {
+                    promoted.end.min(it.offset)
+                };
                 let has_started = late.own_topics.contains(&id);
                 let is_wanted = match ours.get(&topic, partition).filter(|it| it.topic_id == id) {
                     Some(ours) if has_members || ours.origin != Origin::Copied => {

@@ -9,7 +9,7 @@
 //!
 //! A consumer with manual assignment is no member, so it may still commit in the source after the
 //! topic is promoted (made writable here). So the offsets in a promoted topic are copied once more,
-//! but a failure does not delay the group.
+//! but a failure does not delay the group. Nor does it delay a share group that has worked here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,6 +33,7 @@ use super::{
     is_followed, read,
     store::{HAS_MEMBERS, IS_AHEAD},
 };
+use crate::coordinator::share_offsets::ShareOffsets;
 
 /// The longest time that a request waits for a check, because the client's heartbeats queue behind
 /// it. A slower check continues, and serves the client's next request.
@@ -113,6 +114,22 @@ impl Groups {
             }
         }
         Ok(!self.coordinator.moved_topics(group)?.is_empty())
+    }
+
+    /// Whether the members of a share group have worked here, in a topic of this mirror.
+    async fn has_shared_here(&self, mirror: &Mirror, group: &str) -> bool {
+        let shares = ShareOffsets {
+            groups: &self.coordinator,
+            states: &self.share_states,
+        };
+        let image = self.metadata.image();
+        let mut partitions = shares.partitions(group).unwrap_or_default();
+        partitions.retain(|(id, _)| {
+            let topic = image.mirrors.topic(*id);
+            topic.is_some_and(|it| it.mirror == mirror.record.name)
+        });
+        let states = shares.read(group, &partitions).await;
+        states.iter().flatten().any(|it| 0 <= it.0.leader_epoch)
     }
 
     /// Whether a group is about to start in a promoted topic, without offsets of its own.
@@ -211,11 +228,11 @@ impl Groups {
                 .values()
                 .any(|it| image.mirrors.state(it.id).is_mirrored())
         };
-        if !has_copies(&image) {
-            self.source(mirror)
-                .with_idle_timeout(None, SILENCE_MAX, check)
-                .await;
-            return None;
+        if !has_copies(&image) || self.has_shared_here(mirror, group).await {
+            let source = self.source(mirror);
+            let checked = source.with_idle_timeout(None, SILENCE_MAX, check).await;
+            let why = checked?.ok()?.filter(|_| has_copies(&image));
+            return why.map(str::to_owned);
         }
         let mut images = self.metadata.watch();
         let promoted = async { drop(images.wait_for(|it| !has_copies(it)).await) };
@@ -247,7 +264,8 @@ impl Groups {
         let offsets = group.offsets(topics, true).await;
         let mut offsets = offsets.inspect_err(|it| it.check_misrouting(&source))?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
-        self.follow_promoted(mirror, &group, &mut offsets, &unchanged)
+        let reversed = read::reversed(&source, &self.metadata.image(), topics).await;
+        self.follow_promoted(mirror, &group, &mut offsets, &unchanged, &reversed)
             .await;
         let unsettled = self.store(mirror, &group, &offsets, &unchanged).await?;
         drop(lock);

@@ -27,6 +27,7 @@ use odradek_protocol::{
         list_offsets::{
             LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
         },
+        mirror::state,
         offset_fetch::{
             OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
             OffsetFetchResponseTopic,
@@ -38,7 +39,7 @@ use parking_lot::Mutex;
 use super::Topics;
 use crate::{
     coordinator::{internal_topic::OFFSETS_TOPIC, offsets::copied::SourceOffset},
-    mirror::source::{Source, SourceError},
+    mirror::source::{Source, SourceError, mirrors_of},
 };
 
 /// The last version of `OffsetFetch` with a single group. Kafka 2.8 has no later one.
@@ -313,6 +314,26 @@ pub(super) async fn unchanged(
             (known.is_nil() || known == original.topic_id).then_some(copy.topic_id)
         });
     Ok(same.collect())
+}
+
+/// The ids of the promoted `topics` that the source now copies from here; none if that is unknown.
+pub(super) async fn reversed(
+    source: &Source,
+    image: &MetadataImage,
+    topics: &Topics,
+) -> BTreeSet<Uuid> {
+    let ids = topics.values().map(|it| it.id);
+    let promoted = ids.filter(|it| !image.mirrors.state(*it).is_mirrored());
+    let promoted: BTreeSet<_> = promoted.collect();
+    if promoted.is_empty() {
+        return promoted;
+    }
+    let theirs = async { mirrors_of(&source.any_broker().await.ok()?).await.ok()? };
+    let theirs = Box::pin(theirs).await.unwrap_or_default().mirrors;
+    let copies = theirs.into_iter().flat_map(|it| it.topics);
+    let copies = copies.filter(|it| ![state::PROMOTED, state::FAILED].contains(&it.state));
+    let originals = copies.map(|it| it.source_topic_id);
+    originals.filter(|it| promoted.contains(it)).collect()
 }
 
 impl SourceGroup {

@@ -255,6 +255,7 @@ impl Groups {
             }
         }
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
+        let reversed = read::reversed(&source, &self.metadata.image(), topics).await;
         for (group, offsets) in &mut found {
             for it in &offsets.stable {
                 let key = (group.name().into(), it.topic.id, it.partition);
@@ -263,7 +264,7 @@ impl Groups {
                 }
             }
             report.notes.extend(
-                self.follow_promoted(mirror, group, offsets, &unchanged)
+                self.follow_promoted(mirror, group, offsets, &unchanged, &reversed)
                     .await,
             );
         }

@@ -93,6 +93,7 @@ impl Groups {
         group: &SourceGroup,
         offsets: &mut Offsets,
         unchanged: &BTreeSet<Uuid>,
+        reversed: &BTreeSet<Uuid>,
     ) -> Option<String> {
         let image = self.metadata.image();
         let name = group.name();
@@ -109,7 +110,7 @@ impl Groups {
             let changed_topics = mirror.commits.lock().changed_topics(shard, name, &now);
             late = self
                 .coordinator
-                .follow_promoted(name, &promoted, &changed_topics)
+                .follow_promoted(name, &promoted, &changed_topics, reversed)
                 .await
                 .ok()?;
         }
