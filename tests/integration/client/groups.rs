@@ -535,3 +535,21 @@ async fn a_position_that_the_log_has_lost_is_noticed_by_its_epoch() {
     // The consumer continues at the end of the log, not at its start.
     assert_eq!(next.await[0].offset, 20);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_with_a_backlog_commits_nothing_into_a_recreated_topic() {
+    let broker = broker();
+    create_topic(&broker, "t", 1, &[]).await;
+    fill(&broker, "t", "old", 50).await;
+    let settings = [("max.poll.records", "1"), ("enable.auto.commit", "false")];
+    let mut members = vec![reader(&broker, "t", &settings)];
+    poll_until("some are read", &mut members, |_, it| 10 <= it.len()).await;
+    client::delete_topic(&broker, "t").await;
+    create_topic(&broker, "t", 1, &[]).await;
+    fill(&broker, "t", "new", 50).await;
+
+    let error = members[0].commit().await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::UnknownTopicOrPartition));
+    let partition = [TopicPartition::new("t", 0)];
+    assert!(members[0].committed(&partition).await.unwrap().is_empty());
+}

@@ -8,7 +8,7 @@
 //! - Records of a fetch from before a seek or a new assignment are never returned.
 //! - Records fetched before a pause are kept, and are returned after the partition is resumed.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_protocol::Uuid;
 use tokio::time::Instant;
@@ -17,7 +17,10 @@ use super::{
     chunk::{Chunk, Position},
     record::ConsumerRecord,
 };
-use crate::{LeaderEpoch, TopicPartition, admin::offsets::OffsetSpec, error::Error};
+use crate::{
+    LeaderEpoch, TopicPartition, admin::offsets::OffsetSpec, cluster::image::ClusterImage,
+    error::Error,
+};
 
 /// How to find the start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +68,22 @@ pub(crate) struct Assigned {
     pub(crate) end_offset: i64,
     /// The id of the topic in which the position lies, once the metadata has shown it.
     topic_id: Option<Uuid>,
+}
+
+/// The ids that some topics had at one time.
+#[derive(Debug)]
+pub(crate) struct TopicIds {
+    cluster_id: Option<String>,
+    by_name: BTreeMap<Arc<str>, Uuid>,
+}
+
+impl TopicIds {
+    /// Whether `image` shows that the topic has been deleted and created again.
+    pub(crate) fn is_recreated(&self, topic: &str, image: &ClusterImage) -> bool {
+        let ids = self.by_name.get(topic).zip(image.topics.get(topic));
+        self.cluster_id == image.cluster_id
+            && ids.is_some_and(|(old, new)| !new.id.is_nil() && *old != new.id)
+    }
 }
 
 /// All partitions that are read.
@@ -164,6 +183,16 @@ impl Assignment {
         }
         for place in recreated {
             self.seek(&place, Whereabouts::Unknown(Start::Reset));
+        }
+    }
+
+    /// The ids of the topics in which the positions lie.
+    pub(crate) fn topic_ids(&self) -> TopicIds {
+        let known = self.by_place.iter();
+        let known = known.filter_map(|(place, it)| Some((Arc::clone(&place.topic), it.topic_id?)));
+        TopicIds {
+            cluster_id: self.cluster_id.clone(),
+            by_name: known.collect(),
         }
     }
 

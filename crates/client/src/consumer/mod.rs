@@ -482,7 +482,7 @@ fn join(
     coordinator: CoordinatorLink,
     protocol: GroupProtocol,
     config: &Arc<ConsumerConfig>,
-    shared: &Shared,
+    shared: &Arc<Shared>,
     stop: &CancellationToken,
 ) -> (Arc<Group>, JoinHandle<()>) {
     let coordinator = Arc::new(coordinator);
@@ -491,6 +491,7 @@ fn join(
         Arc::clone(&coordinator),
         Arc::clone(&link),
         config.group_instance_id.clone(),
+        shared,
     );
     // The task ends when all handles that can request a commit are dropped.
     tokio::spawn(committer.run());

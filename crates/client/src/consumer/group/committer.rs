@@ -4,6 +4,8 @@
 //! - One commit is in flight at a time, and commits are sent in the order of the calls.
 //! - A commit is not sent in a later generation if partitions were given up since its call. It
 //!   would overwrite the offsets of their next owner.
+//! - A position is not committed into a topic that was re-created since it was read. Commits name
+//!   topics without their ids, and a consumer with a backlog fetches nothing, so this task asks.
 
 use std::{
     collections::BTreeMap,
@@ -11,22 +13,29 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use odradek_protocol::ErrorCode;
 use tokio::{
     sync::{mpsc, oneshot},
-    time::sleep,
+    time::{Instant, sleep, timeout},
 };
 
 use super::{events::NO_GENERATION, link::Link, offsets};
 use crate::{
-    TopicPartition, admin::group_offsets::CommittedOffset,
-    cluster::coordinator_link::CoordinatorLink, error::Error,
+    TopicPartition,
+    admin::group_offsets::CommittedOffset,
+    cluster::{coordinator_link::CoordinatorLink, image::Wanted},
+    consumer::{assignment::TopicIds, shared::Shared},
+    error::Error,
 };
 
 /// The most commits that may wait in the queue. A further background commit fails.
 const WAITING_MAX: usize = 32;
+
+/// A commit asks for the ids of its topics at most this often, and waits as long for the answer.
+const TOPIC_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A position for each partition.
 pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
@@ -36,6 +45,7 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 pub(crate) struct Commits {
     queue: mpsc::Sender<Job>,
     link: Arc<Link>,
+    shared: Arc<Shared>,
     /// How often the consumer has given up partitions.
     revocations: Arc<AtomicU64>,
 }
@@ -43,6 +53,7 @@ pub(crate) struct Commits {
 #[derive(Debug)]
 struct Job {
     offsets: Offsets,
+    topic_ids: TopicIds,
     /// The generation and the revocations at the call.
     called_in: (i32, u64),
     outcome: oneshot::Sender<Result<(), Error>>,
@@ -105,6 +116,7 @@ impl Commits {
     fn job(&self, offsets: Offsets, outcome: oneshot::Sender<Result<(), Error>>) -> Job {
         Job {
             offsets,
+            topic_ids: self.shared.assignment.lock().topic_ids(),
             called_in: (
                 self.link.identity().generation,
                 self.revocations.load(Relaxed),
@@ -149,6 +161,8 @@ pub(crate) struct Committer {
     link: Arc<Link>,
     revocations: Arc<AtomicU64>,
     instance_id: Option<String>,
+    shared: Arc<Shared>,
+    check_topics_at: Instant,
     queue: mpsc::Receiver<Job>,
 }
 
@@ -157,11 +171,13 @@ impl Committer {
         coordinator: Arc<CoordinatorLink>,
         link: Arc<Link>,
         instance_id: Option<String>,
+        shared: &Arc<Shared>,
     ) -> (Commits, Self) {
         let (sender, queue) = mpsc::channel(WAITING_MAX);
         let commits = Commits {
             queue: sender,
             link: Arc::clone(&link),
+            shared: Arc::clone(shared),
             revocations: Arc::default(),
         };
         let committer = Self {
@@ -169,6 +185,8 @@ impl Committer {
             link,
             revocations: Arc::clone(&commits.revocations),
             instance_id,
+            shared: Arc::clone(shared),
+            check_topics_at: Instant::now(),
             queue,
         };
         (commits, committer)
@@ -176,8 +194,9 @@ impl Committer {
 
     /// Sends commits until all senders are dropped.
     pub(crate) async fn run(mut self) {
-        while let Some(job) = self.queue.recv().await {
-            let outcome = self.commit(&job).await;
+        while let Some(mut job) = self.queue.recv().await {
+            let checked = self.drop_recreated(&mut job).await;
+            let outcome = self.commit(&job).await.and(checked);
             if let Err(error) = &outcome {
                 tracing::debug!(group = self.coordinator.name(), %error, "commit failed");
             }
@@ -186,7 +205,34 @@ impl Committer {
         }
     }
 
+    /// Takes the re-created topics out of a commit, and fails if there were any.
+    async fn drop_recreated(&mut self, job: &mut Job) -> Result<(), Error> {
+        let cluster = self.coordinator.cluster();
+        if self.check_topics_at <= Instant::now() {
+            let topics = job.offsets.keys().map(|it| Arc::clone(&it.topic));
+            let wanted = Wanted::Named(topics.collect());
+            // Without an answer, the last known ids count.
+            let _ = timeout(TOPIC_CHECK_INTERVAL, cluster.refresh(&wanted)).await;
+            self.check_topics_at = Instant::now() + TOPIC_CHECK_INTERVAL;
+            self.shared.wanted.notify_one();
+        }
+        let image = cluster.image();
+        let is_stale =
+            |at: &TopicPartition, _: &mut _| job.topic_ids.is_recreated(&at.topic, &image);
+        match job.offsets.extract_if(.., is_stale).last() {
+            Some((at, _)) => Error::check(
+                format!("commit {at}"),
+                ErrorCode::UnknownTopicOrPartition,
+                Some("the topic was deleted and created again".to_owned()),
+            ),
+            None => Ok(()),
+        }
+    }
+
     async fn commit(&self, job: &Job) -> Result<(), Error> {
+        if job.offsets.is_empty() {
+            return Ok(());
+        }
         let cluster = self.coordinator.cluster();
         let timeout = cluster.config().api_timeout;
         // A final result is wrapped in `Ok`, so that it is not retried.
