@@ -55,6 +55,19 @@ impl CoordinatorLink {
         self.watched(attempt).await
     }
 
+    /// Like [`call`](Self::call), but looks for another coordinator after `limit`.
+    pub(crate) async fn call_within<R: Request>(
+        &self,
+        request: R,
+        limit: Duration,
+    ) -> Result<R::Response, Error> {
+        let attempt = async {
+            let answer = tokio::time::timeout(limit, self.call(|_| Ok(request))).await;
+            answer.map_err(|_| Error::Incomplete(format!("the coordinator of {}", self.name)))?
+        };
+        self.watched(attempt).await
+    }
+
     /// Like [`call`](Self::call), but with a request version of at most `version_max`.
     pub(crate) async fn call_up_to<R: Request>(
         &self,

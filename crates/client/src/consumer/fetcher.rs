@@ -3,7 +3,7 @@
 //! One task, the only writer of the sessions.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
     time::Duration,
 };
@@ -94,7 +94,7 @@ enum Event {
         asked: Asked,
         answer: Result<FetchResponse, Error>,
     },
-    Overdue(BTreeSet<Arc<str>>),
+    Overdue(Vec<TopicPartition>),
     Refreshed(Result<(), Error>),
 }
 
@@ -234,8 +234,8 @@ impl Fetcher {
                 sleep(wait).await;
                 loop {
                     sleep(OVERDUE_AFTER).await;
-                    let topics = asked.keys().map(|it| Arc::clone(&it.topic)).collect();
-                    let _ = events.send(Event::Overdue(topics)).await;
+                    let partitions = asked.keys().cloned().collect();
+                    let _ = events.send(Event::Overdue(partitions)).await;
                 }
             };
             let answer = tokio::select! {
@@ -271,7 +271,7 @@ impl Fetcher {
                 asked,
                 answer,
             } => self.fetched(broker, &asked, answer),
-            Event::Overdue(topics) => topics.iter().for_each(|it| self.staleness.mark(it)),
+            Event::Overdue(partitions) => self.doubt_brokers(&partitions),
             Event::Refreshed(refreshed) => {
                 self.staleness.answered(Instant::now());
                 if let Err(error) = refreshed {
@@ -283,6 +283,17 @@ impl Fetcher {
                         self.report(&error, |it| it.topic == *topic);
                     }
                 }
+            }
+        }
+    }
+
+    /// Looks the leaders up again, and goes back to them. They can name other read replicas.
+    fn doubt_brokers<'a>(&mut self, partitions: impl IntoIterator<Item = &'a TopicPartition>) {
+        let mut assignment = self.shared.assignment.lock();
+        for partition in partitions {
+            self.staleness.mark(&partition.topic);
+            if let Some(assigned) = assignment.get_mut(partition) {
+                assigned.nearer = None;
             }
         }
     }
@@ -315,14 +326,7 @@ impl Fetcher {
                     broker.failures += 1;
                     let pause = self.cluster.retry_pause(broker.failures);
                     broker.not_before = Some(Instant::now() + pause);
-                    let mut assignment = self.shared.assignment.lock();
-                    for partition in asked.keys() {
-                        self.staleness.mark(&partition.topic);
-                        // Go back to the leader, which can name another read replica.
-                        if let Some(assigned) = assignment.get_mut(partition) {
-                            assigned.nearer = None;
-                        }
-                    }
+                    self.doubt_brokers(asked.keys());
                 }
                 tracing::debug!(broker = id, %error, "fetch failed");
                 if !is_about_the_session(error.code()) {

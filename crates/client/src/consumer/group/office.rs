@@ -151,7 +151,9 @@ impl Office {
             member_id: identity.member_id.clone(),
             group_instance_id: self.config.group_instance_id.clone(),
         };
-        let answer = self.coordinator.call(|_| Ok(request)).await?;
+        // A frozen coordinator closes no connection, and its successor waits for one session only.
+        let limit = self.config.session_timeout / 3;
+        let answer = Box::pin(self.coordinator.call_within(request, limit)).await?;
         self.coordinator.check("heartbeat", answer.error_code)
     }
 
