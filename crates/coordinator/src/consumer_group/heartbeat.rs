@@ -16,7 +16,8 @@ use crate::{
 };
 
 /// The heartbeat interval of a member that waits for partitions, which nobody reads meanwhile.
-const WAITING_INTERVAL: Duration = Duration::from_millis(500);
+/// librdkafka also uses it as the timeout of the request, and drops all slower answers.
+const WAITING_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The longest member id, instance id or rack, in bytes.
 const ID_BYTES_MAX: usize = 1024;
