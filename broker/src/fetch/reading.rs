@@ -143,12 +143,15 @@ impl Reading {
     /// Whether the fetch must be answered at once, however few bytes there are.
     pub(crate) fn is_urgent(&self) -> bool {
         let is_sent_away = self.nearer.is_some();
-        self.error != ErrorCode::None || self.diverging.is_some() || self.starved || is_sent_away
+        // A denial lasts, and some clients repeat such a fetch without a pause.
+        let lasts = [ErrorCode::None, ErrorCode::TopicAuthorizationFailed].contains(&self.error);
+        !lasts || self.diverging.is_some() || self.starved || is_sent_away
     }
 
     /// Whether the next fetch must read the partition even if nothing changes.
     pub(crate) fn is_unfinished(&self) -> bool {
         self.is_urgent()
+            || self.error != ErrorCode::None
             || self.slice.is_some()
             || !self.chunks().is_empty()
             || self.is_pending
