@@ -61,16 +61,23 @@ pub(super) fn topic_badge(partitions: &[Partition], has_loss: bool) -> Cell {
 /// The reports about one topic.
 pub(super) fn of_topic_losses(mut reports: Vec<LossReport>, topic: &str) -> Option<Finding> {
     reports.retain(|it| it.topic == topic);
-    let lost = LostRecords {
+    of_losses(&summed(reports), &|_| true)
+}
+
+fn summed(reports: Vec<LossReport>) -> LostRecords {
+    LostRecords {
         records: reports.iter().map(|it| it.records).sum(),
         total: reports.len(),
         reports,
-    };
-    of_losses(&lost, &|_| true)
+    }
 }
 
 /// Replaces the cluster's document for a person who may describe only some topics.
-pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> ClusterStatus {
+pub(super) fn from_metadata(
+    topics: &[Topic],
+    controller: Option<i32>,
+    losses: Vec<LossReport>,
+) -> ClusterStatus {
     let mut partitions = PartitionCounts::default();
     let mut troubled_partitions = Vec::new();
     for (topic, it) in topics.iter().flat_map(Topic::named_partitions) {
@@ -102,6 +109,7 @@ pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> Cluste
         controller,
         partitions,
         troubled_partitions,
+        lost_records: summed(losses),
         ..ClusterStatus::default()
     }
 }
@@ -301,10 +309,16 @@ mod tests {
                 ..Default::default()
             }],
         };
-        let cluster = from_metadata(&[topic("secret", -1), topic("open", 1)], Some(1));
+        let topics = [topic("secret", -1), topic("open", 1)];
+        let loss = LossReport {
+            records: 5,
+            ..LossReport::default()
+        };
+        let cluster = from_metadata(&topics, Some(1), vec![loss]);
         let findings = of_cluster(&cluster, &|topic| topic == "open");
         assert_eq!(findings[0].title, "1 partition is offline");
         assert_eq!(findings[1].details[1], "open-0: not in sync on broker 2");
+        assert_eq!(findings[2].title, "Lost: at least 5 acknowledged records");
         assert!(!format!("{findings:?}").contains("secret"));
     }
 

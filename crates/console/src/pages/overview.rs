@@ -32,7 +32,10 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         visit.document(Document::Cluster).await?
     } else {
         let controller = described.controller_id;
-        health::from_metadata(&topics, controller.filter(|_| !visit.broker.lacks_quorum()))
+        let controller = controller.filter(|_| !visit.broker.lacks_quorum());
+        let mut losses = visit.broker.loss_reports();
+        losses.retain(|it| visit.sees_topic(&it.topic));
+        health::from_metadata(&topics, controller, losses)
     };
     let mut findings: Vec<_> = down.iter().map(|it| broker_down(visit, it.id)).collect();
     findings.extend(health::of_cluster(&cluster, &|topic| {
