@@ -39,7 +39,7 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Outcome {
     match print(&options).await {
-        Ok(()) => Outcome::Done,
+        Ok(outcome) => outcome,
         Err(problem) => {
             output::error(&format!("Error occurred: {problem}"));
             Outcome::Failed
@@ -47,7 +47,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn print(options: &Options) -> Result<(), String> {
+async fn print(options: &Options) -> Result<Outcome, String> {
     let selection = selection(options)?;
     let spec = spec(&options.time)?;
     let admin = Admin::new(options.connection.config("get-offsets"));
@@ -65,18 +65,22 @@ async fn print(options: &Options) -> Result<(), String> {
     if wanted.is_empty() {
         return Err("Could not match any topic-partitions with the specified filters".to_owned());
     }
+    let mut outcome = Outcome::Done;
     for (at, found) in admin.list_offsets(&wanted).await {
         match found.map(|found| found.offset) {
             Ok(Some(offset)) => output::line(&format!("{}:{}:{offset}", at.topic, at.partition)),
             // No record is at or after that time. Kafka's tool prints nothing.
             Ok(None) => {}
-            Err(error) => output::error(&format!(
-                "Skip getting offsets for topic-partition {at} due to error: {}",
-                reason(&error)
-            )),
+            Err(error) => {
+                output::error(&format!(
+                    "Skip getting offsets for topic-partition {at} due to error: {}",
+                    reason(&error)
+                ));
+                outcome = Outcome::Failed;
+            }
         }
     }
-    Ok(())
+    Ok(outcome)
 }
 
 fn selection(options: &Options) -> Result<Selection, String> {

@@ -307,6 +307,9 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
     let partitions = search.partitions(admin).await;
     let partitions = partitions.map_err(|error| format!("Failed to list topics: {error}"))?;
     let count = partitions.len();
+    if count == 0 && (search.topic.is_some() || search.broker_id.is_some()) {
+        return Err("No partition matches --topic and --broker-id.".to_owned());
+    }
     let now_ms = now_ms();
     let mut open = Vec::new();
     for (partition, producers) in admin.describe_producers(partitions).await {

@@ -10,6 +10,8 @@ use odradek_client::{
     consumer::record::ConsumerRecord,
 };
 
+use odradek_protocol::ErrorCode;
+
 use crate::tools::printing::{PrintOutcome, Reader, is_missing};
 
 /// The topics or the partition to read.
@@ -77,6 +79,26 @@ impl Reader for Reading {
 
     async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>, Error> {
         self.consumer.poll(wait).await
+    }
+
+    async fn check_silence(&self, admin: &Admin) -> Result<(), Error> {
+        let assigned = self.consumer.assignment();
+        if assigned.is_empty() {
+            return Ok(());
+        }
+        let topics = admin.list_topics().await?;
+        let offline = assigned.iter().find(|at| {
+            let topic = topics.get(&*at.topic);
+            let partition = topic.and_then(|it| it.partitions.get(&at.partition));
+            partition.is_some_and(|it| it.leader.is_none())
+        });
+        offline.map_or(Ok(()), |at| {
+            Err(Error::Refused {
+                what: format!("read {at}"),
+                code: ErrorCode::LeaderNotAvailable,
+                message: None,
+            })
+        })
     }
 
     fn content(record: &ConsumerRecord) -> (&ConsumerRecord, Option<i16>) {

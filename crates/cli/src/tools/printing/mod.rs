@@ -47,6 +47,11 @@ pub(crate) trait Reader {
     /// Learns the fates of the first records of a poll. The group must get the other records again.
     fn settle(&mut self, records: &[Self::Record], fates: &[PrintOutcome]);
 
+    /// Fails if the reader's silence may not be the end of the records.
+    async fn check_silence(&self, _: &Admin) -> Result<(), Error> {
+        Ok(())
+    }
+
     async fn close(self) -> Result<(), Error>;
 }
 
@@ -150,6 +155,7 @@ impl Printer {
                 .patience
                 .is_some_and(|it| it <= last_record_at.elapsed())
             {
+                reader.check_silence(admin).await?;
                 break;
             }
             if let Some((topic, _)) = missing.take_if(|(_, since)| APPEARANCE <= since.elapsed()) {
