@@ -251,6 +251,10 @@ impl Accounts for Users<'_> {
         self.image.scram.decoy_key()
     }
 
+    fn decoy_iterations(&self, hash: Hash, user: &str) -> Option<u32> {
+        self.image.scram.iterations_near(user, hash.number())
+    }
+
     fn verify(&self, token: &str) -> Result<Claims, TokenError> {
         let keys = self.rules.token_keys.as_ref();
         let keys = keys.ok_or(TokenError::UnknownKey)?;

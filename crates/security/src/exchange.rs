@@ -22,6 +22,10 @@ pub trait Accounts {
     fn credential(&self, hash: Hash, user: &str) -> Option<Credential>;
     /// The key for [`Credential::decoy`].
     fn decoy_key(&self) -> &[u8];
+    /// The iterations that a decoy for this user shows, if not the default ones.
+    fn decoy_iterations(&self, _: Hash, _user: &str) -> Option<u32> {
+        None
+    }
     /// Checks a token of OAUTHBEARER.
     fn verify(&self, token: &str) -> Result<Claims, TokenError>;
 }
@@ -137,7 +141,12 @@ impl Exchange {
             }
             State::Begun(Mechanism::Scram(hash)) => {
                 let find = |user: &str| accounts.credential(hash, user);
-                let decoy = |user: &str| Credential::decoy(hash, accounts.decoy_key(), user);
+                let decoy = |user: &str| {
+                    let mut decoy = Credential::decoy(hash, accounts.decoy_key(), user);
+                    let iterations = accounts.decoy_iterations(hash, user);
+                    decoy.iterations = iterations.unwrap_or(decoy.iterations);
+                    decoy
+                };
                 let (challenge, reply) =
                     Challenge::begin(hash, message, nonce, find, decoy).map_err(of_scram)?;
                 let next = Self(State::Challenged(hash, Box::new(challenge)));

@@ -45,6 +45,14 @@ impl ScramImage {
         found.map(|credential| &**credential)
     }
 
+    /// The iterations of the credential that follows `user` in the order of names. An unknown user
+    /// shows them, so that an unusual count does not tell who exists.
+    pub fn iterations_near(&self, user: &str, mechanism: i8) -> Option<u32> {
+        let following = self.credentials.range((Arc::from(user), mechanism)..);
+        let mut all = following.chain(&self.credentials);
+        all.find(|it| it.0.1 == mechanism).map(|it| it.1.iterations)
+    }
+
     /// All credentials, sorted by user and mechanism.
     pub fn iter(&self) -> impl Iterator<Item = (&str, i8, &ScramCredential)> {
         let all = self.credentials.iter();
