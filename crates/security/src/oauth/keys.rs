@@ -78,7 +78,10 @@ impl KeySet {
             keys: Vec<serde_json::Value>,
         }
         let document: Document = serde_json::from_slice(document).map_err(KeySetError)?;
-        let read = |key| Key::read(serde_json::from_value(key).ok()?);
+        let read = |mut key: serde_json::Value| {
+            key.as_object_mut()?.retain(|_, it| !it.is_null());
+            Key::read(serde_json::from_value(key).ok()?)
+        };
         Ok(Self(document.keys.into_iter().filter_map(read).collect()))
     }
 
@@ -101,7 +104,11 @@ impl Key {
         if key.r#use.is_some_and(|purpose| purpose != "sig") {
             return None;
         }
-        let bytes = |text: &str| URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok();
+        // Kafka also reads standard Base64.
+        let bytes = |text: &str| {
+            let text = text.replace('+', "-").replace('/', "_");
+            URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
+        };
         // Providers written in Java often prepend a zero byte as a sign.
         let number = |text: &str| -> Option<Vec<u8>> {
             Some(bytes(text)?.into_iter().skip_while(|it| *it == 0).collect())

@@ -172,3 +172,10 @@ fn the_message_has_the_token_and_may_have_more() {
         assert!(Login::decode(bad.as_bytes()).is_none(), "{bad:?}");
     }
 }
+
+#[test]
+fn a_key_may_have_null_members_and_standard_base64() {
+    let key = json!({"kty": "RSA", "n": "+/+/", "e": "AQAB", "x": null, "crv": null});
+    let keys = KeySet::parse(json!({"keys": [key]}).to_string().as_bytes());
+    assert_eq!(keys.unwrap().count(), 1);
+}
