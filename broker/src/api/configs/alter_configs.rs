@@ -166,7 +166,7 @@ fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
 }
 
 /// Checks the new listeners, and reads the certificates of each listener whose config keys change.
-/// Returns the OAuth settings that replace the URL of a listener's keys. Blocks the thread.
+/// Returns the OAuth settings that give a listener a new URL of its keys. Blocks the thread.
 fn check_files(
     file: &Config,
     before: &ConfigsImage,
@@ -178,7 +178,8 @@ fn check_files(
         .map_err(|it| it.to_string())?;
     new.check_new_listener_values(&old, before, after)
         .map_err(|it| it.to_string())?;
-    for name in new.listeners.open.iter().map(|it| &it.name) {
+    for listener in &new.listeners.open {
+        let name = &listener.name;
         if let Some(tls) = &new.security[name].tls
             && !new.settings.is_same_for_listener(&old.settings, name)
         {
@@ -187,12 +188,23 @@ fn check_files(
             };
             check_tls(tls).map_err(|error| failed(&error))?;
             check_dates(&tls.settings).map_err(|error| failed(&error))?;
+            let host = &listener.advertised.host;
+            let before = old.security.get(name).and_then(|it| it.tls.as_ref());
+            let mut old_listeners = old.listeners.open.iter();
+            if old_listeners.any(|it| it.name == *name && it.advertised.host == *host)
+                && before.is_some_and(|it| it.settings.is_for_host(host))
+                && !tls.settings.is_for_host(host)
+            {
+                return Err(format!(
+                    "for the listener {name}: the new certificate is not one for the server {host}"
+                ));
+            }
         }
     }
     let oauth = |config: &Config, name| config.security.get(name)?.sasl.as_ref()?.oauth.clone();
     let replaced = new.listeners.open.iter().filter_map(|it| {
-        let url = oauth(&old, &it.name)?.keys.to_string();
-        oauth(&new, &it.name).filter(|it| it.keys.to_string() != url)
+        let url = oauth(&old, &it.name).map(|it| it.keys.to_string());
+        oauth(&new, &it.name).filter(|it| Some(it.keys.to_string()) != url)
     });
     Ok(replaced.collect())
 }

@@ -4,12 +4,16 @@ use std::{ops::RangeInclusive, str::FromStr, sync::Arc};
 
 use rustls::{
     RootCertStore, ServerConfig,
-    pki_types::CertificateDer,
-    server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
+    client::verify_server_name,
+    pki_types::{CertificateDer, ServerName},
+    server::{
+        NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier, danger::ClientCertVerifier,
+    },
 };
 use x509_cert::{
     certificate::{CertificateInner, Raw},
-    der::Decode,
+    der::{Decode, oid::ObjectIdentifier},
+    ext::pkix::ExtendedKeyUsage,
 };
 
 use super::{
@@ -17,6 +21,9 @@ use super::{
     pins::{PinnedClients, Pins},
 };
 use crate::distinguished_name;
+
+/// The extended key usage `serverAuth`.
+const SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
 
 type Verifier = Arc<dyn ClientCertVerifier>;
 
@@ -67,6 +74,19 @@ impl TlsSettings {
         let own = CertificateInner::<Raw>::from_der(chain.first()?).ok()?;
         let from = own.tbs_certificate().validity().not_before;
         Some(from.to_unix_duration().as_secs()..=distinguished_name::expiry_of_chain(&chain).ok()?)
+    }
+
+    /// Whether the keystore's certificate is one for a server with this name or IP address.
+    pub fn is_for_host(&self, host: &str) -> bool {
+        let check = || {
+            let chain = self.identity().ok()??.chain;
+            let name = ServerName::try_from(host).ok()?;
+            verify_server_name(&ParsedCertificate::try_from(chain.first()?).ok()?, &name).ok()?;
+            let own = CertificateInner::<Raw>::from_der(chain.first()?).ok()?;
+            let usage = own.tbs_certificate().get_extension::<ExtendedKeyUsage>();
+            Some(usage.ok()?.is_none_or(|it| it.1.0.contains(&SERVER_AUTH)))
+        };
+        check() == Some(true)
     }
 
     /// The subject of the keystore's certificate. `None` if there is no keystore, or it cannot be
