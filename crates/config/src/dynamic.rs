@@ -133,6 +133,14 @@ impl Config {
         let references: Vec<_> = names.map(|it| format!("${{{it}:")).collect();
         let stored = self.listener_values(before);
         for (key, value) in &self.listener_values(after) {
+            let is_jaas = ListenerKey::parse(key).is_some_and(|it| it.key == "sasl.jaas.config");
+            if is_jaas && stored.get(key) != Some(value) && value.contains("user_") {
+                return Err(Problem {
+                    place: key.to_string(),
+                    what: "users need a key with their mechanism".to_owned(),
+                    remedy: format!("set listener.name.NAME.{PLAIN_JAAS}"),
+                });
+            }
             if stored.get(key) != Some(value) && references.iter().any(|it| value.contains(it)) {
                 return Err(Problem {
                     place: key.to_string(),

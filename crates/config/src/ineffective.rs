@@ -88,6 +88,7 @@ impl Config {
     /// The keys without effect that would leave the broker less safe than its file says.
     pub(super) fn missing_protections(&self) -> Vec<Problem> {
         let mut problems = Vec::from_iter(self.misplaced_crl());
+        problems.extend(self.misplaced_client_auth());
         if self.audit.is_none() && self.settings.text("audit.failure") == Some("refuse-changes") {
             problems.push(self.settings.problem(
                 "audit.failure",
@@ -101,14 +102,7 @@ impl Config {
     /// CRLs for a listener that the cluster does not have, while a listener for clients has none.
     pub(super) fn misplaced_crl(&self) -> Option<Problem> {
         let settings = &self.settings;
-        let ports = self.ports(&self.listeners);
-        let mapped = listeners::protocols(settings, &mut Vec::new());
-        let is_known = |name: &str| {
-            ports.iter().any(|it| it.name == name)
-                || settings.is_written(PROTOCOL_MAP) && mapped.contains_key(name)
-        };
-        let mut keys = settings.listener_keys();
-        let (unknown, _) = keys.find(|(name, key)| *key == crl::KEY && !is_known(name))?;
+        let unknown = self.unknown_listeners_with(crl::KEY).next()?;
         let open = &self.listeners.open;
         let unprotected = open.iter().find(|it| {
             let tls = self.security.get(&it.name).and_then(|it| it.tls.as_ref());
@@ -128,6 +122,41 @@ impl Config {
             ),
             remedy: format!("write {}", key(&unprotected.name)),
         })
+    }
+
+    /// Client certificates for a listener that the cluster does not have, while an SSL listener
+    /// asks for none.
+    fn misplaced_client_auth(&self) -> Option<Problem> {
+        let settings = &self.settings;
+        let is_required = |name: &&str| settings.of_listener(name, CLIENT_AUTH) == Some("required");
+        let unknown = self.unknown_listeners_with(CLIENT_AUTH).find(is_required)?;
+        let open = self.listeners.open.iter().find(|it| {
+            it.protocol == SecurityProtocol::Ssl
+                && !asks_for_certificates(settings, &it.name, it.protocol)
+                && settings.of_listener(&it.name, CLIENT_AUTH).is_none()
+        })?;
+        let key = |name: &str| format!("listener.name.{}.{CLIENT_AUTH}", name.to_lowercase());
+        Some(Problem {
+            place: key(unknown),
+            what: format!(
+                "there is no listener {unknown}, so the listener {} would admit everybody",
+                open.name
+            ),
+            remedy: format!("set {} to required or none", key(&open.name)),
+        })
+    }
+
+    /// The names before this key that no listener of the cluster has.
+    fn unknown_listeners_with(&self, wanted: &str) -> impl Iterator<Item = &str> {
+        let settings = &self.settings;
+        let ports = self.ports(&self.listeners);
+        let mapped = listeners::protocols(settings, &mut Vec::new());
+        let is_known = move |name: &str| {
+            ports.iter().any(|it| it.name == name)
+                || settings.is_written(PROTOCOL_MAP) && mapped.contains_key(name)
+        };
+        let keys = settings.listener_keys();
+        keys.filter_map(move |(name, key)| (key == wanted && !is_known(name)).then_some(name))
     }
 
     fn ports(&self, listeners: &Listeners) -> Vec<Port> {
@@ -273,6 +302,9 @@ mod tests {
     fn only_a_missing_protection_prevents_the_start() {
         let error = build("audit.failure=refuse-changes").unwrap_err();
         assert!(error.contains("set audit.output"), "{error}");
+        let open = MTLS.replace("ssl.client.auth", "listener.name.tls.ssl.client.auth");
+        let error = build(&open).unwrap_err();
+        assert!(error.contains("EXTERNAL would admit everybody"), "{error}");
         let misplaced = format!("{MTLS}listener.name.ssl.ssl.crl.location=/a\n");
         let error = build(&misplaced).unwrap_err();
         assert!(error.contains("write listener.name.external.ssl.crl.location"));
