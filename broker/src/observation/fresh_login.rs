@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, thread, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use odradek_config::{Config, console::CONSOLE_LISTENER, security::ADMIN_LISTENER};
 use odradek_connection::Address;
 use odradek_protocol::{
@@ -27,8 +27,12 @@ use crate::{
     telemetry::permission::check_token_file,
 };
 
-/// A node that does not answer in this time proves nothing.
-const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
+/// A node that does not answer in this time proves nothing. A login takes several round trips, and
+/// its refusal waits for `connection.failed.authentication.delay.ms`.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The time limit for reading the files.
+const READ_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// One node may be stopping, so a second one is asked.
 const ASKED_MAX: usize = 2;
@@ -49,7 +53,10 @@ impl Observed {
                 ..Default::default()
             };
             let asking = self.ask_broker(id, request, runtime);
-            let response = timeout(3 * ANSWER_TIME_MAX, asking).await.ok()??;
+            let answer = timeout(ANSWER_TIME_MAX + READ_TIME_MAX, asking).await;
+            let Some(response) = answer.ok()? else {
+                return Some((id, self.refusal_by(id).await?));
+            };
             let reason: Option<String> = serde_json::from_slice(&response.json).ok()?;
             Some((id, format!("broker {id}: {}", reason?)))
         });
@@ -84,7 +91,7 @@ impl Observed {
                 .ok()?;
             receiver.await.ok()
         };
-        match timeout(2 * ANSWER_TIME_MAX, reading).await {
+        match timeout(READ_TIME_MAX, reading).await {
             Ok(Some(checked)) => checked.err().map(|it| self.shown(&it)),
             Ok(None) | Err(_) => Some("the TLS files could not be read in time".to_owned()),
         }
@@ -109,29 +116,45 @@ impl Observed {
         of_brokers.or(of_voters)
     }
 
-    /// The connection to this node's own port checks its certificate as the other nodes would.
+    /// The active controller must let this node in, and one of the other nodes. The connection to
+    /// this node's own port checks its certificate as they would.
     async fn refusal_among(&self, nodes: Vec<(BrokerId, Address)>, purpose: i8) -> Option<String> {
         let me = self.services.config.node_id;
+        let leader = self.services.metadata.quorum().status().leader;
+        let is_leader = |id: BrokerId| leader.is_some_and(|it| it.node_id == id.0);
         let (own, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| it.0 == me);
         let own = own.iter().filter(|_| !others.is_empty());
-        let (of_others, of_own) = tokio::join!(
-            self.refusal(
-                others.iter().take(ASKED_MAX).map(|it| &it.1).collect(),
-                purpose
-            ),
+        let leading = others.iter().filter(|it| is_leader(it.0));
+        let asked = others.iter().take(ASKED_MAX);
+        let (of_others, of_leader, of_own) = tokio::join!(
+            self.refusal(asked.map(|it| &it.1).collect(), purpose),
+            self.refusal(leading.map(|it| &it.1).collect(), purpose),
             self.refusal(own.map(|it| &it.1).collect(), purpose),
         );
-        of_others.or(of_own)
+        of_others.or(of_leader).or(of_own)
+    }
+
+    /// Why a running broker takes no question. Its certificate may be the cause.
+    async fn refusal_by(&self, id: BrokerId) -> Option<String> {
+        let image = self.services.metadata.image();
+        let broker = image.brokers.get(&id).filter(|it| !it.fenced)?;
+        let address = directory::address_of(broker, &self.services.config.listeners.inter_broker)?;
+        let refusal = self.refusal(vec![&address], PROBE).await?;
+        Some(format!("broker {id}: {refusal}"))
     }
 
     /// `None` if one of the nodes lets this one in, or if none can be reached.
     async fn refusal(&self, addresses: Vec<&Address>, purpose: i8) -> Option<String> {
-        let mut refusal = None;
+        let mut dials = FuturesUnordered::new();
         for address in addresses {
             let dialling = self
                 .dialler
                 .dial(None, address, purpose, 2 * ANSWER_TIME_MAX);
-            match timeout(ANSWER_TIME_MAX, dialling).await {
+            dials.push(async move { (address, timeout(ANSWER_TIME_MAX, dialling).await) });
+        }
+        let mut refusal = None;
+        while let Some((address, dialled)) = dials.next().await {
+            match dialled {
                 Ok(Ok(_)) => return None,
                 Ok(Err(DialError::Connect(error))) if error.retriable() => {}
                 // With TLS 1.3, a client learns of a refused certificate at its first request.

@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, pem::PemObject};
 use crate::credentials::access::Access;
 
 /// The time limit for connecting, and again for the answer.
-const ANSWER_MAX: Duration = Duration::from_secs(3);
+const ANSWER_MAX: Duration = Duration::from_secs(4);
 
 /// Sends a request, and returns the body of the answer. An HTTP error is [`Error::Api`].
 ///
