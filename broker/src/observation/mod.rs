@@ -241,10 +241,20 @@ impl Observed {
         if file.is_controller_only() || file.listener_values(&image.configs).is_empty() {
             return None;
         }
-        let wanted = file.with_listeners(&image.configs).ok()?;
+        let dynamic = file.listener_values(&image.configs);
+        let is_wanted = |name: &&String| {
+            dynamic.get("listeners").is_none_or(|all| {
+                let mut names = all.split(',').filter_map(|it| it.split_once(':'));
+                names.any(|it| it.0.trim().eq_ignore_ascii_case(name))
+            })
+        };
         let open = self.addresses.borrow();
-        let names = wanted.listeners.open.iter().map(|it| &it.name);
-        let mut names = names.filter(|name| file.listeners.open.iter().any(|it| it.name == **name));
+        let mut names = file
+            .listeners
+            .open
+            .iter()
+            .map(|it| &it.name)
+            .filter(is_wanted);
         let name = names.find(|name| open.iter().all(|it| it.name != **name))?;
         Some(format!("the listener {name} is not open; the log says why"))
     }
