@@ -3,13 +3,13 @@
 //! Such a broker would accept records that it can never commit, and name itself as their leader. So
 //! while no controller accepts its heartbeats, it asks the other brokers. If one of them has newer
 //! metadata in which it is fenced, it disconnects and refuses clients until it has that metadata.
-//! It does the same while most other brokers refuse its expired or revoked certificate,
-//! because they then cannot tell it more.
+//! It does the same while the other brokers refuse its certificate or its login, because they then
+//! cannot tell it more.
 //!
 //! **Invariant:** silence alone refuses no client. Without a controller, all brokers go on serving.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     pin::pin,
     sync::{
         Arc,
@@ -99,7 +99,7 @@ impl Staleness {
         listener: String,
         is_revoked: impl Fn(&str) -> bool,
     ) {
-        let mut refusing = BTreeSet::new();
+        let mut answers = BTreeMap::new();
         for turn in 0.. {
             sleep(PAUSE).await;
             let is_unanswered =
@@ -113,19 +113,27 @@ impl Staleness {
             let others: Vec<_> = others.collect();
             let next = usize::checked_rem(turn, others.len()).map(|it| others[it]);
             match next.filter(|_| heartbeats.has_session_expired()) {
-                Some(other) => match ask(other, &dialler, &listener, is_revoked(&listener)).await {
-                    Answer::CertificateVoid => drop(refusing.insert(other.id)),
-                    Answer::FencedAt(index) => {
-                        refusing.clear();
+                Some(other) => {
+                    let answer = ask(other, &dialler, &listener, is_revoked(&listener)).await;
+                    answers.insert(other.id, answer);
+                    if let Answer::FencedAt(index) = answer {
                         self.refuse_below(index).await;
                     }
-                    Answer::Admitted => refusing.clear(),
-                    Answer::Silence => {}
-                },
-                None => refusing.clear(),
+                }
+                None => answers.clear(),
             }
-            if others.len() < 2 * refusing.len() {
-                self.refuse("the other brokers refuse its expired or revoked certificate");
+            let last: Vec<_> = others
+                .iter()
+                .map(|it| answers.get(&it.id).copied())
+                .collect();
+            let admits_itself = async || {
+                let me = image.brokers.get(&dialler.me.node_id)?;
+                let answer = ask(me, &dialler, &listener, false).await;
+                Some(matches!(answer, Answer::Admitted | Answer::FencedAt(_)))
+            };
+            // If this broker refuses itself too, then probably all brokers refuse each other.
+            if is_void(&last) || is_distrusted(&last) && admits_itself().await == Some(true) {
+                self.refuse("the other brokers refuse its certificate or its login");
             } else {
                 self.is_stale.store(false, Relaxed);
                 self.refuses_connections.send_if_modified(std::mem::take);
@@ -158,12 +166,31 @@ impl Staleness {
 }
 
 /// The answer of another broker about this one.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Answer {
     Silence,
     Admitted,
     /// Its metadata with this index has this broker as fenced.
     FencedAt(u64),
+    /// This broker's certificate has expired, or is revoked.
     CertificateVoid,
+    /// It refuses this broker's certificate or login for another reason.
+    Distrusted,
+}
+
+/// Whether all brokers that answer say that the certificate is void. `None` was not asked yet.
+fn is_void(answers: &[Option<Answer>]) -> bool {
+    let void = Some(Answer::CertificateVoid);
+    let mut others = answers.iter().filter(|it| **it != void);
+    answers.contains(&void) && others.all(|it| *it == Some(Answer::Silence))
+}
+
+/// Whether most brokers refuse this one, and none lets it in.
+fn is_distrusted(answers: &[Option<Answer>]) -> bool {
+    let known = || answers.iter().flatten();
+    let refusals = known().filter(|it| matches!(it, Answer::CertificateVoid | Answer::Distrusted));
+    let is_admitted = known().any(|it| matches!(it, Answer::Admitted | Answer::FencedAt(_)));
+    answers.len() < 2 * refusals.count() && !is_admitted
 }
 
 async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str, is_revoked: bool) -> Answer {
@@ -179,6 +206,29 @@ async fn ask(other: &BrokerImage, dialler: &Dialler, listener: &str, is_revoked:
         Ok(Err(error)) if error.is_expiry_alert() || is_revoked && error.is_of_tls() => {
             Answer::CertificateVoid
         }
+        Ok(Err(error)) if error.is_distrust() => Answer::Distrusted,
         Ok(Err(_)) | Err(_) => Answer::Silence,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Answer::*, *};
+
+    #[test]
+    fn only_refusals_count_and_one_admission_outweighs_them() {
+        let judge = |answers: &[Answer]| {
+            let answers: Vec<_> = answers.iter().copied().map(Some).collect();
+            (is_void(&answers), is_distrusted(&answers))
+        };
+        assert_eq!(judge(&[Silence, Silence]), (false, false));
+        assert_eq!(judge(&[CertificateVoid, Silence]), (true, false));
+        assert_eq!(judge(&[Distrusted, Silence]), (false, false));
+        assert_eq!(judge(&[Distrusted, Distrusted, Silence]), (false, true));
+        assert_eq!(
+            judge(&[CertificateVoid, Distrusted, Admitted]),
+            (false, false)
+        );
+        assert!(!is_void(&[Some(CertificateVoid), None]));
     }
 }

@@ -8,6 +8,7 @@ use std::{sync::Arc, time::Duration};
 use odradek_connection::{
     Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Network,
     budget::ResponseBudget,
+    error::LoginError,
     watchdog::{Activity, Watchdog},
 };
 use odradek_protocol::{
@@ -16,7 +17,7 @@ use odradek_protocol::{
         LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse, QUORUM, REPLICATION,
     },
 };
-use rustls::AlertDescription;
+use rustls::{AlertDescription, CertificateError};
 use uuid::Uuid;
 
 use super::{identity::PeerIdentity, resolver::Resolver, security::PeerSecurity};
@@ -87,14 +88,31 @@ impl DialError {
 
     /// Whether the other broker says that this one's certificate has expired.
     pub(crate) fn is_expiry_alert(&self) -> bool {
+        let expired = rustls::Error::AlertReceived(AlertDescription::CertificateExpired);
+        self.tls_cause() == Some(&expired)
+    }
+
+    /// Whether the other broker refuses this one's certificate or login, or has another CA.
+    pub(crate) fn is_distrust(&self) -> bool {
+        match self {
+            Self::Connect(ConnectError::Login { source, .. }) => {
+                matches!(source, LoginError::Refused(_))
+            }
+            _ => matches!(
+                self.tls_cause(),
+                Some(
+                    rustls::Error::AlertReceived(_)
+                        | rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)
+                )
+            ),
+        }
+    }
+
+    fn tls_cause(&self) -> Option<&rustls::Error> {
         let Self::Connect(ConnectError::Tls { source, .. }) = self else {
-            return false;
+            return None;
         };
-        let cause = source.get_ref().and_then(|it| it.downcast_ref());
-        cause
-            == Some(&rustls::Error::AlertReceived(
-                AlertDescription::CertificateExpired,
-            ))
+        source.get_ref()?.downcast_ref()
     }
 }
 
