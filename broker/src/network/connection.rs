@@ -199,7 +199,10 @@ impl Connection {
             } else {
                 &network.clients
             };
-            self.start_requests(resources)?;
+            if let Err(closed) = self.start_requests(resources) {
+                // A producer without idempotence would send the unanswered records again.
+                return self.drain(resources).await.and(Err(closed));
+            }
             let deadline = self.deadline(resources);
             if deadline < alarm.deadline() {
                 alarm.as_mut().reset(deadline);
