@@ -16,7 +16,10 @@ use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
 use tokio_util::sync::CancellationToken;
 
-use crate::{diagnostics::error_chain::ErrorChain, disk::DiskPool};
+use crate::{
+    diagnostics::error_chain::ErrorChain,
+    disk::{DiskPool, Work},
+};
 
 /// The time between two checks of the files.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -110,7 +113,10 @@ impl<T: Send + Sync + 'static> Renewed<T> {
         while stop.run_until_cancelled(looks.tick()).await.is_some() {
             let this = Arc::clone(self);
             let what = what.to_owned();
-            match disk.run(move || this.renew(&what)).await {
+            match disk
+                .submit_as(Work::Credentials, move || this.renew(&what))
+                .await
+            {
                 Ok(true) => renewed(&self.now()),
                 Ok(false) => {}
                 Err(_) => return,

@@ -22,7 +22,7 @@ use tokio::{
 };
 
 use super::saved_keys::SavedKeys;
-use crate::disk::{DiskPool, pool::JobLost};
+use crate::disk::{DiskPool, Work, pool::JobLost};
 
 /// The shortest time between two fetches. A file is always read this often.
 const FETCH_PAUSE: Duration = Duration::from_secs(2);
@@ -164,7 +164,8 @@ impl TokenKeys {
 
     async fn fetch(&self, disk: &DiskPool, saved: &SavedKeys) -> Result<KeySet, NoKeys> {
         if let Some(path) = self.config.keys.file().map(ToOwned::to_owned) {
-            let read = disk.run(move || read_document(&path)).await?;
+            let read = disk.submit_as(Work::Credentials, move || read_document(&path));
+            let read = read.await.map_err(|_| JobLost)?;
             return Ok(KeySet::parse(&read.map_err(FetchError::File)?)?);
         }
         let document = self.config.keys.get().await?;

@@ -61,16 +61,19 @@ pub(crate) enum Work {
     Upkeep,
     /// Reads of requests that the page cache probably serves. A wrong guess delays no append.
     Cached,
+    /// Reads of certificates, CRLs and keys. They are on another volume, which may hang.
+    Credentials,
 }
 
 impl Work {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::Replication,
         Self::Priority,
         Self::Checkpoint,
         Self::Flush,
         Self::Upkeep,
         Self::Cached,
+        Self::Credentials,
     ];
 
     const fn thread_name(self) -> &'static str {
@@ -81,6 +84,7 @@ impl Work {
             Self::Flush => "disk-flush",
             Self::Upkeep => "disk-upkeep",
             Self::Cached => "disk-cached",
+            Self::Credentials => "disk-keys",
         }
     }
 }
@@ -163,7 +167,7 @@ impl DiskPool {
             Work::Flush => flushes_max,
             // This work needs more CPU for each sync than a flush does.
             Work::Upkeep => self.io_threads.max(flushes_max / 4),
-            Work::Cached => 1,
+            Work::Cached | Work::Credentials => 1,
         }
     }
 

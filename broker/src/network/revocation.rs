@@ -16,7 +16,7 @@ use tokio::{
 use crate::{
     authentication::certificates::{LOOK_INTERVAL, state_of},
     diagnostics::error_chain::ErrorChain,
-    disk::DiskPool,
+    disk::{DiskPool, Work},
     telemetry::{crl_metrics::CrlReport, metrics::Metrics},
 };
 
@@ -104,7 +104,7 @@ impl RevocationFeed {
             let before = problems.clone();
             // Handshakes use this clock too.
             let has_expired = file.now().expiring(UnixTime::now()) != problems.expiring;
-            let looking = disk.run(move || {
+            let looking = disk.submit_as(Work::Credentials, move || {
                 // The state comes first, so that a change during the read is noticed later.
                 let states: Vec<_> = reader.files().into_iter().map(state_of).collect();
                 let is_due = is_due || has_expired || states != known;
