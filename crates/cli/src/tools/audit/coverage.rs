@@ -6,6 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::event::{Event, time};
 
+/// The default of `audit.events`.
+const DEFAULT_KINDS: &str = "login,change,denial";
+
 /// The lines of one process.
 #[derive(Debug, Default)]
 struct Run {
@@ -187,7 +190,12 @@ impl Coverage {
     }
 
     fn unrecorded_kind(&self, node: i64, question: Question<'_>) -> Option<String> {
-        let values = self.kinds.get(&node)?;
+        let Some(values) = self.kinds.get(&node) else {
+            let kind = question.missing_kind(DEFAULT_KINDS)?;
+            return Some(format!(
+                "no line is left that shows whether audit.events of node {node} had {kind}."
+            ));
+        };
         let ends = values.keys().skip(1).chain([&i64::MAX]);
         values
             .iter()
