@@ -12,6 +12,7 @@ use std::time::Duration;
 use odradek_metadata::{Phase, tier_records::BucketRecord};
 use odradek_protocol::uuid_text;
 use odradek_tier::{
+    names::CheckpointName,
     owners::{self, Standing},
     store::StoreError,
 };
@@ -80,6 +81,12 @@ async fn check_ownership(
     }
     let standing = owners::standing(store, claim.generation, claim.claim).await?;
     let is_owner = standing == Standing::Owner && phase == Phase::Owner;
+    if is_owner && is_outdated_copy(tier, claim).await? {
+        *tier.owned.lock() = None;
+        let message = "the prefix in tier.url lacks the controller's newest checkpoint. Give all \
+                       nodes the same tier.url";
+        return Err(TierError::Refused(Reason::NotOurs, message.to_owned()));
+    }
     *tier.owned.lock() = is_owner.then_some((claim.claim, began));
     let (reason, cause) = match standing {
         _ if is_owner => return Ok(()),
@@ -109,6 +116,26 @@ async fn check_ownership(
          tier.abandon.claim={id}"
     );
     Err(TierError::Refused(reason, format!("{cause}. {remedy}")))
+}
+
+/// A copy of the prefix has the owner objects too, but not the checkpoints that follow. The
+/// controller does not ask, so it still replaces a checkpoint that the store has lost.
+async fn is_outdated_copy(tier: &Tier, claim: &BucketRecord) -> Result<bool, TierError> {
+    if claim.checkpoint_revision < 0 || tier.metadata.is_active_controller() {
+        return Ok(false);
+    }
+    let bucket = tier.bucket()?;
+    let newest = CheckpointName {
+        generation: claim.generation,
+        sequence: claim.checkpoint,
+    };
+    match bucket.store().read(&newest.key(), Some(0..1)).await {
+        Err(error) if error.is_loss() => {
+            let present = bucket.checkpoints().await?;
+            Ok(present.iter().all(|it| it.0 < newest))
+        }
+        read => Ok(read.map(|_| false)?),
+    }
 }
 
 /// The problem of a new cluster whose prefix has the objects of the cluster `owner`.
