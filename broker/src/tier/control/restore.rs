@@ -76,7 +76,8 @@ impl OwnerWatch {
         let is_age_known = owner <= name.generation && !self.has_seen_outage;
         let age_ms = if is_age_known { age_ms } else { 0 };
         let times: Vec<_> = checkpoints.iter().map(|it| it.1.modified_ms).collect();
-        let needed = owners::silence_needed(&times, tier.config.tier.interval);
+        let interval = reported_interval(tier, *name).await?;
+        let needed = owners::silence_needed(&times, interval.max(tier.config.tier.interval));
         if needed <= watched.max(Duration::from_millis(age_ms)) {
             return Ok(());
         }
@@ -88,6 +89,15 @@ impl OwnerWatch {
         );
         Err(TierError::Refused(Reason::OwnerActive, message))
     }
+}
+
+/// The longest backup interval of the brokers in a checkpoint; zero if it does not say.
+async fn reported_interval(tier: &Tier, name: CheckpointName) -> Result<Duration, TierError> {
+    let point = restore_points::read(tier.bucket()?, name).await?;
+    let claims = point.iter().filter_map(|it| it.image.tier.bucket());
+    let intervals = claims.flat_map(|it| &it.reports).map(|it| it.interval_ms);
+    let longest = intervals.max().unwrap_or(0).max(0);
+    Ok(Duration::from_millis(longest.cast_unsigned()))
 }
 
 /// Chooses the checkpoint, and takes the prefix over unless this is a rehearsal.
