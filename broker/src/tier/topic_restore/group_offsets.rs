@@ -4,9 +4,10 @@
 //! It commits nothing. The client does that with OffsetCommit, so the group coordinator protects
 //! active groups.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use bytes::Bytes;
+use futures_util::{StreamExt, stream};
 use odradek_metadata::{decide::topic_restore::Source, tier_records::Pointer};
 use odradek_protocol::{
     group_records::{OffsetValue, StateKey},
@@ -24,6 +25,9 @@ use odradek_tier::{
 };
 
 use crate::tier::{Tier, problems::TierError, stored};
+
+/// A group that commits all the time has a block in each of hundreds of objects.
+const READS_MAX: usize = 16;
 
 /// One page of results: the group offsets in the first non-empty partition of `__consumer_offsets`
 /// from number `cursor` on.
@@ -82,21 +86,25 @@ async fn replay(tier: &Tier, source: &Source, log: &Pointer) -> Result<Commits, 
             .into_iter()
             .map(|(key, it)| (key, it.start, it.block)),
     );
-    let mut replay = Replay::default();
+    let mut reads = Vec::new();
     let mut end = log.start;
     for (key, start, block) in blocks {
         if (start..block.end).contains(&end) {
-            let bytes = cut::apply::batches(log, bucket.block(&key, &block).await?);
-            let batches = Batches::new(bytes).map_while(Result::ok);
-            let mut new = batches.filter(|it| end < it.header().next_offset());
-            let applied = new.try_for_each(|it| replay.apply(&it, &source.topic.name));
-            applied.ok_or(StoreError::Damaged(key))?;
-            end = block.end;
+            let from = mem::replace(&mut end, block.end);
+            reads.push(async move { (bucket.block(&key, &block).await, key, from) });
         }
     }
     if end < log.backup_end() {
         let object = format!("with offset {end} of {OFFSETS_TOPIC}-{}", log.partition);
         return Err(StoreError::Missing(object).into());
+    }
+    let mut replay = Replay::default();
+    let mut reads = stream::iter(reads).buffered(READS_MAX);
+    while let Some((bytes, key, from)) = reads.next().await {
+        let batches = Batches::new(cut::apply::batches(log, bytes?)).map_while(Result::ok);
+        let mut new = batches.filter(|it| from < it.header().next_offset());
+        let applied = new.try_for_each(|it| replay.apply(&it, &source.topic.name));
+        applied.ok_or(StoreError::Damaged(key))?;
     }
     Ok(replay.committed)
 }

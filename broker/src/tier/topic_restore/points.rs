@@ -120,10 +120,13 @@ pub(super) fn with_topics(
     rest.expect("the image has these topics")
 }
 
-/// Waits for a restore point with all records that a topic has now. For a topic that is deleted or
-/// not backed up, that is the newest one.
-pub(super) async fn point_of_now(tier: &Tier, topic_id: Uuid) -> Result<RestorePoint, Refusal> {
-    let now_ms = tier.clock.now_ms();
+/// Waits for a restore point with all records that a topic had at `now_ms`. For a topic that is
+/// deleted or not backed up, that is the newest one.
+pub(super) async fn point_of_now(
+    tier: &Tier,
+    topic_id: Uuid,
+    now_ms: i64,
+) -> Result<RestorePoint, Refusal> {
     let until = Instant::now() + PRESENT_WAIT;
     loop {
         let point = point_at(tier, tier.clock.now_ms()).await?;

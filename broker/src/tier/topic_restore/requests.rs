@@ -60,8 +60,8 @@ type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 enum Lookup {
     Deleted(Reply<Vec<BackupTopic>>),
     Source(TopicSelector, Reply<Source>),
-    /// Like `Source`, with the [consistent cut](odradek_tier::cut).
-    Restore(Wanted, Reply<Source>),
+    /// Like `Source`, with the [consistent cut](odradek_tier::cut). Has the time of the request.
+    Restore(Wanted, i64, Reply<Source>),
     Offsets(BackupQuery, Reply<BackupAnswer>),
 }
 
@@ -111,7 +111,9 @@ impl Tier {
 
     /// Finds a topic in the restore points, and its consistent cut. Cancellation safe.
     pub(crate) async fn find_source(&self, wanted: Wanted) -> Result<Source, Refusal> {
-        self.look_up(|reply| Lookup::Restore(wanted, reply)).await
+        let asked_ms = self.clock.now_ms();
+        self.look_up(|reply| Lookup::Restore(wanted, asked_ms, reply))
+            .await
     }
 
     async fn look_up<T>(&self, lookup: impl FnOnce(Reply<T>) -> Lookup) -> Result<T, Refusal> {
@@ -156,11 +158,12 @@ pub(super) async fn run(tier: &Tier) {
                     async { source_in(&find(tier, catalog, image, &wanted).await?, &wanted) };
                 answer(reply, source).await;
             }
-            Lookup::Restore(wanted, reply) => {
+            Lookup::Restore(.., reply) if reply.is_closed() => {}
+            Lookup::Restore(wanted, asked_ms, reply) => {
                 let known = kept_for_retry.take_if(|it| it.0 == wanted && Instant::now() < it.1);
                 let source = match known {
                     Some((.., source)) => source,
-                    None => Box::pin(sources::of(tier, catalog, image, &wanted)).await,
+                    None => Box::pin(sources::of(tier, catalog, image, &wanted, asked_ms)).await,
                 };
                 if let Err(source) = reply.send(source) {
                     let kept = if wanted.is_relative() || source.is_err() {
@@ -200,7 +203,8 @@ async fn offsets(
     let point = match (query.topic.time_ms, origin) {
         (time_ms @ 0.., _) => {
             let point = point_at(tier, time_ms).await?;
-            check_offsets_reach(tier, &point, time_ms)?;
+            let gap_ms = (tier.clock.now_ms() - time_ms) / AGE_PER_GAP;
+            check_offsets_reach(tier, &point, time_ms - gap_ms)?;
             point
         }
         (_, Some(origin)) => {
@@ -210,14 +214,13 @@ async fn offsets(
                 first @ 0.. => first,
                 _ => origin.checkpoint,
             };
-            point_named(
-                tier,
-                CheckpointName {
-                    generation,
-                    sequence,
-                },
-            )
-            .await?
+            let name = CheckpointName {
+                generation,
+                sequence,
+            };
+            let point = point_named(tier, name).await?;
+            check_offsets_reach(tier, &point, point.checkpoint.created_ms)?;
+            point
         }
         (_, None) => {
             return Err(not_found(
@@ -268,13 +271,13 @@ fn check_offsets_reach(tier: &Tier, point: &RestorePoint, time_ms: i64) -> Resul
     let known_ms = known_ms.unwrap_or(point.checkpoint.created_ms);
     let interval_ms = tier.config.tier.interval.as_millis() as u64;
     let usual_ms = late_after_ms(interval_ms).cast_signed();
-    if time_ms - known_ms <= usual_ms + (tier.clock.now_ms() - time_ms) / AGE_PER_GAP {
+    if time_ms - known_ms <= usual_ms {
         return Ok(());
     }
     let known = format_time(known_ms);
     Err(not_found(format!(
         "The backup was late at that time, and has the offsets only up to {known}. To go back to \
-         those, use --time {known}."
+         those, use restore-offsets --time {known}."
     )))
 }
 

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use odradek_config::topic::{IS_COPY_DISABLED, is_on};
 use odradek_metadata::{
     MetadataImage,
@@ -35,6 +36,9 @@ const ENDINGS_WAIT: Duration = Duration::from_secs(10);
 /// No leader still works on a topic whose last restore point is older.
 const RECENT_MS: i64 = 6 * 60 * 1000;
 
+/// A range has hundreds of restore points, each with all metadata of the cluster.
+const POINTS_AHEAD: usize = 4;
+
 const IS_COMPACTED: &str =
     "A compacted topic comes back from one restore point, or deleted keys could return.";
 
@@ -61,6 +65,7 @@ pub(super) async fn of(
     catalog: &mut Catalog,
     image: &MetadataImage,
     wanted: &Wanted,
+    asked_ms: i64,
 ) -> Result<Source, Refusal> {
     let mut point = find(tier, catalog, image, &wanted.topic).await?;
     let first = source_in(&point, &wanted.topic)?;
@@ -79,7 +84,7 @@ pub(super) async fn of(
         point = if until_ms < tier.clock.now_ms() {
             point_at(tier, until_ms).await?
         } else {
-            Box::pin(point_of_now(tier, topic_id)).await?
+            Box::pin(point_of_now(tier, topic_id, asked_ms)).await?
         };
         wants_end = true;
         if point.image.topic_by_id(topic_id).is_none() {
@@ -162,12 +167,14 @@ async fn walk_range(
     let names =
         names.filter(|it| it.generation == first.generation && range.contains(&it.sequence));
     let mut before_ms = first.time_ms;
-    for name in names.collect::<Vec<_>>() {
-        let Some(point) = restore_points::read(bucket, name).await.map_err(refusal)? else {
+    let reads: Vec<_> = names.map(|it| restore_points::read(bucket, it)).collect();
+    let mut reads = stream::iter(reads).buffered(POINTS_AHEAD);
+    while let Some(read) = reads.next().await {
+        let Some(point) = read.map_err(refusal)? else {
             continue;
         };
         if was_compacted(&point, &first.topic.name) {
-            if name.sequence == first.checkpoint {
+            if point.name.sequence == first.checkpoint {
                 return Err(invalid(IS_COMPACTED));
             }
             let time = format_time(before_ms);

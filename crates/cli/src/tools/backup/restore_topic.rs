@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MISSES_MAX: u32 = 20;
 
 /// A broker may have to read all restore points before it answers.
-const LOOKUP_TIMEOUT: Duration = Duration::from_mins(1);
+const LOOKUP_TIMEOUT: Duration = Duration::from_mins(10);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct TopicOptions {
@@ -167,10 +167,11 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
     }
     let configs = options.config.into_iter().collect();
     let mut is_whole = true;
+    let earlier = admin.topic_restores().await?;
+    let earlier = earlier.iter().find(|it| it.name == name);
     let restore = match options.until {
         Some(until_ms) => {
-            let earlier = admin.topic_restores().await?;
-            if let Some(earlier) = earlier.iter().find(|it| it.name == name) {
+            if let Some(earlier) = earlier {
                 is_whole = check_end(&admin, earlier, until_ms).await?;
             }
             admin
@@ -190,7 +191,12 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
     if all_groups || !group.is_empty() {
         let time_ms = options.time.unwrap_or(restore.source.time_ms);
         let results = admin.restore_group_offsets(&name, None, &group).await;
-        let results = results.inspect_err(|error| complain(&error.to_string()));
+        let mut results = results.inspect_err(|error| complain(&error.to_string()));
+        // Offsets in a new topic are those of running consumers, which have reset their position.
+        let all = results.iter_mut().flat_map(BTreeMap::values_mut);
+        for result in all.filter(|it| earlier.is_none() && matches!(it, GroupRestore::Kept)) {
+            *result = GroupRestore::Active;
+        }
         is_whole &= results.is_ok_and(|it| report_groups(&it, &name, time_ms));
     }
     if options.no_wait {
