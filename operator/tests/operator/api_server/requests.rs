@@ -52,16 +52,12 @@ impl ApiServer {
         }
         let answer = match parts.method {
             Method::GET => state.read(&path, query),
-            Method::PATCH if query.contains("dryRun") => {
-                let document: Value = serde_json::from_slice(&body)?;
-                let port = document["spec"]["ports"][0]["nodePort"].as_i64();
-                if port.is_some_and(|it| it < 30_000) {
+            Method::PATCH | Method::POST | Method::PUT => {
+                let mut document: Value = serde_json::from_slice(&body)?;
+                let node_port = document["spec"]["ports"][0]["nodePort"].as_i64();
+                if node_port.is_some_and(|it| it < 30_000) {
                     return Ok(failure(StatusCode::UNPROCESSABLE_ENTITY));
                 }
-                Some(document)
-            }
-            Method::PATCH | Method::POST | Method::PUT => {
-                let mut document = serde_json::from_slice(&body)?;
                 state.writes.push(format!("{} {path}", parts.method));
                 if let Some((_, patch)) = state.rival.take_if(|(rival, _)| *rival == path) {
                     let object = state.patched(&path, patch).expect("the object exists");
