@@ -82,7 +82,10 @@ impl Issuer<'_> {
         let mut credentials = match user.spec.authentication {
             Credential::Scram => {
                 let given = given.map(|it| it.reveal().to_owned());
-                let password = given.or_else(|| entry(existing?, PASSWORD));
+                // `echo` ends an edited password with a line break.
+                let edited = existing.and_then(|it| entry(it, PASSWORD));
+                let edited = edited.map(|it| it.trim_end_matches(['\r', '\n']).to_owned());
+                let password = given.or(edited);
                 let password = password.unwrap_or_else(self.new_password);
                 let jaas = jaas(SCRAM_MODULE, &name, &password);
                 set("sasl.mechanism", "SCRAM-SHA-512");

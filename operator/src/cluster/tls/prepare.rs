@@ -340,7 +340,10 @@ fn access(
         authority: Authority(Identity { key, chain, bundle }),
         stored_authority,
         private_issuers: issuer::authorities(input).into_keys().collect(),
-        has_authorizer: input.networks().all(|it| it.authorization.enabled),
+        has_authorizer: match input.running {
+            [] => input.wanted.authorization.enabled,
+            running => running.iter().all(|it| it.authorization.enabled),
+        },
         has_open_listener: input
             .networks()
             .flat_map(|it| &it.listeners)
