@@ -112,6 +112,33 @@ async fn old_addresses_work_until_their_brokers_restart_and_then_go() {
 }
 
 #[tokio::test]
+async fn an_open_port_is_not_exposed_by_the_edit_that_gives_it_a_login() {
+    let world = World::new(spec(&[out("clusterIP")])).await;
+    let mut listener = out("nodePort");
+    listener["authentication"] = "scram".into();
+    world.change(spec(&[listener]));
+    roll(&world, |_| {
+        for suffix in SUFFIXES {
+            let spec = &world.service(&format!("demo-kafka-out{suffix}"))["spec"];
+            let port = spec["ports"][0]["targetPort"].as_str().unwrap();
+            assert!(spec["type"] != "NodePort" || port.starts_with("scram"));
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn no_broker_is_added_while_an_external_listener_changes() {
+    let world = World::new(spec(&[out("nodePort")])).await;
+    let mut both = spec(&[out("clusterIP")]);
+    both["replicas"] = 4.into();
+    world.change(both);
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "UnsafeListenerChange", "a new broker");
+    assert_eq!(world.server.get(&World::pod(3)), None);
+}
+
+#[tokio::test]
 async fn a_restarted_broker_gets_its_new_node_port_before_the_roll_ends() {
     let world = World::new(spec(&[out("loadBalancer")])).await;
     world.change(spec(&[out("nodePort")]));
@@ -158,4 +185,19 @@ async fn a_load_balancer_without_node_ports_becomes_a_node_port_only_with_named_
     world.assert_says("Stalled", "UnsafeListenerChange", "set nodePort");
     world.change(spec(&[out("nodePort")]));
     roll(&world, |_| ()).await;
+}
+
+#[tokio::test]
+async fn a_template_that_loses_its_annotations_is_put_back_without_a_restart() {
+    let world = World::new(spec(&[out("internal")])).await;
+    let sets = world.server.select(|it| it.contains("/statefulsets/"));
+    let stripped = json!({ "spec": { "template": { "metadata": { "annotations": null } } } });
+    for path in sets.keys() {
+        world.server.patch(path, stripped.clone());
+    }
+    assert!(world.settle().await.is_empty());
+    for (path, before) in sets {
+        let now = world.server.get(&path).unwrap();
+        assert_eq!(now["spec"]["template"], before["spec"]["template"]);
+    }
 }

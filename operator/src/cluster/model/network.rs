@@ -315,6 +315,8 @@ impl Network {
                 Some(service) if endpoint.listener.type_ == ListenerType::ClusterIp => {
                     Some(format!("{service}.{}.svc", names.namespace()))
                 }
+                // During a rollout, the map may have the address of the listener's next type.
+                Some(_) if endpoint.listener.type_ == ListenerType::NodePort => None,
                 Some(service) => self.addresses.get(&service).cloned(),
             })
     }

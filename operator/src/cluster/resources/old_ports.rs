@@ -10,6 +10,7 @@ use crate::{
         model::{names::POD_NAME, network::Network, validate::ValidCluster},
         observe::{objects::Observed, pods::BrokerPod},
     },
+    crd::security::Authentication,
     kubernetes::manifest::{Kind, Manifest},
 };
 
@@ -44,9 +45,11 @@ pub(super) fn keep(
             let Some(new) = wanted.iter_mut().find(is_same) else {
                 continue;
             };
+            let may_keep_port = may_keep_port(&new.document, &old.document);
             let old_spec = &old.document["spec"];
             let spec = &mut new.document["spec"];
             if old.kind == Kind::NetworkPolicy {
+                remove_ports(spec, &awaiting_login(network, target));
                 add_rules(spec, old_spec);
             } else if old.name == cluster.names.bootstrap() {
                 add_ports(spec, old_spec);
@@ -57,7 +60,7 @@ pub(super) fn keep(
                         .any(|it| it.name == name && network_of(it) == Some(network)),
                     None => !has_new_broker,
                 };
-                if is_old && Reach::of(old_spec) <= Reach::of(spec) {
+                if is_old && may_keep_port {
                     let present = observed.objects.get(&(old.kind, old.name.clone()));
                     keep_port(spec, old_spec, present);
                 }
@@ -87,6 +90,24 @@ fn has_moved_node_port(old: &[Manifest], wanted: &[Manifest]) -> bool {
     after.any(|(port, name)| before.get(&port).is_some_and(|it| *it != name))
 }
 
+/// A port with other protection must not get more clients than it had: one edit may both expose a
+/// listener and give it a login.
+fn may_keep_port(new: &Value, old: &Value) -> bool {
+    // A cloud takes the scheme of a load balancer from an annotation.
+    let has_same_annotations = new["metadata"]["annotations"] == old["metadata"]["annotations"];
+    let [spec, old] = [&new["spec"], &old["spec"]];
+    let protection = |spec: &Value| {
+        let name = spec["ports"][0]["targetPort"].as_str()?;
+        Some(name.rsplit_once('-')?.0.to_owned())
+    };
+    let is_routed = |spec: &Value| spec["ports"][0]["appProtocol"].is_null();
+    let has_same_clients = has_same_annotations
+        && Reach::of(old) == Reach::of(spec)
+        && is_routed(old) == is_routed(spec)
+        && old["loadBalancerSourceRanges"] == spec["loadBalancerSourceRanges"];
+    has_same_clients || protection(old) == protection(spec) && Reach::of(old) <= Reach::of(spec)
+}
+
 /// The Service of an external listener has one port. It keeps the node port that it has, because
 /// Kubernetes may have refused the one in `old`.
 fn keep_port(spec: &mut Value, old: &Value, present: Option<&Value>) {
@@ -114,6 +135,35 @@ fn add_ports(spec: &mut Value, old: &Value) {
             ports.push(port);
         }
     }
+}
+
+/// The ports in the pods that have no login yet, but get one with `target`.
+fn awaiting_login(running: &Network, target: &Network) -> Vec<i32> {
+    let ports = |network: &Network, has_login: bool| -> Vec<_> {
+        let listeners = network.listeners.iter();
+        let listeners =
+            listeners.filter(|it| (it.authentication != Authentication::None) == has_login);
+        listeners.map(|it| network.pod_port(it)).collect()
+    };
+    let protected = ports(target, true);
+    let mut open = ports(running, false);
+    open.retain(|it| protected.contains(it));
+    open
+}
+
+/// Takes these ports out of the rules, so that their old rules apply.
+fn remove_ports(spec: &mut Value, ports: &[i32]) {
+    let Some(rules) = spec["ingress"].as_array_mut() else {
+        return;
+    };
+    // A rule without ports would open all of them.
+    rules.retain_mut(|rule| {
+        let named = rule.get_mut("ports").and_then(Value::as_array_mut);
+        named.is_none_or(|named| {
+            named.retain(|it| ports.iter().all(|port| it["port"] != *port));
+            !named.is_empty()
+        })
+    });
 }
 
 /// Adds the old rules for the ports that no new rule names.

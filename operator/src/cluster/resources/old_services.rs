@@ -17,7 +17,7 @@ use crate::{
         },
         observe::{objects::Observed, pods::BrokerPod},
     },
-    crd::security::ListenerType,
+    crd::security::{Listener, ListenerType},
     kubernetes::manifest::{Kind, Manifest},
 };
 
@@ -111,6 +111,7 @@ impl Advertised {
 
 /// Refuses a `nodePort` listener that would wait for ports from a load balancer without any.
 pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
+    check_new_brokers(cluster, observed)?;
     let advertised = Advertised::new(cluster, observed);
     let brokers: Vec<_> = cluster.roster.brokers().map(|it| it.id).collect();
     let endpoints = cluster.startup.network().endpoints(&brokers);
@@ -131,6 +132,31 @@ pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), O
         }
     }
     Ok(())
+}
+
+/// A new broker starts with the listeners of the running ones, but gets the Services of the
+/// specification. So it would advertise an address that leads nowhere.
+fn check_new_brokers(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
+    let wanted = &cluster.startup.network().listeners;
+    let is_kept = |old: &Listener| {
+        let address = |it: &Listener| (it.name.clone(), it.type_, it.port, it.node_port);
+        old.type_ == ListenerType::Internal || wanted.iter().any(|it| address(it) == address(old))
+    };
+    let pods = observed.pods.iter().filter(|it| !it.is_controller_only());
+    let startups = pods.filter_map(|it| it.startup.as_ref());
+    let changed = startups
+        .flat_map(|it| &it.network().listeners)
+        .find(|it| !is_kept(it));
+    let grows = (1..cluster.roster.nodes().len()).contains(&observed.replicas());
+    let Some(changed) = changed.filter(|_| grows) else {
+        return Ok(());
+    };
+    let message = format!(
+        "a new broker would get no address for the listener {}, which is being changed: take one \
+         of the two changes back until the other has finished",
+        changed.name
+    );
+    Err(Obstacle::permanent("UnsafeListenerChange", message))
 }
 
 fn node_port(service: &Value) -> Option<i64> {

@@ -20,7 +20,11 @@ use crate::{
 
 /// The settings of the StatefulSets' templates, and then those of the pods.
 pub(crate) fn networks(observed: &Observed) -> Vec<Network> {
+    // An edit of a template can drop its annotation. That must not look like a cluster without TLS.
+    let of_pods = observed.pods.iter().filter_map(|it| it.startup.clone());
+    let known = of_pods.max_by_key(|it| it.network().stage);
     let of_sets = observed.sets.values().map(template_startup);
+    let of_sets = of_sets.map(|it| it.or_else(|| known.clone()));
     // Without StatefulSets, terminating pods belong to a deleted cluster of the same name.
     let is_member = |pod: &&BrokerPod| !pod.terminating || !observed.sets.is_empty();
     let pods = observed.pods.iter().filter(is_member);
