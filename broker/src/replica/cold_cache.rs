@@ -5,7 +5,8 @@
 //!
 //! A replay of more partitions than the cache has blocks finishes some blocks before it gets the
 //! others. A block that is not read to its end makes room only if its reader seems gone. Each wrong
-//! guess suspends such guesses for [`DOWNLOADS_PER_REPEAT`] downloads, which bounds the waste.
+//! guess suspends such guesses for [`DOWNLOADS_PER_REPEAT`] downloads, which bounds the waste. A
+//! block also makes room after its [`TURN`], so that no slow or retrying reader keeps it for ever.
 //!
 //! **Invariant:** the blocks take at most `tier.cache.bytes`, or one block. A block counts from the
 //! start of its download until the last response that uses it is sent.
@@ -49,6 +50,10 @@ const READER_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A block stays this long without a reader, if no other needs its room. This is the default of
 /// `max.poll.interval.ms`.
 const LONG_STAY: Duration = Duration::from_mins(5);
+
+/// The time for which a block can be read while other readers wait. Of each pause between two
+/// reads, only [`SHORT_STAY`] counts.
+const TURN: Duration = Duration::from_secs(10);
 
 /// See the module's documentation.
 const DOWNLOADS_PER_REPEAT: usize = 8;
@@ -124,6 +129,8 @@ struct Slot {
     /// `None` during the download.
     block: Option<Arc<ColdBlock>>,
     used_at: Instant,
+    /// The part of its [`TURN`] that is over.
+    used_for: Duration,
     is_ahead: bool,
     is_finished: bool,
 }
@@ -195,6 +202,7 @@ impl ColdCache {
             return Cold::Pending;
         };
         let found = block.read(request);
+        slot.used_for += slot.used_at.elapsed().min(SHORT_STAY);
         slot.used_at = Instant::now();
         slot.is_finished =
             matches!(&found, Cold::Batches(it, _) if Some(end.min(cold_end)) <= it.end_offset);
@@ -290,6 +298,7 @@ impl ColdCache {
             start: offsets.start,
             block: None,
             used_at: now,
+            used_for: Duration::ZERO,
             is_ahead,
             is_finished: false,
         };
@@ -357,10 +366,12 @@ impl State {
     /// Drops one block for `wanted`, if one may go.
     fn make_room(&mut self, wanted: BlockRequest, now: Instant) -> bool {
         let slots = self.slots.iter().filter(|(_, it)| it.block.is_some());
-        let Some((&key, slot)) = slots.min_by_key(|(_, it)| (!it.is_finished, it.used_at)) else {
+        let is_needed = |it: &Slot| !it.is_finished && (0 < wanted.ahead || it.used_for < TURN);
+        let oldest = slots.min_by_key(|(_, it)| (!it.is_finished, is_needed(it), it.used_at));
+        let Some((&key, slot)) = oldest else {
             return false;
         };
-        if !slot.is_finished {
+        if is_needed(slot) {
             // A consumer that pauses neither asks nor reads, so it never displaces its own blocks.
             let asked_at = self
                 .requests

@@ -113,6 +113,27 @@ async fn a_block_whose_reader_is_gone_makes_room_after_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reader_that_never_advances_keeps_its_block_only_for_a_turn() {
+    let cache = ColdCache::new(BYTES);
+    let first_batch = ReadRequest {
+        offset: 0,
+        upper_offset: 1,
+        max_bytes: 1,
+        at_least_one: true,
+    };
+    cache.read(FOLDER, &first_batch, 2);
+    download(&cache);
+    let began = Instant::now();
+    while download(&cache) != Some((50, true)) {
+        assert!(began.elapsed() < TURN, "the other reader still waits");
+        advance(SHORT_STAY / 2).await;
+        cache.read(FOLDER, &first_batch, 2);
+        read(&cache, 50);
+    }
+    assert_eq!(began.elapsed(), TURN);
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_readers_of_more_blocks_than_the_cache_holds_download_few_twice() {
     const READERS: i64 = 16;
     const BLOCKS: i64 = 8;
