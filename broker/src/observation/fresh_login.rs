@@ -23,7 +23,7 @@ use crate::{
     api::context::Services,
     authentication::certificates::{check_dates, check_tls},
     diagnostics::error_chain::ErrorChain,
-    peer::{dial::DialError, directory},
+    peer::{dial::DialError, directory, security::PeerSecurity},
     telemetry::permission::check_token_file,
 };
 
@@ -93,7 +93,9 @@ impl Observed {
         };
         match timeout(READ_TIME_MAX, reading).await {
             Ok(Some(checked)) => checked.err().map(|it| self.shown(&it)),
-            Ok(None) | Err(_) => Some("the TLS files could not be read in time".to_owned()),
+            Ok(None) | Err(_) => {
+                Some("the TLS files and secrets could not be read in time".to_owned())
+            }
         }
     }
 
@@ -172,7 +174,8 @@ impl Observed {
 /// Reads the files that a start reads: those of the config file, and then those of the dynamic
 /// configs. Blocks.
 fn check_files(services: &Services) -> Result<(), String> {
-    let file = &*services.config;
+    let reloaded = services.config.with_secrets_reloaded();
+    let file = &reloaded.map_err(|it| format!("the node could not start: {}", it.0[0]))?;
     let dynamic = file.with_listeners(&services.metadata.image().configs);
     let dynamic = dynamic.map_err(|problem| format!("a listener could not start: {problem}"))?;
     let failed = |name: &str, error: &dyn std::error::Error| {
@@ -184,6 +187,10 @@ fn check_files(services: &Services) -> Result<(), String> {
             checked.map_err(|error| failed(name, &error))?;
         }
     }
+    PeerSecurity::open(&file.peers).map_err(|error| {
+        let error = ErrorChain(&error);
+        format!("the TLS files for connections to other nodes are unusable: {error}")
+    })?;
     let listeners = dynamic.listeners.open.iter();
     for listener in listeners.chain(&dynamic.listeners.controller) {
         let name = &listener.name;

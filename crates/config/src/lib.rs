@@ -170,6 +170,7 @@ pub struct Config {
     pub quotas: QuotaWindows,
     /// Every key with its value and origin, for `DescribeConfigs`.
     pub settings: Settings,
+    sources: std::sync::Arc<load::Sources>,
 }
 
 /// Sockets, threads, and memory for requests in flight.

@@ -5,8 +5,9 @@
 
 use std::{
     collections::BTreeMap,
-    io,
+    fmt, io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use odradek_protocol::BrokerId;
@@ -166,6 +167,10 @@ pub(super) fn build(
     checked: Checked,
     surroundings: &Surroundings,
 ) -> Result<Loaded, Problems> {
+    let sources = Arc::new(Sources {
+        entries: entries.clone(),
+        surroundings: surroundings.clone(),
+    });
     let checked = check_each(entries, checked, surroundings);
     let mut settings = checked.settings;
     let mut problems = checked.problems;
@@ -218,6 +223,7 @@ pub(super) fn build(
         tier,
         relay,
         directory,
+        sources,
     };
     protected(Config::assemble(node, settings), warnings)
 }
@@ -273,9 +279,30 @@ struct Node {
     tier: TierConfig,
     relay: RelayConfig,
     directory: PathBuf,
+    sources: Arc<Sources>,
+}
+
+/// The entries as they were written, with their references to secrets.
+pub(super) struct Sources {
+    entries: Vec<raw::Entry>,
+    surroundings: Surroundings,
+}
+
+impl fmt::Debug for Sources {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sources").finish_non_exhaustive()
+    }
 }
 
 impl Config {
+    /// Builds the configuration of the start again, from the secrets that its providers and its
+    /// JAAS file have now. The configuration file is not read, because a restart may name another.
+    /// Blocks.
+    pub fn with_secrets_reloaded(&self) -> Result<Self, Problems> {
+        let entries = self.sources.entries.clone();
+        Ok(build(entries, Checked::lenient(), &self.sources.surroundings)?.config)
+    }
+
     /// Builds the configuration from the settings and the resolved node settings.
     fn assemble(node: Node, settings: Settings) -> Self {
         let Node {
@@ -290,6 +317,7 @@ impl Config {
             tier,
             relay,
             directory,
+            sources,
         } = node;
         Self {
             node_id: id,
@@ -326,6 +354,7 @@ impl Config {
             transactions: Transactions::new(&settings),
             quotas: QuotaWindows::new(&settings),
             settings,
+            sources,
         }
     }
 
@@ -343,6 +372,7 @@ impl Config {
             tier: self.tier.clone(),
             relay: self.relay.clone(),
             directory: self.storage.directory.clone(),
+            sources: Arc::clone(&self.sources),
         };
         Self::assemble(node, settings)
     }

@@ -307,6 +307,23 @@ fn a_reference_to_an_unknown_provider_does_not_become_a_password_in_silence() {
 }
 
 #[test]
+fn a_reload_reads_the_secrets_again_and_not_the_configuration_file() {
+    let secrets = tempfile::NamedTempFile::new().unwrap();
+    let text = format!(
+        "config.providers=file\nconfig.providers.file.class=\
+         org.apache.kafka.common.config.provider.FileConfigProvider\n\
+         broker.rack=${{file:{}:rack}}",
+        secrets.path().display()
+    );
+    fs::write(&secrets, "rack=a").unwrap();
+    let config = of_file(&text, &[]).unwrap().config;
+    fs::write(&secrets, "rack=b").unwrap();
+    assert_eq!(config.with_secrets_reloaded().unwrap().rack.unwrap(), "b");
+    secrets.close().unwrap();
+    config.with_secrets_reloaded().unwrap_err();
+}
+
+#[test]
 fn token_checks_that_cannot_run_stop_the_start() {
     let oauth = "listeners=SASL_PLAINTEXT://h:1\nsecurity.inter.broker.protocol=SASL_PLAINTEXT\n\
                  sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:/k\n\
