@@ -22,7 +22,7 @@ use crate::{
     addresses::{Addresses, Route},
     config::QuorumConfig,
     entry::LogId,
-    generation::generation,
+    generation::{first_epoch, generation},
     health::QuorumHealth,
     lost_entries::LostEntries,
     membership_change::{Change, Changes, lead_alone},
@@ -173,9 +173,13 @@ impl Discovery {
             sleep(SEARCH_PAUSE).await;
         };
         let others = servers.iter().filter(|(_, it)| it.key != self.view.me());
-        if let Some(last) = others.filter_map(|(_, it)| it.last).max()
+        let longest = others.filter_map(|(address, it)| Some((it.last?, address)));
+        if let Some((last, address)) = longest.max()
             && own < Some(last)
         {
+            if is_just_recovered(own) && own.is_some_and(|it| is_same_generation(it, last)) {
+                return self.fail(recovered_twice(address));
+            }
             self.lost.note(last).await.ok()?;
         }
         if !self.lost.are_missing() && !self.view.is_in_touch(IN_TOUCH_WITHIN) {
@@ -207,15 +211,15 @@ impl Discovery {
                 && is_alone()
                 && self.view.active_epoch().is_some()
             {
-                let reason = format!(
+                if is_just_recovered(last_at_start) {
+                    return self.fail(recovered_twice(address));
+                }
+                return self.fail(format!(
                     "this node is the only voter in its metadata log, but {} knows a larger \
                      quorum: this data folder is older than the growth of the quorum; empty the \
                      folder, and replace this controller",
                     text(address)
-                );
-                error!("{reason}");
-                self.health.fail(reason);
-                return None;
+                ));
             }
             let has_grown = self.view.wait_for(|it| 1 < it.members.len());
             if let Ok(status) = timeout(ALONE_PAUSE, has_grown).await {
@@ -223,6 +227,13 @@ impl Discovery {
             }
         }
         Some(())
+    }
+
+    /// Always `None`, which ends the work.
+    fn fail(&self, reason: String) -> Option<()> {
+        error!("{reason}");
+        self.health.fail(reason);
+        None
     }
 
     /// The stored address of this voter, if it is not the configured one.
@@ -368,6 +379,23 @@ impl Discovery {
             );
         }
     }
+}
+
+/// Whether a log ends with the snapshot that a recovery of the quorum has written.
+fn is_just_recovered(last: Option<LogId>) -> bool {
+    last.is_some_and(|it| 0 < generation(it.epoch) && it.epoch == first_epoch(generation(it.epoch)))
+}
+
+const fn is_same_generation(one: LogId, other: LogId) -> bool {
+    generation(one.epoch) == generation(other.epoch)
+}
+
+fn recovered_twice(address: &Bytes) -> String {
+    format!(
+        "the quorum was recovered here, but {} belongs to another recovery: stop all controllers, \
+         and run `odradek-broker recover-quorum` once more, on only one of them",
+        text(address)
+    )
 }
 
 fn warn_of_refused(refused: &BTreeMap<ReplicaKey, Bytes>, warnings: &mut Warnings) {

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use crate::{
     entry::{Entry, EntryKind, LogId},
     error::{IoContext as _, LogError},
-    generation::{EPOCHS_PER_GENERATION, INDEXES_SKIPPED, generation},
+    generation::{EPOCHS_PER_GENERATION, INDEXES_SKIPPED, first_epoch, first_index, generation},
     log::{QuorumLog, SEGMENT_BYTES},
     membership::Membership,
     message::{Location, PeerMessage, PeerRequest, PeerResponse},
@@ -211,12 +211,13 @@ impl Survivor {
         disk: &Arc<dyn Disk>,
         directory: &Path,
         data: Bytes,
+        now_ms: i64,
     ) -> Result<PathBuf, LogError> {
         let generation = generation(self.epoch) + 1;
-        // The first epoch of a generation is that of the superseded nodes.
+        let lowest = self.last.map_or(0, |it| it.index) + INDEXES_SKIPPED;
         let last = LogId {
-            epoch: generation * EPOCHS_PER_GENERATION + 1,
-            index: self.last.map_or(0, |it| it.index) + INDEXES_SKIPPED,
+            epoch: first_epoch(generation),
+            index: first_index(generation, now_ms).max(lowest),
         };
         let mut membership = Membership::single(self.me);
         let own = self.membership.nodes.get_key_value(&self.me);

@@ -99,7 +99,7 @@ fn a_power_loss_during_a_recovery_leaves_the_old_log_or_the_new_one() {
     let survivor = read(&disk);
     let began = disk.event_count();
     let shared: Arc<dyn Disk> = Arc::new(disk.clone());
-    let kept = survivor.take_over(&shared, Path::new(DIRECTORY), "new".into());
+    let kept = survivor.take_over(&shared, Path::new(DIRECTORY), "new".into(), 0);
     let kept = kept.unwrap();
     let mut generations = Vec::new();
     disk.history().for_each_point(None, |point| {

@@ -152,7 +152,7 @@ async fn recover_on(
             plan::requested(request::LIFETIME)
         }
         Timing::Now => {
-            let kept = survivor.take_over(disk, &log, recovered_snapshot(&image)?)?;
+            let kept = survivor.take_over(disk, &log, recovered_snapshot(&image)?, plan.now_ms)?;
             plan.next_steps(&kept)
         }
     };
