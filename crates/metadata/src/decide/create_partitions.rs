@@ -12,6 +12,7 @@ use super::{
 use crate::{
     epoch_skip,
     image::{MetadataImage, PartitionImage, TopicImage},
+    loss::{Cause, Loss},
     mirror::TopicState,
     records::Record,
 };
@@ -120,11 +121,21 @@ pub(super) fn grow(
         placer.place(&existing.collect::<Vec<_>>(), added, replicas as i16, racks)?
     };
     let first_epoch = epoch_skip::first_epoch_in(topic);
+    // Groups may have offsets in a partition that the metadata has forgotten.
+    let forgotten = (0 < first_epoch.0 && image.has_durability_level()).then(|| Loss {
+        cause: Cause::UncleanElection,
+        leader_epoch: first_epoch.0,
+        epoch_start: 0,
+        first_offset: 0,
+        is_dismissed: true,
+        ..Loss::default()
+    });
     Ok((present..)
         .zip(&placed)
         .map(|(partition, brokers)| {
             let mut first = placement::first_state(image, topic.id, partition, brokers, racks);
             first.leader_epoch = first_epoch.0;
+            first.losses.extend(forgotten.clone());
             first.into()
         })
         .collect())

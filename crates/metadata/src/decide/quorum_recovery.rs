@@ -184,7 +184,11 @@ mod tests {
                 .remove(0)
                 .unwrap()[..]
             {
-                [Record::Partition(added)] => LeaderEpoch(added.leader_epoch),
+                [Record::Partition(added)] => {
+                    let takes_offsets_back = added.losses.iter().any(|it| it.first_offset == 0);
+                    assert_eq!(takes_offsets_back, 0 < added.leader_epoch);
+                    LeaderEpoch(added.leader_epoch)
+                }
                 records => panic!("{records:?}"),
             }
         };
