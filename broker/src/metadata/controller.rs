@@ -6,6 +6,8 @@
 //! so it takes effect completely or not at all. The answer comes after the commit, when the
 //! published image has the change.
 
+use std::mem;
+
 use bytes::Bytes;
 use odradek_config::schema::Schema;
 use odradek_metadata::{
@@ -23,11 +25,12 @@ use odradek_metadata::{
 };
 use odradek_protocol::BrokerId;
 use odradek_quorum::{ProposeError, Quorum};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
     Images,
-    decision::{Decided, decide, decide_tier},
+    decision::{Decided, allocate_producer_ids, decide, decide_tier},
     hand_over,
     initial_levels::InitialLevels,
     queue,
@@ -51,6 +54,8 @@ pub(super) struct Controller {
     policy: PolicyGuard,
     initial_levels: InitialLevels,
     random: Random,
+    /// The last epoch of the quorum in which this controller has given out producer ids.
+    epoch_of_ids: Mutex<Option<u64>>,
 }
 
 impl Controller {
@@ -72,6 +77,7 @@ impl Controller {
             policy,
             initial_levels,
             random,
+            epoch_of_ids: Mutex::new(None),
         }
     }
 
@@ -199,6 +205,11 @@ impl Controller {
             Request::ChangeMirrors { changes, reply } => {
                 let results = change_mirrors(image, &changes, &Schema, || self.random.uuid());
                 Decided::each(results, reply)
+            }
+            Request::AllocateProducerIds { reply } => {
+                let epoch = self.quorum.view().active_epoch();
+                let is_first = mem::replace(&mut *self.epoch_of_ids.lock(), epoch) != epoch;
+                allocate_producer_ids(image, is_first.then(|| self.random.uuid()), reply)
             }
             Request::RaiseLogStarts { changes, reply } => {
                 Decided::new(raise_log_starts(image, &changes), (), reply)

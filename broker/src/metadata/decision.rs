@@ -25,7 +25,7 @@ use odradek_metadata::{
     },
     records::Record,
 };
-use odradek_protocol::{BrokerId, TopicPartition};
+use odradek_protocol::{BrokerId, TopicPartition, Uuid};
 
 use super::{
     request::{ChangeError, LifeChange, Reply, Request, TierRequest, TopicSettings},
@@ -201,7 +201,6 @@ pub(super) fn decide(
             let (records, outcome) = collected(quotas::alter_quotas(image, &alterations));
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
-        Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
         _ => unreachable!("the caller has the other requests"),
     }
 }
@@ -301,11 +300,12 @@ fn change_levels(
     Ok(if_not(validate_only, records))
 }
 
-fn allocate_producer_ids(
+pub(super) fn allocate_producer_ids(
     image: &MetadataImage,
+    gap_seed: Option<Uuid>,
     reply: Reply<Result<Range<i64>, Refusal>>,
 ) -> Decided {
-    match producer_ids::allocate_producer_ids(image) {
+    match producer_ids::allocate_producer_ids(image, gap_seed) {
         Ok((block, record)) => Decided::new(vec![record], Ok(block), reply),
         Err(refusal) => Decided::new(Vec::new(), Err(refusal), reply),
     }

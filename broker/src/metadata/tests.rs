@@ -121,8 +121,8 @@ async fn topics_configs_and_producer_ids_survive_a_restart() {
     let after = handle.image();
     assert_eq!(after.topic("a").unwrap().id, id);
     assert!(before.applied_epoch < after.applied_epoch);
-    // The rest of the block is lost, no id is given twice.
-    assert_eq!(handle.next_producer_id().await.unwrap(), 1000);
+    // The disk may be a snapshot, after which many blocks were given out.
+    assert!(1_000_000 < handle.next_producer_id().await.unwrap());
     metadata.stop().await;
 }
 

@@ -30,6 +30,9 @@ const RESTORE_JUMP_MAX: u64 = 1 << 46;
 /// Brokers may have used later blocks than a checkpoint has.
 pub(super) const SKIPPED_BY_RESTORE: i64 = 1 << 32;
 
+/// The blocks that a new active controller skips. A hundred such gaps fit into a restore's.
+const GAP_BLOCKS: Range<i64> = 1 << 12..1 << 15;
+
 /// Brokers drop a block that begins below this id.
 pub fn lowest_usable(image: &MetadataImage) -> i64 {
     if image.next_producer_id < FIRST_UNIQUE_ID {
@@ -62,8 +65,17 @@ fn below(bound: u64, random: Uuid) -> i64 {
 }
 
 /// Allocates the next block.
-pub fn allocate_producer_ids(image: &MetadataImage) -> Result<(Range<i64>, Record), Refusal> {
-    let first = image.next_producer_id;
+///
+/// The first block of a new active controller follows a gap, which `gap_seed` chooses. All volumes
+/// may have come back from snapshots, and running producers have the ids that were given out since.
+pub fn allocate_producer_ids(
+    image: &MetadataImage,
+    gap_seed: Option<Uuid>,
+) -> Result<(Range<i64>, Record), Refusal> {
+    let lengths = (GAP_BLOCKS.end - GAP_BLOCKS.start).cast_unsigned();
+    let gap_seed = gap_seed.filter(|_| 0 < image.next_producer_id);
+    let gap = gap_seed.map_or(0, |it| GAP_BLOCKS.start + below(lengths, it));
+    let first = (image.next_producer_id).saturating_add(gap * PRODUCER_ID_BLOCK);
     let next = first.checked_add(PRODUCER_ID_BLOCK).ok_or_else(|| {
         Refusal::new(
             ErrorCode::UnknownServerError,
@@ -82,7 +94,7 @@ mod tests {
     fn blocks_follow_each_other_without_overlap() {
         let mut image = MetadataImage::default();
         for first in [0, 1000, 2000] {
-            let (block, record) = allocate_producer_ids(&image).unwrap();
+            let (block, record) = allocate_producer_ids(&image, None).unwrap();
             assert_eq!(block, first..first + 1000);
             image.apply(record, 1).unwrap();
         }
@@ -94,6 +106,18 @@ mod tests {
             next_producer_id: i64::MAX - 5,
             ..MetadataImage::default()
         };
-        assert!(allocate_producer_ids(&image).is_err());
+        assert!(allocate_producer_ids(&image, None).is_err());
+    }
+
+    #[test]
+    fn controllers_that_start_from_one_snapshot_give_out_different_ids() {
+        let snapshot = MetadataImage {
+            next_producer_id: 1000,
+            ..MetadataImage::default()
+        };
+        let first = |seed| allocate_producer_ids(&snapshot, seed).unwrap().0.start;
+        let restored = [1, 2].map(|it| first(Some(Uuid::from_u128(it))));
+        assert_ne!(restored[0], restored[1]);
+        assert!(restored.iter().all(|it| first(None) + 1_000_000 < *it));
     }
 }

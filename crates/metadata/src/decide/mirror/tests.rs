@@ -199,7 +199,7 @@ fn a_forced_promotion_notes_a_divergence_unless_the_copy_has_grown_since() {
 #[test]
 fn only_the_first_mirror_moves_the_producer_ids() {
     let (mut cluster, ..) = mirrored();
-    let (block, _) = allocate_producer_ids(&cluster.image).unwrap();
+    let (block, _) = allocate_producer_ids(&cluster.image, None).unwrap();
     assert!((FIRST_UNIQUE_ID..1 << 53).contains(&block.start));
     cluster.change(create("other", "x:1")).unwrap();
     assert_eq!(cluster.image.next_producer_id, block.start);
