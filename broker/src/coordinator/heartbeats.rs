@@ -60,7 +60,13 @@ impl Coordinator {
         let (answer, barrier) = {
             let mut state = shard.active()?;
             if request.epoch == JOIN {
-                shard.make_consumer_group(&mut state, group, kind)?;
+                let made = shard.make_consumer_group(&mut state, group, kind);
+                if let (Err(GroupError::Busy), Some(instance)) = (&made, &request.instance_id) {
+                    shard.on_group(&mut state, group, |it, now, effects| {
+                        it.stop_waiting_for(instance, now, effects);
+                    });
+                }
+                made?;
             }
             match state.of_kind(group, kind) {
                 // The group has converted or expired without this member. Clients join again after

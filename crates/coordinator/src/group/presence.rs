@@ -122,6 +122,21 @@ impl Group {
         left
     }
 
+    /// Removes the static member for which a rebalance waits, because it has come back with the
+    /// consumer protocol. Its group converts only after that rebalance.
+    pub fn stop_waiting_for(&mut self, instance_id: &str, now: Now, effects: &mut Effects) {
+        let member = self.roster.by_instance(instance_id);
+        let member = member.and_then(|id| self.roster.get(id));
+        if self.state != GroupState::Stable && member.is_some_and(|it| !it.is_kept_waiting()) {
+            let leaver = Leaver {
+                member_id: "",
+                instance_id: Some(instance_id),
+                reason: Some("it has returned with the consumer protocol"),
+            };
+            self.leave(&[leaver], now, effects);
+        }
+    }
+
     fn leave_one(&mut self, leaver: Leaver<'_>, effects: &mut Effects) -> Result<(), GroupError> {
         let Leaver {
             member_id,

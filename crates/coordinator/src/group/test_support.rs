@@ -114,7 +114,10 @@ impl World {
     }
 
     /// Runs an event on the group, and performs its effects.
-    fn let_happen<T>(&mut self, event: impl FnOnce(&mut Group, Now, &mut Effects) -> T) -> T {
+    pub(super) fn let_happen<T>(
+        &mut self,
+        event: impl FnOnce(&mut Group, Now, &mut Effects) -> T,
+    ) -> T {
         let mut effects = Effects::new();
         let outcome = event(&mut self.group, self.now, &mut effects);
         for effect in effects {

@@ -170,3 +170,17 @@ fn an_operator_removes_a_static_member_by_its_lasting_name() {
     assert!(world.leave("", Some("one")));
     assert_eq!(world.group.state(), GroupState::Empty);
 }
+
+#[test]
+fn a_rebalance_does_not_wait_for_a_static_member_that_has_changed_its_protocol() {
+    let mut world = World::new();
+    world.join(static_request("one"));
+    world.gather();
+    world.settle();
+    let newcomer = world.join(static_request("two"));
+    for (instance, is_answered) in [("two", false), ("one", true)] {
+        world.let_happen(|group, now, effects| group.stop_waiting_for(instance, now, effects));
+        assert_eq!(world.joins.contains_key(&newcomer), is_answered);
+    }
+    assert_eq!(world.join_answer(newcomer).members.len(), 1);
+}
