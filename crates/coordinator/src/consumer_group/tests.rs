@@ -41,7 +41,7 @@ fn a_partition_moves_only_after_its_owner_has_let_go() {
     let mut world = rebalancing();
     let waiting = world.send(beat("y", 3, &[])).unwrap();
     assert_eq!(waiting.assignment, Some(Partitions::new()));
-    assert_eq!(waiting.interval, Duration::from_millis(500));
+    assert_eq!(waiting.interval, Duration::from_secs(2));
     assert_eq!(world.group.state_name(), "Reconciling");
     assert_eq!(got(&mut world, beat("x", 2, &[0, 1])), (3, vec![0, 1]));
     assert_eq!(got(&mut world, beat("y", 3, &[])), (3, vec![2, 3]));

@@ -127,7 +127,9 @@ impl Group {
     pub fn stop_waiting_for(&mut self, instance_id: &str, now: Now, effects: &mut Effects) {
         let member = self.roster.by_instance(instance_id);
         let member = member.and_then(|id| self.roster.get(id));
-        if self.state != GroupState::Stable && member.is_some_and(|it| !it.is_kept_waiting()) {
+        let is_absent =
+            member.is_some_and(|it| it.waiting_join.is_none() && it.waiting_sync.is_none());
+        if self.state != GroupState::Stable && is_absent {
             let leaver = Leaver {
                 member_id: "",
                 instance_id: Some(instance_id),
