@@ -4,13 +4,13 @@
 //! **Invariant:** every entry is applied once and in the order of the log, even if the controller
 //! changes.
 
-use std::{cmp::Ordering, collections::BTreeSet};
+use std::{cmp::Ordering, collections::BTreeSet, mem};
 
 use bytes::{Bytes, BytesMut};
 use odradek_protocol::messages::metadata_log::MetadataLogResponse;
 use odradek_protocol::{ErrorCode, messages::metadata_log::MetadataLogRequest};
 use odradek_quorum::{
-    Entry, EntryKind, Member, Membership, MembershipError, QuorumStatus, SnapshotChunk,
+    Entry, EntryKind, LogId, Member, Membership, MembershipError, QuorumStatus, SnapshotChunk,
     SnapshotMeta, StateMachine, StateMachineError, generation,
 };
 use tokio::sync::watch;
@@ -20,6 +20,9 @@ use crate::peer::quorum_messages::{UnknownMessage, decode_chunk, decode_entries,
 
 /// The most bytes of entries, or of a snapshot, in one answer. A single entry may be larger.
 const ANSWER_BYTES_MAX: i32 = 1 << 20;
+
+/// More entries than a controller commits between two requests.
+const FAR_AHEAD: u64 = 1 << 20;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -63,6 +66,38 @@ impl From<UnknownMessage> for CopyError {
 impl From<MembershipError> for CopyError {
     fn from(error: MembershipError) -> Self {
         Self::Unreadable(error.into())
+    }
+}
+
+/// Fails if the controller that `call` asks lacks the entry `seen`, or has another one in its
+/// place. That controller is asked for entries beyond its end, and so learns that it was restored.
+pub(super) async fn check_history<E: From<CopyError>, F>(
+    seen: LogId,
+    call: impl Fn(MetadataLogRequest) -> F,
+) -> Result<(), E>
+where
+    F: Future<Output = Result<MetadataLogResponse, E>>,
+{
+    let read_at = |index: u64| {
+        call(MetadataLogRequest {
+            start_index: index.cast_signed(),
+            max_bytes: 1,
+            ..MetadataLogRequest::default()
+        })
+    };
+    let mut answer = read_at(seen.index).await?;
+    let end = answer.high_watermark.cast_unsigned();
+    let entries = decode_entries(mem::take(&mut answer.entries)).map_err(CopyError::from)?;
+    match entries.first() {
+        Some(entry) if entry.id == seen => Ok(()),
+        Some(_) => {
+            read_at(end + FAR_AHEAD).await?;
+            Err(CopyError::OutOfOrder.into())
+        }
+        None => match read_at(seen.index + 1).await?.error_code {
+            ErrorCode::None => Ok(()),
+            code => Err(CopyError::Refused(code).into()),
+        },
     }
 }
 
@@ -113,16 +148,6 @@ impl LogCopy {
             snapshot: encode_id(snapshot),
             snapshot_position: i64::try_from(position).unwrap_or(i64::MAX),
         }
-    }
-
-    /// A request that only asks whether the controller has the entries before `end`. `None` if this
-    /// copy has them.
-    pub(super) fn request_at(&self, end: u64) -> Option<MetadataLogRequest> {
-        (self.next < end).then(|| MetadataLogRequest {
-            start_index: end.cast_signed(),
-            max_bytes: 1,
-            ..self.request(0)
-        })
     }
 
     /// Applies an answer.

@@ -191,17 +191,23 @@ async fn a_controller_stops_when_a_broker_has_read_entries_that_it_lacks() {
     let errors = ErrorCheck::begin();
     let voter = Voter::start();
     voter.change(0..5).await;
-    let (mut running, _) = copy();
-    catch_up(&mut running, &voter, 1000).await;
-    let restarted = copy().0.request_at(running.next).unwrap();
-    assert_eq!(voter.answer(&restarted).await.error_code, ErrorCode::None);
+    let image = Arc::clone(&voter.images.borrow());
+    let seen = LogId {
+        epoch: image.applied_epoch,
+        index: image.applied_index,
+    };
+    let accepts = async |voter: &Voter, seen| {
+        let call = |request| async move { Ok::<_, CopyError>(voter.answer(&request).await) };
+        check_history(seen, call).await.is_ok()
+    };
+    assert!(accepts(&voter, seen).await);
     assert_eq!(voter.quorum.health().failure(), None);
 
-    for request in [running.request(0), restarted] {
+    // The second controller has written entries of its own since its restore.
+    for (changes, epoch) in [(4, seen.epoch), (6, seen.epoch + 1)] {
         let restored = Voter::start();
-        restored.change(0..4).await;
-        let answer = restored.answer(&request).await;
-        assert_eq!(answer.error_code, ErrorCode::NotLeaderOrFollower);
+        restored.change(0..changes).await;
+        assert!(!accepts(&restored, LogId { epoch, ..seen }).await);
         let lines = errors.take_unexpected().concat();
         assert!(
             lines.contains("broker 2 has seen newer metadata"),

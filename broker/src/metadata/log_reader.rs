@@ -11,14 +11,16 @@
 use std::{convert::Infallible, mem, time::Duration};
 
 use odradek_connection::{Address, CallError};
-use odradek_protocol::{ErrorCode, messages::peer_hello};
-use odradek_quorum::QuorumHealth;
+use odradek_protocol::messages::peer_hello;
+use odradek_quorum::{LogId, QuorumHealth};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    Images,
     known_voters::KnownVoters,
-    log_copy::{CopyError, LogCopy},
+    log_copy::{CopyError, LogCopy, check_history},
+    read_position::last_applied,
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -50,8 +52,9 @@ pub(super) struct LogReader {
     /// The voters that were asked in vain since the last answer, or the last configured address.
     misses: usize,
     copy: LogCopy,
-    /// The end of the entries that an earlier process has read.
-    read_before: u64,
+    images: Images,
+    /// The last entry that an earlier process has read.
+    read_before: Option<LogId>,
     /// Set to failed when the metadata cannot be read any more.
     health: QuorumHealth,
     pause: Duration,
@@ -76,7 +79,8 @@ impl LogReader {
         dialler: Dialler,
         known: KnownVoters,
         copy: LogCopy,
-        read_before: u64,
+        images: Images,
+        read_before: Option<LogId>,
         health: QuorumHealth,
     ) -> Self {
         Self {
@@ -84,6 +88,7 @@ impl LogReader {
             known,
             misses: 0,
             copy,
+            images,
             read_before,
             health,
             pause: PAUSE_MIN,
@@ -165,12 +170,13 @@ impl LogReader {
             .setup_timeout
             .clamp(ANSWER_TIME_MIN, ANSWER_TIME_MAX);
         let time_max = silence + Duration::from_millis(WAIT_MS.unsigned_abs().into());
-        if let Some(request) = self.copy.request_at(self.read_before) {
-            // A controller with older metadata refuses, and so learns that it was restored.
-            let answer = peer.connection.call_within(&request, time_max).await?;
-            if answer.error_code != ErrorCode::None {
-                return Err(CopyError::Refused(answer.error_code).into());
-            }
+        let seen = last_applied(&self.images.borrow()).max(self.read_before);
+        if let Some(seen) = seen {
+            let connection = &peer.connection;
+            let call = |request| async move {
+                Ok::<_, ReadError>(connection.call_within(&request, time_max).await?)
+            };
+            check_history(seen, call).await?;
         }
         let mut is_new = true;
         loop {

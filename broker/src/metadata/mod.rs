@@ -252,7 +252,8 @@ impl Metadata {
             dialler.clone(),
             controllers,
             copy,
-            position.end,
+            images.clone(),
+            position.last,
             health.clone(),
         );
         let thread = machine.threads.start("metadata", reader.run(stop.clone()));

@@ -1,11 +1,11 @@
 //! The file `metadata-position`: how far a broker without a vote has read the metadata log.
 //!
 //! Its partitions may depend on all these entries. So after a restart it reads from no controller
-//! that lacks them, as a controller does that was restored from a snapshot.
+//! that lacks them or has other ones, as a controller does that was restored from a snapshot.
 //!
 //! ```text
 //! <log.dirs>/metadata-position
-//!     INDEX CRC32C
+//!     INDEX EPOCH CRC32C
 //! ```
 //! The CRC also covers the cluster id, so the index of another cluster does not count.
 //!
@@ -14,10 +14,13 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use odradek_disk::{Disk, read_file, write_file_atomically};
+use odradek_metadata::MetadataImage;
+use odradek_quorum::LogId;
 use odradek_storage::log_dir::LogDir;
 use tokio::time::sleep;
 
-use crate::{disk::DiskPool, peer::known_quorum::KnownQuorum};
+use super::Images;
+use crate::disk::DiskPool;
 
 const FILE_NAME: &str = "metadata-position";
 
@@ -30,35 +33,39 @@ pub(crate) struct ReadPosition {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     cluster_id: String,
-    /// The index of the first entry that has not been read; durable.
-    pub(super) end: u64,
+    /// The last entry that has changed the metadata; durable.
+    pub(super) last: Option<LogId>,
 }
 
 impl ReadPosition {
-    /// Blocks. A file that is missing or corrupt proves nothing, and counts as index 0.
+    /// Blocks. A file that is missing or corrupt proves nothing.
     pub(crate) fn read(dir: &LogDir) -> Self {
         let disk = Arc::clone(dir.disk());
         let path = dir.path().join(FILE_NAME);
         let cluster_id = dir.identity().cluster_id.clone();
         let file = read_file(&*disk, &path).unwrap_or_default();
-        let end = parse(&cluster_id, &file).unwrap_or(0);
+        let last = parse(&cluster_id, &file);
         Self {
             disk,
             path,
             cluster_id,
-            end,
+            last,
         }
     }
 
     /// Writes the file when this broker has read more. May be cancelled.
-    pub(crate) async fn keep(mut self, quorum: KnownQuorum, pool: Arc<DiskPool>) {
-        while let Some(status) = quorum.wait_for(|it| self.end < it.applied_end).await {
-            let text = text(&self.cluster_id, status.applied_end);
+    pub(crate) async fn keep(mut self, mut images: Images, pool: Arc<DiskPool>) {
+        loop {
+            let newer = images.wait_for(|it| self.last < last_applied(it));
+            let Some(last) = newer.await.ok().and_then(|it| last_applied(&it)) else {
+                return;
+            };
+            let text = text(&self.cluster_id, last);
             let disk = Arc::clone(&self.disk);
             let path = self.path.clone();
             let writing = pool.run(move || write_file_atomically(&*disk, &path, text.as_bytes()));
             match writing.await {
-                Ok(Ok(())) => self.end = status.applied_end,
+                Ok(Ok(())) => self.last = Some(last),
                 Ok(Err(error)) => tracing::debug!(%error, "cannot write {FILE_NAME}"),
                 Err(_) => return,
             }
@@ -67,15 +74,28 @@ impl ReadPosition {
     }
 }
 
-fn text(cluster_id: &str, end: u64) -> String {
-    let covered = [cluster_id.as_bytes(), &end.to_be_bytes()].concat();
-    format!("{end} {:08x}\n", crc32c::crc32c(&covered))
+/// The last entry in an image. `None` while it is empty.
+pub(super) fn last_applied(image: &MetadataImage) -> Option<LogId> {
+    image.cluster_id.as_ref().map(|_| LogId {
+        epoch: image.applied_epoch,
+        index: image.applied_index,
+    })
 }
 
-fn parse(cluster_id: &str, bytes: &[u8]) -> Option<u64> {
+fn text(cluster_id: &str, last: LogId) -> String {
+    let numbers = format!("{} {}", last.index, last.epoch);
+    let crc = crc32c::crc32c(format!("{cluster_id} {numbers}").as_bytes());
+    format!("{numbers} {crc:08x}\n")
+}
+
+fn parse(cluster_id: &str, bytes: &[u8]) -> Option<LogId> {
     let stored = str::from_utf8(bytes).ok()?;
-    let end = stored.split_once(' ')?.0.parse().ok()?;
-    (stored == text(cluster_id, end)).then_some(end)
+    let mut numbers = stored.split(' ').map(|it| it.parse().ok());
+    let last = LogId {
+        index: numbers.next()??,
+        epoch: numbers.next()??,
+    };
+    (stored == text(cluster_id, last)).then_some(last)
 }
 
 #[cfg(test)]
@@ -84,8 +104,12 @@ mod tests {
 
     #[test]
     fn no_wrong_bit_and_no_other_cluster_gives_another_index() {
-        let file = text("ours", 4711).into_bytes();
-        assert_eq!(parse("ours", &file), Some(4711));
+        let last = LogId {
+            epoch: 3,
+            index: 4711,
+        };
+        let file = text("ours", last).into_bytes();
+        assert_eq!(parse("ours", &file), Some(last));
         assert_eq!(parse("other", &file), None);
         for bit in 0..file.len() * 8 {
             let mut corrupt = file.clone();

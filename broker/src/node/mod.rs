@@ -243,7 +243,7 @@ impl Node {
             let quorum = services.metadata.quorum();
             let keeping = futures_util::future::join(
                 known.keep(quorum.clone(), Arc::clone(&services.disk)),
-                position.keep(quorum.clone(), Arc::clone(&services.disk)),
+                position.keep(services.metadata.watch(), Arc::clone(&services.disk)),
             );
             background
                 .tracker
