@@ -257,10 +257,16 @@ impl Heartbeats {
     }
 
     async fn beat(&self, wants: Wish, acted_index: u64) -> Result<Standing, BeatError> {
-        if self.metadata.health().failure().is_some() {
+        let is_full = self
+            .metadata
+            .voter()
+            .is_some_and(|it| it.view().is_out_of_space());
+        if is_full || self.metadata.health().failure().is_some() {
             // This broker no longer receives metadata, so it does not learn of elections. Other
             // brokers must take over its partitions.
-            return Err(BeatError::other("the metadata log has failed"));
+            return Err(BeatError::other(
+                "the metadata log has failed, or has no space",
+            ));
         }
         let image = self.metadata.image();
         let me = image.brokers.get(&self.me.node_id);

@@ -10,6 +10,7 @@
 
 use std::{
     collections::BTreeMap,
+    future::pending,
     pin::pin,
     sync::{
         Arc,
@@ -75,7 +76,10 @@ impl Staleness {
     /// controller, live brokers and full ISRs.
     pub(crate) fn lacks_quorum(&self) -> bool {
         match self.metadata.voter() {
-            Some(voter) => !voter.view().is_in_touch(self.session_timeout),
+            Some(voter) => {
+                let view = voter.view();
+                !view.is_in_touch(self.session_timeout) || view.is_out_of_space()
+            }
             None => self.is_unanswered.load(Relaxed),
         }
     }
@@ -152,7 +156,16 @@ impl Staleness {
     /// Returns when this broker has the metadata with that index.
     async fn refuse_below(&self, index: u64) {
         let mut images = self.metadata.watch();
-        let mut arrived = pin!(async { _ = images.wait_for(|it| index <= it.applied_index).await });
+        let mut arrived = pin!(async {
+            // A voter whose metadata log has failed gets no more images.
+            if images
+                .wait_for(|it| index <= it.applied_index)
+                .await
+                .is_err()
+            {
+                pending::<()>().await;
+            }
+        });
         if timeout(PAUSE, &mut arrived).await.is_ok() {
             return;
         }

@@ -59,7 +59,11 @@ pub(crate) async fn answer(
             None => refused(ErrorCode::SnapshotNotFound),
         },
         // Other controllers may have newer entries, so the reader must not wait here.
-        Err(_) if !voter.view().is_in_touch(SILENCE_MAX) || voter.committed().end() < from => {
+        Err(_)
+            if !voter.view().is_in_touch(SILENCE_MAX)
+                || voter.view().is_out_of_space()
+                || voter.committed().end() < from =>
+        {
             refused(ErrorCode::NotLeaderOrFollower)
         }
         Err(_) => known(voter),

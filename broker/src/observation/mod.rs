@@ -266,6 +266,12 @@ impl Observed {
             identity,
             ..
         } = &*self.services;
+        if metadata
+            .voter()
+            .is_some_and(|it| it.view().is_out_of_space())
+        {
+            return Some("the metadata log has no space: free some on this disk");
+        }
         if !config.is_controller_only() {
             let is_stale = self.services.staleness.is_stale();
             let stale = "fenced: waiting for new metadata, in which a controller unfences it";

@@ -533,3 +533,29 @@ async fn a_second_change_of_voters_waits_for_the_first() {
     );
     stop(&nodes);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_with_a_full_disk_knows_that_it_falls_behind() {
+    let _errors = ErrorCheck::begin();
+    let board = Switchboard::default();
+    let nodes = three(&board).await;
+    let leading = leader(&nodes, &[]).await;
+    let me = leading.quorum.view().me();
+    let full = nodes.iter().find(|it| it.quorum.view().me() != me).unwrap();
+    let wait_until = async |expected: bool| {
+        let changed = async {
+            while full.quorum.view().is_out_of_space() != expected {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        timeout(SOON, changed).await.unwrap();
+    };
+    commit(&leading.quorum, payloads(0..1)).await;
+    full.wait_for_lines(&lines(0..1)).await;
+    full.disk.fill();
+    commit(&leading.quorum, vec!["x".repeat(5000).into()]).await;
+    wait_until(true).await;
+    full.disk.set_total_bytes(u64::MAX);
+    wait_until(false).await;
+    stop(&nodes);
+}

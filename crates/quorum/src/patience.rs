@@ -42,6 +42,8 @@ struct State {
     abstains_until: Option<Instant>,
     /// The number of [`Writing`] values.
     writing: usize,
+    /// The index of the last entry of a leader for which the disk had no space.
+    refused: Option<u64>,
 }
 
 /// Exists while this voter writes a vote or a leader's message. The sender waits for the answer
@@ -66,6 +68,15 @@ impl Patience {
     pub(crate) fn new(timing: Timing) -> Self {
         let state = Arc::default();
         Self { timing, state }
+    }
+
+    /// Notes that the disk has no space for a leader's entry with this index.
+    pub(crate) fn note_refused(&self, index: u64) {
+        self.state.lock().refused = Some(index);
+    }
+
+    pub(crate) fn last_refused(&self) -> Option<u64> {
+        self.state.lock().refused
     }
 
     /// Notes how long a round trip, a sync or a stall took. The usual delay rises faster than it

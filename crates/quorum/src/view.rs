@@ -164,6 +164,12 @@ impl QuorumView {
             .has_heard_leader(time + self.patience.allowance())
     }
 
+    /// Whether this voter lacks an entry of its leader because its disk is full. It still hears the
+    /// leader, but its metadata stands still.
+    pub fn is_out_of_space(&self) -> bool {
+        self.metrics.borrow_watched().last_log_index < self.patience.last_refused()
+    }
+
     /// Whether most voters have answered this leader lately; `None` if this voter does not lead.
     pub(crate) fn is_followed(&self) -> Option<bool> {
         let metrics = self.metrics.borrow_watched();

@@ -253,3 +253,26 @@ fn a_broker_without_a_controller_reports_no_zero_and_passes_a_health_check() {
     assert_eq!(versions.matches("-> (").count(), 1, "{versions}");
     cluster.broker_mut(2).kill();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_whose_metadata_log_has_failed_sends_its_clients_away() {
+    let mut cluster = Cluster::start();
+    create(&cluster, "before", &NODES).await;
+    let folder = fs::read_dir(cluster.broker(1).log_dir().join("__quorum")).unwrap();
+    let mut files = folder.map(|it| it.unwrap().path());
+    let segment = files.find(|it| it.extension().is_some_and(|it| it == "log"));
+    let Some(failing) = Trace::fail_syncs_of(cluster.broker(1), &segment.unwrap()) else {
+        return;
+    };
+    let broker = cluster.broker_mut(1);
+    broker.expect_error("this voter of the metadata quorum has stopped");
+    broker.allow_error("could not change the metadata");
+    said_by(
+        &cluster.broker(2).bootstrap(),
+        "topics --create --topic after",
+        "",
+    );
+    cluster.broker(1).wait_for_line("its metadata is stale");
+    failing.end();
+    assert!(Wire::try_connect(cluster.broker(1)).is_err());
+}

@@ -121,7 +121,7 @@ fn a_broker_with_a_revoked_certificate_refuses_clients_until_it_has_a_new_one() 
     };
 
     authority.revoke(2, &["fourth"], 2100);
-    fourth.wait_for_line("revoked certificate: it refuses clients");
+    fourth.wait_for_line("its certificate or its login: it refuses clients");
     wait_for_status(503);
     let renewed = std::fs::read_to_string(authority.issue("renewed")).unwrap();
     authority.write("fourth.pem", &renewed);

@@ -157,7 +157,10 @@ impl Receiver {
         }
         let made = self.room.make(entries.iter().map(Entry::padded_len).sum());
         made.await.map_err(|none| match none {
-            NoRoom::DiskFull(_) => PeerRefusal::DiskFull,
+            NoRoom::DiskFull(_) => {
+                self.patience.note_refused(next);
+                PeerRefusal::DiskFull
+            }
             NoRoom::Stopped => PeerRefusal::Stopped,
         })?;
         let entries = entries.into_iter().map(entry_to_raft);
