@@ -69,7 +69,7 @@ fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: usize) ->
     }
     let in_sync = partition.isr.iter().filter(stays).count();
     let enough = min_in_sync.clamp(1, partition.replication_factor().max(1));
-    if others < enough && going == 1 {
+    if others < enough && going == 1 && in_sync == others {
         // Only for a single broker: several brokers could still restart one after the other.
         Some(Loss::Always)
     } else if in_sync == 0 {
@@ -231,5 +231,14 @@ mod tests {
         image.apply(away.into(), 2).unwrap();
         let safety = of(vec![1], &image, &quorum(), |_| 1);
         assert!(!safety.quorum_goes_on && !safety.is_safe);
+    }
+
+    #[test]
+    fn the_only_replica_in_sync_waits_for_its_follower_whatever_the_minimum() {
+        let image = image(&[(&[1, 2], &[1])]);
+        for min_in_sync in [1, 2] {
+            let safety = of(vec![1], &image, &quorum(), |_| min_in_sync);
+            assert_eq!(safety.offline, ["t-0"]);
+        }
     }
 }
