@@ -134,9 +134,9 @@ impl ReplicaState {
     }
 
     /// Whether this replica must have the committed records on its disk before it reports them.
-    /// When it joins the ISR, a reassignment deletes the replicas that have flushed them long ago.
+    /// When it joins the ISR, the replicas that have flushed them long ago may be deleted.
     pub const fn flushes_to_join(&self) -> bool {
-        self.is_arriving && !self.is_electable
+        self.is_new
     }
 
     /// How many committed records this follower lacks, according to its leader's last response.

@@ -68,8 +68,8 @@ pub struct ReplicaState {
     partition_epoch: PartitionEpoch,
     /// Whether this replica is in sync or eligible (ELR).
     is_electable: bool,
-    /// Whether a reassignment adds this replica.
-    is_arriving: bool,
+    /// Whether a reassignment adds this replica, or it has begun empty and was not in sync since.
+    is_new: bool,
     /// Whether the partition has no other replica.
     is_alone: bool,
     has_unsettled_loss: bool,
@@ -202,7 +202,7 @@ impl ReplicaState {
             leader_epoch: assignment.leader_epoch,
             partition_epoch: assignment.partition_epoch,
             is_electable: assignment.is_electable,
-            is_arriving: assignment.is_arriving,
+            is_new: !assignment.is_electable && (assignment.is_arriving || log.end() == 0),
             is_alone: assignment.others.is_empty(),
             has_unsettled_loss: assignment.has_unsettled_loss,
             committed_start: assignment.committed_start,
@@ -277,7 +277,7 @@ impl ReplicaState {
         }
         self.partition_epoch = assignment.partition_epoch;
         self.is_electable = assignment.is_electable;
-        self.is_arriving = assignment.is_arriving;
+        self.is_new = !assignment.is_electable && (assignment.is_arriving || self.is_new);
         self.is_alone = assignment.others.is_empty();
         self.has_unsettled_loss = assignment.has_unsettled_loss;
         self.committed_start = assignment.committed_start;

@@ -487,3 +487,42 @@ fn a_follower_outside_of_the_isr_sends_a_consumer_at_its_end_away() {
         assert_eq!(served, [true, is_electable]);
     }
 }
+
+#[test]
+fn a_replica_on_a_new_disk_flushes_until_it_has_been_in_sync() {
+    struct Empty;
+    impl LogFacts for Empty {
+        fn start(&self) -> i64 {
+            0
+        }
+        fn local_start(&self) -> i64 {
+            0
+        }
+        fn end(&self) -> i64 {
+            0
+        }
+        fn epoch_at(&self, _: i64) -> Option<LeaderEpoch> {
+            None
+        }
+        fn end_of_epoch(&self, _: LeaderEpoch) -> Option<EpochEnd> {
+            None
+        }
+        fn may_have_missed(&self, _: PurgePoint) -> bool {
+            false
+        }
+        fn open_transactions(&self) -> Vec<ProducerSummary> {
+            Vec::new()
+        }
+    }
+    assert!(!replica(&led_by(2)).flushes_to_join());
+    let mut state = ReplicaState::new(ME, &led_by(2), &Empty, 0, Instant::now());
+    for (epoch, is_electable, flushes) in [(1, false, true), (2, true, false), (3, false, false)] {
+        let assignment = Assignment {
+            partition_epoch: PartitionEpoch(epoch),
+            is_electable,
+            ..led_by(2)
+        };
+        state.assign(&assignment, &Log, Instant::now());
+        assert_eq!(state.flushes_to_join(), flushes);
+    }
+}
