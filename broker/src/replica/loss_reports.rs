@@ -27,11 +27,6 @@ pub(crate) async fn report_losses(replicas: Arc<Replicas>, metadata: MetadataHan
     let mut known = Arc::<MetadataImage>::default();
     let mut waiting = BTreeSet::<(Uuid, i32)>::new();
     let mut found = Vec::new();
-    let short = replicas
-        .online()
-        .into_iter()
-        .filter(|it| it.state(ReplicaState::has_lost_end));
-    waiting.extend(short.map(|it| (it.identity().topic_id, it.index())));
     let me = Some(replicas.config.node_id);
     let mut pause = PAUSES[0];
     loop {
@@ -44,6 +39,7 @@ pub(crate) async fn report_losses(replicas: Arc<Replicas>, metadata: MetadataHan
             let unsettled = led.filter(|(_, it)| unsettled(it).next().is_some());
             waiting.extend(unsettled.map(|(index, _)| (topic.id, index)));
         });
+        waiting.extend(replicas.services.found_losses.take_short());
         let mut verdicts = Vec::new();
         waiting.retain(|key| look(&replicas, &image, *key, &mut verdicts));
         found.extend(replicas.services.found_losses.take());

@@ -520,6 +520,7 @@ impl Applier {
                 let open = self.replicas.catalog.read().open(&topic.name, *index);
                 if let Some(partition) = open {
                     partition.update(ReplicaState::announce);
+                    partition.note_lost_end();
                 }
                 self.replace_damaged(state, place);
             }

@@ -77,14 +77,17 @@ impl Applier {
         }
     }
 
-    /// Deletes the [kept](Self::keep) folders of replicas that are in sync again.
+    /// Deletes the [kept](Self::keep) folders of replicas that are in sync again. While a loss is
+    /// reported, such a folder may have the only copy of the lost records.
     pub(super) async fn release_kept(&self, image: &MetadataImage) {
         let is_in_sync = |(place, _): &mut (PartitionOfTopic, String)| {
             let partition = image
                 .topic_by_id(place.topic.id)
                 .and_then(|it| it.partition(place.index));
             partition.is_some_and(|it| {
-                1 < it.isr.len() && it.isr.contains(&self.replicas.config.node_id)
+                1 < it.isr.len()
+                    && it.isr.contains(&self.replicas.config.node_id)
+                    && it.last_lost_end().is_none_or(|loss| loss.is_dismissed)
             })
         };
         let released: Vec<_> = self.state.lock().kept.extract_if(.., is_in_sync).collect();

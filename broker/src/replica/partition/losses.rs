@@ -3,9 +3,11 @@
 use std::{mem, ops::Range};
 
 use odradek_metadata::loss::{Cause, Loss, LossChange, Step};
+use odradek_replication::ReplicaState;
 use odradek_storage::log_dir::PreviousStop;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use uuid::Uuid;
 
 use super::Partition;
 
@@ -16,12 +18,18 @@ const FOUND_MAX: usize = 100_000;
 #[derive(Debug, Default)]
 pub(crate) struct FoundLosses {
     changes: Mutex<Vec<LossChange>>,
+    /// The partitions whose logs were opened without their ends.
+    short: Mutex<Vec<(Uuid, i32)>>,
     added: Notify,
 }
 
 impl FoundLosses {
     pub(in crate::replica) fn take(&self) -> Vec<LossChange> {
         mem::take(&mut self.changes.lock())
+    }
+
+    pub(in crate::replica) fn take_short(&self) -> Vec<(Uuid, i32)> {
+        mem::take(&mut self.short.lock())
     }
 
     /// Resolves when a loss was added since the last call.
@@ -52,6 +60,18 @@ impl Partition {
     pub(crate) fn has_lost_start(&self, stop: PreviousStop, offsets: Range<i64>) {
         if stop == PreviousStop::Clean && !offsets.is_empty() {
             self.has_lost(Cause::Corruption, offsets);
+        }
+    }
+
+    /// Lets the end of a log that was just opened be reported, if it is lost.
+    pub(in crate::replica) fn note_lost_end(&self) {
+        if self.state(ReplicaState::has_lost_end) {
+            let found = &self.services.found_losses;
+            found
+                .short
+                .lock()
+                .push((self.identity.topic_id, self.identity.index));
+            found.added.notify_one();
         }
     }
 
