@@ -24,7 +24,10 @@ use odradek_tier::{
     store::StoreError,
 };
 
-use crate::tier::{Tier, problems::TierError, stored};
+use crate::{
+    coordinator::group_offsets::CommittedOffset,
+    tier::{Tier, problems::TierError, stored},
+};
 
 /// A group that commits all the time has a block in each of hundreds of objects.
 const READS_MAX: usize = 16;
@@ -51,11 +54,13 @@ pub(super) async fn page(
         let log = (log.topic_id, log.partition);
         let target = (topic.id, partition);
         let limit = image.tier.restored_limit(log, position, target);
+        let committed = CommittedOffset::from(value);
+        let (offset, _) = committed.position(image, partition);
         Some(GroupOffset {
             group_id,
             partition,
-            offset: value.offset.min(limit.unwrap_or(i64::MAX)),
-            metadata: value.metadata,
+            offset: offset.min(limit.unwrap_or(i64::MAX)),
+            metadata: committed.metadata.into(),
         })
     });
     Ok(BackupAnswer {

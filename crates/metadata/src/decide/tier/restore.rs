@@ -131,16 +131,21 @@ pub fn next_entry(
         for ((index, old), brokers) in (0..).zip(&topic.partitions).zip(&placed) {
             let leader_epoch = old.leader_epoch.0.saturating_add(EPOCHS_SKIPPED);
             let new = first_state(image, topic_id, index, brokers, racks);
+            let mut pointer = backup.image.tier.pointer_or_new(topic_id, index);
+            let restore = report.number;
+            let end = pointer.backup_end();
+            // These losses take the committed offsets of groups back.
+            let mut losses = old.losses.clone();
+            losses.retain(|it| it.is_settled() && it.reuses_offsets() && it.epoch_start <= end);
+            losses.retain(|_| internal.is_none() && image.has_durability_level());
             records.push(
                 PartitionRecord {
                     leader_epoch,
+                    losses,
                     ..new
                 }
                 .into(),
             );
-            let mut pointer = backup.image.tier.pointer_or_new(topic_id, index);
-            let restore = report.number;
-            let end = pointer.backup_end();
             let cut = backup
                 .cut
                 .ends
