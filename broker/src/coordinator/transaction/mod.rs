@@ -246,6 +246,9 @@ impl Transactions {
             return Err(TransactionError::InvalidTimeout);
         }
         let deadline = Instant::now() + PATIENCE;
+        if let Some(expected) = expected {
+            self.refuse_forgotten(transactional_id, expected)?;
+        }
         loop {
             let renewed = self.change(transactional_id, deadline, |known, fresh_id, now_ms| {
                 let Some(known) = known else {
@@ -327,12 +330,28 @@ impl Transactions {
         outcome: Outcome,
         version: TransactionVersion,
     ) -> Result<ProducerIdentity, TransactionError> {
+        self.refuse_forgotten(transactional_id, producer)?;
         let deadline = Instant::now() + PATIENCE;
         let ended = self.change(transactional_id, deadline, |known, fresh_id, now_ms| {
             let known = known.ok_or(Refusal::UnknownProducer)?;
             known.end(producer, outcome, version, fresh_id, now_ms)
         });
         ended.await
+    }
+
+    /// Fences a producer whose state is void after a loss. Its last transaction may yet commit, and
+    /// it may have a successor. After any other error, librdkafka would abort, and go on.
+    fn refuse_forgotten(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdentity,
+    ) -> Result<(), TransactionError> {
+        let shard = self.shard_of(transactional_id)?;
+        let current = shard.look(transactional_id, |known| known.map(|it| it.producer.id))?;
+        if current != Some(producer.id) && shard.has_forgotten(producer.id) {
+            return Err(Refusal::Fenced.into());
+        }
+        Ok(())
     }
 
     /// Calls `look` for every transactional id that this broker coordinates, and collects the
@@ -394,6 +413,11 @@ impl Transactions {
                     if timeout_at(deadline, changed).await.is_err() {
                         return Err(Refusal::Concurrent.into());
                     }
+                }
+                // This refusal ends the producer, and a broker that was paused may be outdated.
+                Err(TransactionError::Refused(Refusal::InvalidState)) => {
+                    shard.commit_nothing().await?;
+                    return Err(Refusal::InvalidState.into());
                 }
                 decided => return decided?.done().await,
             }

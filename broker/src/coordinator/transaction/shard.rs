@@ -338,6 +338,11 @@ impl TransactionShard {
         }
     }
 
+    /// Proves that this broker is still the coordinator, with a tombstone that deletes nothing.
+    pub(super) async fn commit_nothing(&self) -> Result<(), StateLogError> {
+        self.log.append(vec![record("", None)?]).await
+    }
+
     /// Removes the records of a failed load from memory.
     pub(super) fn forget_all(&self) {
         self.state.lock().ids.clear();
