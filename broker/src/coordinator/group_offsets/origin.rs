@@ -99,6 +99,11 @@ impl CommittedOffset {
     }
 }
 
+/// The leader epoch that a commit means. In a transaction, sarama sends 0 with every offset.
+pub(crate) fn meant_epoch(sent: Option<LeaderEpoch>, in_transaction: bool) -> Option<LeaderEpoch> {
+    sent.filter(|it| !in_transaction || 0 < it.0)
+}
+
 /// The leader epoch of the last loss that a new commit comes after, or 0. A running consumer may
 /// commit its position in the lost records before it notices the loss, and its leader epoch shows
 /// that. Some clients repeat an old epoch forever, so that counts only for [`NOTICE_TIME_MS`].
@@ -177,5 +182,7 @@ mod tests {
         assert_eq!(of_commit(Some(8), soon), 8);
         assert_eq!(of_commit(None, soon), 8, "a reset by a tool");
         assert_eq!(of_commit(Some(7), 2 * NOTICE_TIME_MS), 8);
+        let of_sarama = meant_epoch(Some(LeaderEpoch(0)), true);
+        assert_eq!(loss_epoch_of_commit(&losses, of_sarama, soon), 8);
     }
 }

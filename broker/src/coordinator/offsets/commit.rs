@@ -18,7 +18,7 @@ use super::{CommittedOffset, Origin, tombstone};
 use crate::{
     coordinator::{
         Coordinator,
-        group_offsets::origin::loss_epoch_of_commit,
+        group_offsets::origin::{loss_epoch_of_commit, meant_epoch},
         shard::{Shard, ShardState},
         state_log::{Appending, InTransaction, Marker, StateLogError, StateRecord},
     },
@@ -199,8 +199,9 @@ impl Coordinator {
                 return Err(PositionError::MetadataTooLarge);
             }
             let origin = Origin::of_commit(&image, topic.id);
+            let known_epoch = meant_epoch(position.leader_epoch, commit.transaction.is_some());
             let loss_epoch = topic.partition(position.partition).map_or(0, |it| {
-                loss_epoch_of_commit(&it.losses, position.leader_epoch, now_ms)
+                loss_epoch_of_commit(&it.losses, known_epoch, now_ms)
             });
             // A record with an expiry time has no place for these two.
             let expire_timestamp_ms = commit
