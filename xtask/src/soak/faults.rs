@@ -9,6 +9,7 @@ use odradek_harness::cluster::{Listener, network};
 
 use super::{
     crowd::{self, Job},
+    damage,
     features::Features,
     operate::Operator,
     plan::{Fault, Feature},
@@ -82,6 +83,7 @@ impl Injector {
             Fault::FullDisk => storage::full_disk(rig, id),
             Fault::HungDisk => storage::hang_disk(rig, id, ISR_SHRINK_DELAY),
             Fault::FailingSyncs => storage::fail_syncs(rig, features, id),
+            Fault::WrongFiles => damage::wrong_files(rig, features, id),
             Fault::PowerCut => storage::cut_power(rig, features),
             Fault::StuckLog => {
                 rig.machines.set(&BROKERS, Switch::StuckLog, true)?;
@@ -126,7 +128,7 @@ fn target(rig: &mut Rig<'_>, fault: Fault) -> anyhow::Result<i32> {
         Fault::BlockedController | Fault::HungDisk => (controller, false),
         Fault::KillController | Fault::SlowDns | Fault::FailingDns => (controller, true),
         Fault::KillLeader | Fault::Kill | Fault::StoreOutage => (layout.busiest_leader()?, true),
-        Fault::WipeDisk | Fault::FailingSyncs => (any, true),
+        Fault::WipeDisk | Fault::FailingSyncs | Fault::WrongFiles => (any, true),
         _ => (any, false),
     };
     let is_spared = is_fatal && !rig.mortal().contains(&id);

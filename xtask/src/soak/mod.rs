@@ -5,13 +5,14 @@
 //! - [`programs`], [`settings`] and [`rig`] start the processes.
 //! - The clients: [`crate::witness`] in each run, and the [`crowd`] or the [`queue`] in some.
 //! - [`features`] are turned on and off. [`faults`] injects the faults, with [`storage`],
-//!   [`topics`] and [`operate`]. [`overload`] takes their place in one preset.
+//!   [`damage`], [`topics`] and [`operate`]. [`overload`] takes their place in one preset.
 //! - The [`monitor`] checks all the time, by the pure [`rules`] and [`alerts`]. [`health`] checks
 //!   after each fault, and at the end.
 //! - [`report`] writes the page of a run, and explains a failure.
 
 mod alerts;
 mod crowd;
+mod damage;
 mod faults;
 mod features;
 mod health;

@@ -111,6 +111,8 @@ pub(super) enum Fault {
     HungDisk,
     /// The fsyncs of one broker or of all brokers fail for 3 s.
     FailingSyncs,
+    /// A broker starts with files that have a flipped bit, or are short, missing or old.
+    WrongFiles,
     /// All brokers lose power, at once or a second apart.
     PowerCut,
     /// Nobody reads the output of the brokers, while a partition moves.
@@ -194,7 +196,10 @@ impl Fault {
 
     /// Whether a broker logs an ERROR for it, because a person must look at the disk.
     pub(super) const fn causes_errors(self) -> bool {
-        matches!(self, Self::FullDisk | Self::HungDisk | Self::FailingSyncs)
+        matches!(
+            self,
+            Self::FullDisk | Self::HungDisk | Self::FailingSyncs | Self::WrongFiles
+        )
     }
 }
 
