@@ -300,6 +300,7 @@ async fn a_forced_promotion_takes_the_rules_over_only_when_the_original_is_given
         &format!("--allow-principal User:bob {PREFIX} hr."),
     );
     create_topic(&pair.target, "drill", 1, &[]).await;
+    append(&pair.target, "drill", 0..1);
     for user in ["first", "second"] {
         change_acl(
             &pair.target,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use odradek_harness::wait;
+use odradek_harness::{broker::Broker, wait};
 
 use super::{
     NAME, Pair, admin,
@@ -51,7 +51,8 @@ async fn a_fence_that_was_removed_from_kafka_is_not_taken_for_granted() {
     tool(&pair.source, &format!("acls --remove --force {FREEZE} t"));
     wait_for_reason(&pair, "t", "SourceNotFenced").await;
     fails(&pair.target, SWITCH, "fence has been removed");
-    says(&pair.target, RECOPY, "Deleted t");
+    fails(&pair.target, RECOPY, "t is left out");
+    says(&pair.target, &RECOPY.replace(".*", "t"), "Deleted t");
     pair.wait_in_sync("t").await;
 }
 
@@ -136,4 +137,123 @@ async fn a_copy_that_no_longer_matches_the_patterns_is_named() {
         status.notes.iter().any(is_named)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_a_drill_has_written_to_stops_the_real_switch() {
+    let pair = standby(setup, "").await;
+    pair.force(&["t"]).await;
+    append(&pair.target, "t", 3..4);
+    wait_for_reason(&pair, "t", "SourceNotFenced").await;
+    fails(&pair.target, RECOPY, "t is left out");
+    fails(&pair.target, WAIT, "still accepts writes");
+    fails(&pair.target, SWITCH, "t is no longer a copy");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_end_of_a_drill_does_not_drop_a_group_of_the_standby() {
+    let pair = standby(setup, "").await;
+    commit(&pair.target, "analytics", 3);
+    pair.force(&["t"]).await;
+    wait_for_reason(&pair, "t", "SourceNotFenced").await;
+    fails(&pair.target, RECOPY, "analytics");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_follows_revocations_after_a_drill_has_deleted_a_topic() {
+    let pair = standby(with_acls, "--acls").await;
+    create_topic(&pair.source, "other", 1, &[]).await;
+    let acl = "--allow-principal User:guest --operation Read --topic *";
+    tool(&pair.source, &format!("acls --add {acl}"));
+    wait_for_acl(&pair.target, "User:guest", true);
+    pair.wait_in_sync("other").await;
+    pair.force(&["t"]).await;
+    delete_topic(&pair.source, "t").await;
+    delete_topic(&pair.target, "t").await;
+    tool(&pair.source, &format!("acls --remove --force {acl}"));
+    wait_for_acl(&pair.target, "User:guest", false);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_acls_of_a_drill_stay_out_of_production_after_its_end() {
+    let pair = standby(with_acls, "--acls").await;
+    pair.force(&["t"]).await;
+    let allow = |user: &str, topic: &str| {
+        let words = format!("acls --add --allow-principal User:{user} --topic {topic}");
+        tool(&pair.target, &words);
+    };
+    allow("tester", "*");
+    create_topic(&pair.target, "scratch", 1, &[]).await;
+    append(&pair.target, "scratch", 0..1);
+    allow("first", "scratch");
+    wait_for_acl(&pair.source, "User:first", true);
+    says(&pair.target, RECOPY, "Deleted t");
+    pair.wait_in_sync("t").await;
+    allow("second", "scratch");
+    wait_for_acl(&pair.source, "User:second", true);
+    assert!(!tool(&pair.source, "acls --list").contains("User:tester"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_returns_without_one_topic_keeps_its_acls() {
+    let pair = standby(with_acls, "--acls").await;
+    create_topic(&pair.source, "old", 1, &[]).await;
+    tool(
+        &pair.source,
+        "acls --add --allow-principal User:shop --group *",
+    );
+    wait_for_acl(&pair.target, "User:shop", true);
+    pair.wait_in_sync("old").await;
+    pair.force(&["t", "old"]).await;
+    let back = turned(pair);
+    says(&back.target, "alter --exclude-topics old", "except old");
+    wait_for_reason(&back, "t", "Diverged").await;
+    says(&back.target, RECOPY, "Deleted t");
+    back.wait_in_sync("t").await;
+    tool(
+        &back.source,
+        "acls --add --allow-principal User:next --group *",
+    );
+    wait_for_acl(&back.target, "User:next", true);
+    assert!(tool(&back.target, "acls --list").contains("User:shop"));
+}
+
+fn wait_for_acl(broker: &Broker, principal: &str, is_there: bool) {
+    wait::until(principal, || {
+        (tool(broker, "acls --list").contains(principal) == is_there).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_consumers_of_a_drill_do_not_move_the_groups_of_production() {
+    let pair = standby(setup, "").await;
+    commit(&pair.source, "nightly", 1);
+    let pair = switched(pair);
+    pair.wait_in_sync("t").await;
+    pair.force(&["t"]).await;
+    commit(&pair.target, "nightly", 3);
+    // A topic is in sync only after a round that has read all groups.
+    create_topic(&pair.target, "scratch", 1, &[]).await;
+    append(&pair.target, "scratch", 0..1);
+    let back = turned(pair);
+    back.wait_in_sync("scratch").await;
+    wait_for_offset(&back.target, "nightly", Some(1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_without_any_of_its_topics_takes_no_acl_from_the_standby() {
+    let pair = standby(with_acls, "--acls").await;
+    let acl = "--allow-principal User:shop --group *";
+    tool(&pair.source, &format!("acls --add {acl}"));
+    wait_for_acl(&pair.target, "User:shop", true);
+    delete_topic(&pair.source, "t").await;
+    tool(&pair.source, &format!("acls --remove --force {acl}"));
+    status_when(&pair.target, NAME, "the problem", |status| {
+        status
+            .problems
+            .iter()
+            .any(|it| it.reason == "SourceIsEmpty")
+    })
+    .await;
+    assert!(tool(&pair.target, "acls --list").contains("User:shop"));
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Plays docs/operations/standby.md: a switch, the switch back, a disaster and the repair.
+# Plays docs/operations/standby.md: a switch, the switch back, a disaster, the repair and a drill.
 # shellcheck source=xtask/src/mirror/steps.sh
 . "${0%/*}/steps.sh"
 
@@ -33,3 +33,8 @@ step 'mirror export'
 test "$(wc -l <lost.jsonl)" = 3
 step 'west --all-topics --fence-source'
 consume "$EAST" 35 40
+
+bin/odradek mirror promote --bootstrap-server "$WEST" --mirror east --all-topics --force
+step "east --topics '.*' --execute"
+eventually prints InSync bin/odradek mirror describe --bootstrap-server "$WEST" --mirror east
+refuses "$WEST"

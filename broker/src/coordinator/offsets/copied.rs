@@ -163,6 +163,8 @@ impl Coordinator {
                         false
                     }
                     Some(ours) => ours.offset < offset || it.offset < ours.offset && !has_started,
+                    // The source's news may be its copy of a group that is deleted here since.
+                    None if reversed.contains(&id) && ours.is_empty() => false,
                     None => news.contains(&id) && !has_members && !has_started,
                 };
                 if is_wanted && !ours.is_in_flight(&topic, partition) {

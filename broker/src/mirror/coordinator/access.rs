@@ -10,9 +10,9 @@ use odradek_metadata::{
     MetadataImage,
     decide::mirror::{
         access::{
-            Merged, copy_access, fence, freeze_general_rules, has_acl, is_cancelled_fence,
-            keep_closed, named_topic,
+            Merged, copy_access, fence, has_acl, is_cancelled_fence, keep_closed, named_topic,
         },
+        drill::copy_in_drill,
         tombstones,
     },
     mirror::Change,
@@ -59,7 +59,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     let mut acls = None;
     let mut quotas = None;
     if stored.mirror.settings.copies_acls {
-        match acls_to_merge(ctx, &source, &stored).await {
+        match all_acls(ctx, &source, &stored).await {
             Ok(None) => findings
                 .notes
                 .push("the source has no authorizer, so no ACLs".to_owned()),
@@ -72,40 +72,37 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
     }
     protections::compare(ctx, &stored, acls.as_deref(), &mut findings).await;
     if stored.mirror.settings.copies_quotas {
-        match quotas_to_merge(&source, &stored).await {
+        match all_quotas(&source).await {
             Ok(found) => quotas = found,
             Err(problem) => findings.problems.push(problem),
         }
     }
-    // Usually nothing has changed, and the controller is spared the request.
-    let merge = || {
-        copy_access(
-            &ctx.parts.metadata.image(),
-            &ctx.name,
-            acls.as_deref(),
-            quotas.as_deref(),
-        )
-    };
-    let mut merged = merge();
+    let mut drill = None;
+    if acls.is_some() || quotas.is_some() {
+        match drilled(&source, &stored).await {
+            Ok(found) => drill = found,
+            Err(problem) => {
+                findings.problems.push(problem);
+                return findings;
+            }
+        }
+    }
+    let next = || merge(ctx, acls.clone(), quotas.clone(), drill);
+    let (mut change, mut merged) = next();
+    if let Err(problem) = check_removals(&source, &stored, &merged).await {
+        findings.problems.push(problem);
+        return findings;
+    }
     for _ in 0..ENTRIES_MAX {
+        // Usually nothing has changed, and the controller is spared the request.
         if merged.records.is_empty() {
             break;
         }
-        let mirror = ctx.name.clone();
-        let acls = acls.clone();
-        let quotas = quotas.clone();
-        if let Err(problem) = ctx
-            .commit(Change::CopyAccess {
-                mirror,
-                acls,
-                quotas,
-            })
-            .await
-        {
+        if let Err(problem) = ctx.commit(change).await {
             findings.problems.push(problem);
             break;
         }
-        merged = merge();
+        (change, merged) = next();
     }
     report(&merged, &mut findings);
     findings
@@ -237,13 +234,31 @@ pub(super) async fn acls_for_new_topics(
         return Ok(None);
     }
     expire_tombstones(ctx, stored).await?;
-    let mirror = ctx.name.clone();
-    let acls = acls_to_merge(ctx, &ctx.source(stored), stored).await?;
-    Ok(Some(Change::CopyAccess {
-        mirror,
-        acls,
-        quotas: None,
-    }))
+    let source = ctx.source(stored);
+    let acls = all_acls(ctx, &source, stored).await?;
+    let drill = drilled(&source, stored).await?;
+    let (change, merged) = merge(ctx, acls, None, drill);
+    check_removals(&source, stored, &merged).await?;
+    Ok(Some(change))
+}
+
+/// A source that has none of our originals may have come back with empty disks. The rules here are
+/// then the only ones left.
+async fn check_removals(
+    source: &Source,
+    stored: &StoredMirror,
+    merged: &Merged,
+) -> Result<(), MirrorProblem> {
+    let copies = stored.topics().into_iter().filter(|it| it.is_copy());
+    let names: Vec<_> = copies.map(|it| it.name().to_owned()).collect();
+    if !merged.removes_general_rules()
+        || without_original(source, stored, &names).await?.len() < names.len()
+    {
+        return Ok(());
+    }
+    let message = "the source has none of the copied topics, and may have lost its data, so its \
+                   ACLs and quotas are not copied; promote the copies by force, or delete them";
+    Err(problem("SourceIsEmpty", message))
 }
 
 /// Finds the reasons why the same ACLs allow more here than in the source.
@@ -346,41 +361,50 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
     }
 }
 
-/// Whether the source has promoted a copy without a planned switch, and this cluster has not given
-/// up the original. That may be a drill, whose rules must not reach production.
-async fn may_be_drill(source: &Source, stored: &StoredMirror) -> Result<bool, MirrorProblem> {
+/// One of our selected topics whose copy the source has promoted without a planned switch. That may
+/// be a drill, whose rules must not reach production.
+async fn drilled(source: &Source, stored: &StoredMirror) -> Result<Option<Uuid>, MirrorProblem> {
     let image = &stored.image;
     let theirs = mirrors_of(&source.any_broker().await?).await?;
     let theirs = theirs.unwrap_or_default().mirrors.into_iter();
     let theirs = theirs.filter(|it| image.cluster_id.as_deref() == Some(&it.source_cluster_id));
-    Ok(theirs.flat_map(|it| it.topics).any(|it| {
+    let selection = stored.selection()?;
+    let promoted = theirs.flat_map(|it| it.topics).find(|it| {
         it.state == state::PROMOTED
+            && selection.copies_topic(&it.name)
             && it.promotion != promotion::FENCED
             && image.topic_by_id(it.source_topic_id).is_some()
-    }))
+    });
+    Ok(promoted.map(|it| it.source_topic_id))
 }
 
-async fn acls_to_merge(
+/// The change that merges these rules of the source, and its result as far as this broker can tell.
+/// `drilled` must be read after the rules.
+fn merge(
     ctx: &Context,
-    source: &Source,
-    stored: &StoredMirror,
-) -> Result<Option<Vec<AclCreation>>, MirrorProblem> {
-    let mut found = all_acls(ctx, source, stored).await?;
-    if let Some(all) = &mut found
-        && may_be_drill(source, stored).await?
-    {
-        freeze_general_rules(&stored.image, &stored.mirror.name, all);
+    acls: Option<Vec<AclCreation>>,
+    quotas: Option<Vec<EntryData>>,
+    drilled: Option<Uuid>,
+) -> (Change, Merged) {
+    let image = ctx.parts.metadata.image();
+    let mirror = ctx.name.clone();
+    if let (Some(original), Some(acls)) = (drilled, &acls) {
+        let merged = copy_in_drill(&image, &mirror, original, acls);
+        let change = Change::CopyInDrill {
+            mirror,
+            original,
+            acls: acls.clone(),
+        };
+        return (change, merged);
     }
-    Ok(found)
-}
-
-async fn quotas_to_merge(
-    source: &Source,
-    stored: &StoredMirror,
-) -> Result<Option<Vec<EntryData>>, MirrorProblem> {
-    let found = all_quotas(source).await?;
-    let may_be_drill = may_be_drill(source, stored).await?;
-    Ok(found.filter(|_| !may_be_drill))
+    let quotas = quotas.filter(|_| drilled.is_none());
+    let merged = copy_access(&image, &mirror, acls.as_deref(), quotas.as_deref());
+    let change = Change::CopyAccess {
+        mirror,
+        acls,
+        quotas,
+    };
+    (change, merged)
 }
 
 /// The source's ACLs, except for topics that the mirror does not select. `stored` is from before
@@ -420,13 +444,22 @@ async fn deleted_in_source(
     let copy = |name: &str| stored.topic(name).filter(|it| it.is_copy());
     let copies = named.into_iter().filter(|it| copy(it).is_some());
     let names: Vec<_> = copies.map(str::to_owned).collect();
+    without_original(source, stored, &names).await
+}
+
+/// Those of the copies with these `names` whose original is gone.
+async fn without_original(
+    source: &Source,
+    stored: &StoredMirror,
+    names: &[String],
+) -> Result<Vec<String>, MirrorProblem> {
     if names.is_empty() {
-        return Ok(names);
+        return Ok(Vec::new());
     }
-    let topics = source.metadata(Some(&names)).await?.topics.into_iter();
+    let topics = source.metadata(Some(names)).await?.topics.into_iter();
     let deleted = topics.filter_map(|it| {
         let name = it.name?;
-        let ids = [copy(&name)?.record.source_topic_id, it.topic_id];
+        let ids = [stored.topic(&name)?.record.source_topic_id, it.topic_id];
         let is_gone = matches!(
             it.error_code,
             ErrorCode::UnknownTopicOrPartition | ErrorCode::TopicAuthorizationFailed

@@ -18,7 +18,7 @@ use odradek_protocol::messages::{
     broker_document::MIRROR_PROGRESS,
     list_offsets::{LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic},
     metadata::{MetadataResponse, MetadataResponseTopic},
-    mirror::{MirrorProblem, state},
+    mirror::{MirrorProblem, MirrorTopicStatus, promotion, state},
     offset_for_leader_epoch::{
         OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
     },
@@ -305,7 +305,13 @@ async fn mark_copies(
             }
         }
     }
-    let outgoing = topics.values().filter(|it| it.is_outgoing()).count();
+    // A drill does not make the standby the active cluster.
+    let may_be_drill = |it: &MirrorTopicStatus| {
+        it.promotion != promotion::FENCED && stored.image.topic_by_id(it.source_topic_id).is_some()
+    };
+    let is_copy =
+        |it: &&SourceTopic| it.is_outgoing() || it.as_copy.as_ref().is_some_and(may_be_drill);
+    let outgoing = topics.values().filter(is_copy).count();
     let is_standby = stored.copies().len().max(1) <= outgoing;
     for topic in topics.values_mut() {
         topic.is_on_standby = is_standby;

@@ -76,10 +76,12 @@ pub(super) async fn follow_groups(ctx: &Context) {
 pub(super) async fn pause(ctx: &Context, stored: &StoredMirror, time: Duration) {
     let mut images = ctx.parts.metadata.watch();
     let copies = stored.copies();
+    let recopies = recopy::count(&stored.image, &ctx.name);
     let changed = async {
         let changed = images.wait_for(|image| {
             let now = StoredMirror::find(Arc::clone(image), &ctx.name);
             now.is_none_or(|it| it.mirror != stored.mirror || it.copies() != copies)
+                || recopies < recopy::count(image, &ctx.name)
         });
         if changed.await.is_err() {
             std::future::pending::<()>().await;
@@ -267,11 +269,17 @@ impl Round {
         let name = &described.resource_name;
         let config = ctx.parts.replicas.live_config().now();
         let local = stored.image.configs.of_topic(name);
-        let none = ConfigMap::new();
+        let recopied = || {
+            recopy::configs(&stored.image, &ctx.name, name)
+                .into_iter()
+                .flatten()
+        };
+        let tiering = recopied().filter(|it| configs::TIER_KEYS.contains(&it.0));
+        let tiering: ConfigMap = tiering.collect();
         let here = if stored.topic(name).is_some() {
             &local
         } else {
-            &none
+            &tiering
         };
         let mut difference = configs::compare(&described.configs, here, &config.topic_defaults);
         if stored.topic(name).is_some() && config.tier.store.is_none() {
@@ -289,21 +297,31 @@ impl Round {
                 .or_default()
                 .push(name.clone());
         }
-        let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
+        let former_epoch = recopy::leader_epoch(&stored.image, &ctx.name, name).unwrap_or(i32::MIN);
+        let source_epochs = source
+            .partitions
+            .iter()
+            .map(|it| it.leader_epoch.max(former_epoch));
+        let source_epochs: Vec<_> = source_epochs.collect();
         let mut configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
-            // The copy inherits the local configs of the topic that it replaces, and the
-            // replication factor of an empty one.
-            let recopied = recopy::configs(&stored.image, &ctx.name, name);
+            // The copy inherits the local configs and the replication factor of the topic that it
+            // replaces.
             let own = local.iter().map(|(key, value)| (&**key, &**value));
-            let own: BTreeMap<_, _> = recopied.into_iter().flatten().chain(own).collect();
-            let own = own.into_iter();
-            let own = own.filter(|it| config_rule(it.0, true) == ConfigRule::Skip);
-            configs.extend(own.map(|(key, value)| ConfigValue {
+            let own: BTreeMap<_, _> = recopied().chain(own).collect();
+            let is_kept = |key: &str| {
+                config_rule(key, true) == ConfigRule::Skip
+                    || tiering.contains_key(key) && configs.iter().all(|it| it.key != key)
+            };
+            let own: Vec<_> = own.into_iter().filter(|it| is_kept(it.0)).collect();
+            configs.extend(own.into_iter().map(|(key, value)| ConfigValue {
                 key: key.to_owned(),
                 value: Some(value.to_owned()),
             }));
             let blank = stored.image.topic(name).and_then(|it| it.partition(0));
+            let blank = blank.map(|it| it.replicas_to_be().len() as i16);
+            let former =
+                blank.or_else(|| recopy::replication_factor(&stored.image, &ctx.name, name));
             let usual = config
                 .topics
                 .replication_factor
@@ -312,7 +330,7 @@ impl Round {
                 name: name.clone(),
                 source_topic_id: source.id,
                 source_epochs,
-                replication_factor: blank.map_or(usual, |it| it.replicas_to_be().len() as i16),
+                replication_factor: former.unwrap_or(usual),
                 configs,
             };
             let mirror = ctx.name.clone();

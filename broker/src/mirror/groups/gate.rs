@@ -9,7 +9,7 @@
 //!
 //! A consumer with manual assignment is no member, so it may still commit in the source after the
 //! topic is promoted (made writable here). So the offsets in a promoted topic are copied once more,
-//! but a failure does not delay the group. Nor does it delay a share group that has worked here.
+//! but a failure does not delay the group. Nor does it delay a group that has worked here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -228,7 +228,10 @@ impl Groups {
                 .values()
                 .any(|it| image.mirrors.state(it.id).is_mirrored())
         };
-        if !has_copies(&image) || self.has_shared_here(mirror, group).await {
+        if !has_copies(&image)
+            || self.has_moved(mirror, group).unwrap_or(false)
+            || self.has_shared_here(mirror, group).await
+        {
             let source = self.source(mirror);
             let checked = source.with_idle_timeout(None, SILENCE_MAX, check).await;
             let why = checked?.ok()?.filter(|_| has_copies(&image));
@@ -265,7 +268,7 @@ impl Groups {
         let mut offsets = offsets.inspect_err(|it| it.check_misrouting(&source))?;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
         let reversed = read::reversed(&source, &self.metadata.image(), topics).await;
-        self.follow_promoted(mirror, &group, &mut offsets, &unchanged, &reversed)
+        self.follow_promoted(mirror, &group, &mut offsets, &unchanged, reversed.as_ref())
             .await;
         let unsettled = self.store(mirror, &group, &offsets, &unchanged).await?;
         drop(lock);

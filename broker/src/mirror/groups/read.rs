@@ -27,7 +27,7 @@ use odradek_protocol::{
         list_offsets::{
             LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
         },
-        mirror::state,
+        mirror::{promotion, state},
         offset_fetch::{
             OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
             OffsetFetchResponseTopic,
@@ -316,24 +316,39 @@ pub(super) async fn unchanged(
     Ok(same.collect())
 }
 
-/// The ids of the promoted `topics` that the source now copies from here; none if that is unknown.
+/// The ids of promoted topics that the source has copied back from here.
+#[derive(Debug, Default)]
+pub(super) struct Reversed {
+    pub(super) copies: BTreeSet<Uuid>,
+    /// The source has promoted them without a planned switch, so its commits may be a drill's.
+    pub(super) drilled: BTreeSet<Uuid>,
+}
+
+/// Finds them among the `topics`. `None` if the source does not answer.
 pub(super) async fn reversed(
     source: &Source,
     image: &MetadataImage,
     topics: &Topics,
-) -> BTreeSet<Uuid> {
+) -> Option<Reversed> {
+    let mut reversed = Reversed::default();
     let ids = topics.values().map(|it| it.id);
     let promoted = ids.filter(|it| !image.mirrors.state(*it).is_mirrored());
     let promoted: BTreeSet<_> = promoted.collect();
     if promoted.is_empty() {
-        return promoted;
+        return Some(reversed);
     }
-    let theirs = async { mirrors_of(&source.any_broker().await.ok()?).await.ok()? };
-    let theirs = Box::pin(theirs).await.unwrap_or_default().mirrors;
-    let copies = theirs.into_iter().flat_map(|it| it.topics);
-    let copies = copies.filter(|it| ![state::PROMOTED, state::FAILED].contains(&it.state));
-    let originals = copies.map(|it| it.source_topic_id);
-    originals.filter(|it| promoted.contains(it)).collect()
+    let theirs = async { mirrors_of(&source.any_broker().await.ok()?).await.ok() };
+    let theirs = Box::pin(theirs).await?.unwrap_or_default().mirrors;
+    let topics = theirs.into_iter().flat_map(|it| it.topics);
+    for topic in topics.filter(|it| promoted.contains(&it.source_topic_id)) {
+        let ids = match (topic.state, topic.promotion) {
+            (state::FAILED, _) | (state::PROMOTED, promotion::FENCED) => continue,
+            (state::PROMOTED, _) => &mut reversed.drilled,
+            _ => &mut reversed.copies,
+        };
+        ids.insert(topic.source_topic_id);
+    }
+    Some(reversed)
 }
 
 impl SourceGroup {

@@ -12,6 +12,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use odradek_coordinator::group::GroupError;
 use odradek_metadata::MetadataImage;
 use odradek_mirror::Selection;
 use odradek_protocol::{
@@ -24,6 +25,7 @@ use super::{
     read::{self, Offsets, ReadError, SourceGroup},
     report::GroupsReport,
     store::IS_OVERTAKEN,
+    topics_where,
 };
 use crate::{
     coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC, offsets::copied::Unmoved},
@@ -158,7 +160,7 @@ impl Groups {
             return Err("its metadata is behind".to_owned());
         }
         let mirror = self.mirror(&request.name)?;
-        let topics = followed(&image, &request.name);
+        let topics = topics_where(&image, &request.name, |_| true);
         let ids = topics.values().map(|it| it.id).collect();
         let own = self.coordinator.own_offsets(&ids).into_iter();
         let mut own: LocalCommits = own
@@ -254,6 +256,10 @@ impl Groups {
                 Err(error) => drop(report.problems.insert(not_copied(group.name(), &error))),
             }
         }
+        // The offsets in the other topics are only compared.
+        let mut followed = followed(&self.metadata.image(), &mirror.record.name);
+        followed.retain(|name, it| topics.get(name).is_some_and(|read| read.id == it.id));
+        let topics = &followed;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
         let reversed = read::reversed(&source, &self.metadata.image(), topics).await;
         for (group, offsets) in &mut found {
@@ -263,8 +269,11 @@ impl Groups {
                     own.remove(&key);
                 }
             }
+            for topic in self.shared_further_here(group, offsets).await {
+                report.note_further_here(&topic, group.name());
+            }
             report.notes.extend(
-                self.follow_promoted(mirror, group, offsets, &unchanged, &reversed)
+                self.follow_promoted(mirror, group, offsets, &unchanged, reversed.as_ref())
                     .await,
             );
         }
@@ -285,6 +294,11 @@ impl Groups {
                         }
                         report.block(&topic, sentence);
                     }
+                }
+                Err(error @ GroupError::OtherKind(_)) => {
+                    let cause = not_copied(group.name(), &error);
+                    let remedy = "if it has changed its type in the source, delete it here";
+                    report.problems.insert(format!("{cause}; {remedy}"));
                 }
                 Err(error) => drop(report.problems.insert(not_copied(group.name(), &error))),
             }

@@ -15,7 +15,7 @@ use odradek_protocol::Uuid;
 use super::{
     Groups, Mirror,
     ends::is_any_ahead,
-    read::{Offsets, SourceGroup},
+    read::{Offsets, Reversed, SourceGroup},
 };
 use crate::coordinator::{
     Coordinator,
@@ -93,7 +93,7 @@ impl Groups {
         group: &SourceGroup,
         offsets: &mut Offsets,
         unchanged: &BTreeSet<Uuid>,
-        reversed: &BTreeSet<Uuid>,
+        reversed: Option<&Reversed>,
     ) -> Option<String> {
         let image = self.metadata.image();
         let name = group.name();
@@ -103,14 +103,16 @@ impl Groups {
             .map(|it| (it.topic.id, it.partition, it.offset))
             .collect();
         let mut promoted = offsets.take_promoted(&image);
+        let reversed = reversed?;
         promoted.retain(|it| unchanged.contains(&it.topic.id) && !group.is_share_group());
+        promoted.retain(|it| !reversed.drilled.contains(&it.topic.id));
         let mut late = Late::default();
         if !promoted.is_empty() {
             let shard = Coordinator::partition_of(&image, name)?.partition;
             let changed_topics = mirror.commits.lock().changed_topics(shard, name, &now);
             late = self
                 .coordinator
-                .follow_promoted(name, &promoted, &changed_topics, reversed)
+                .follow_promoted(name, &promoted, &changed_topics, &reversed.copies)
                 .await
                 .ok()?;
         }
@@ -125,6 +127,30 @@ impl Groups {
             return None;
         };
         Some(format!("the group {:.255} {why}", group.name()))
+    }
+
+    /// The topics in which the members of a share group have got further here than in the source.
+    pub(super) async fn shared_further_here(
+        &self,
+        group: &SourceGroup,
+        source: &Offsets,
+    ) -> Vec<Arc<str>> {
+        if !group.is_share_group() {
+            return Vec::new();
+        }
+        let shares = ShareOffsets {
+            groups: &self.coordinator,
+            states: &self.share_states,
+        };
+        let partitions = source.stable.iter().map(|it| (it.topic.id, it.partition));
+        let ours = shares
+            .read(group.name(), &partitions.collect::<Vec<_>>())
+            .await;
+        let further = source.stable.iter().zip(ours).filter(|(theirs, ours)| {
+            let ours = ours.as_ref();
+            ours.is_ok_and(|it| 0 <= it.0.leader_epoch && Some(theirs.offset) < it.0.start_offset)
+        });
+        further.map(|it| Arc::clone(&it.0.topic.name)).collect()
     }
 
     /// A start offset goes back only if it is still the last copy. Otherwise the group has moved.

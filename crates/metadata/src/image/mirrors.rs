@@ -10,8 +10,8 @@ use uuid::Uuid;
 use super::TopicImage;
 use crate::{
     mirror::{
-        FORMER_FENCE, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord,
-        Promoted, RetiredSource, TopicState,
+        FORCED, FORMER_FENCE, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord,
+        MirrorTopicRecord, Promoted, TopicState,
     },
     records::Record,
 };
@@ -173,17 +173,15 @@ impl MirrorsImage {
         if removed.is_promoted()
             && let Some(mirror) = self.mirrors.get_mut(&removed.mirror)
         {
-            let mirror = Arc::make_mut(mirror);
-            let name = topic.name.to_string();
-            let topic_id = removed.source_topic_id;
-            if has_durability_level && !topic_id.is_nil() {
-                mirror.forget_retired(&name);
-                mirror.retired_sources.push(RetiredSource {
-                    name: name.clone(),
-                    topic_id,
-                });
+            let name = &topic.name;
+            let source = Some(removed.source_topic_id).filter(|_| has_durability_level);
+            Arc::make_mut(mirror).retire(name, source.unwrap_or_default());
+            let key = (removed.mirror.clone(), format!("{FORCED}{name}"));
+            if has_durability_level && removed.is_forced() {
+                self.ledger.insert(key, String::new());
+            } else {
+                self.ledger.remove(&key);
             }
-            mirror.retired_topics.push(name);
         }
     }
 

@@ -102,6 +102,8 @@ wire_enum! {
             quotas: Option<Vec<EntryData>>,
             now_ms: i64,
         } = 33,
+        /// Like `CopyAccess`, during what may be a drill with the source's copy of `original`.
+        CopyInDrill { mirror: String, original: Uuid, acls: Vec<AclCreation>, } = 34,
     }
 }
 

@@ -16,8 +16,8 @@ mod change;
 mod records;
 
 pub use change::{Change, ConfigValue, PromotedTopic, SourceTopic, Takeover};
-pub(crate) use records::FORMER_FENCE;
 pub use records::{
     AbortedTransaction, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord,
     OffsetRange, Promoted, Promotion, PromotionMode, RetiredSource, Settings, TopicState,
 };
+pub(crate) use records::{FORCED, FORMER_FENCE};

@@ -199,6 +199,9 @@ message! {
 /// In a ledger, the prefix of the name of a deleted topic whose fence may still be in the source.
 pub(crate) const FORMER_FENCE: &str = "fence ";
 
+/// In a ledger, the prefix of a retired name whose topic was promoted by force.
+pub(crate) const FORCED: &str = "forced ";
+
 impl Nullable for OffsetRange {}
 impl Nullable for Promotion {}
 impl Nullable for Promoted {}
@@ -218,6 +221,16 @@ impl MirrorRecord {
         let is_other =
             known.is_some_and(|it| !source_topic_id.is_nil() && it.topic_id != source_topic_id);
         !is_other && self.retired_topics.iter().any(|it| it == name)
+    }
+
+    /// A nil id stands for any topic of that name.
+    pub(crate) fn retire(&mut self, name: &str, topic_id: Uuid) {
+        if !topic_id.is_nil() {
+            self.forget_retired(name);
+            let name = name.to_owned();
+            self.retired_sources.push(RetiredSource { name, topic_id });
+        }
+        self.retired_topics.push(name.to_owned());
     }
 
     pub(crate) fn forget_retired(&mut self, name: &str) {

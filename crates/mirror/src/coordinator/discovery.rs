@@ -72,8 +72,8 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
         if is_unclaimed && source.is_on_standby {
             return TopicAction::Skip(problem(
                 "TopicOnlyOnStandby",
-                "it has no record, and a copy would be read-only on the active cluster; create the \
-                 topic here too, or delete it in the source",
+                "it has no record, and a copy would be read-only on the active cluster; delete it \
+                 in the source, and create it here if you need it",
             ));
         }
         return TopicAction::Create;
@@ -128,7 +128,7 @@ pub fn replaceable<'a>(
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way
         && !stored.mirror.has_retired(name, source.id)
-        && deleted_original(stored, source).is_none();
+        && (deleted_original(stored, source).is_none() || stored.awaits_recopy(name));
     let is_forced = |it: &Topic<'_>| it.record.is_promoted() && it.record.is_forced();
     let is_active = found.values().any(SourceTopic::is_outgoing)
         || source.peer.is_some() && stored.topics().iter().any(is_forced);

@@ -42,7 +42,7 @@ pub const RETIRED: &str = "PromotedAndDeleted";
 pub const HIDDEN: &str = "TopicHidden";
 /// Problem reason: the source topic has got more records after the promotion.
 pub const LATE_WRITES: &str = "LateWrites";
-/// Problem reason: a promoted topic has no record of its own, and its source accepts writes.
+/// Problem reason: the source of a promoted topic accepts writes.
 pub const UNFENCED: &str = "SourceNotFenced";
 /// Problem reason: the copying of a partition has stopped with a permanent error.
 pub const FAILED: &str = "PartitionFailed";

@@ -31,10 +31,11 @@ pub fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
     }
 }
 
-/// Whether a promoted topic is known to have got no record since its promotion.
+/// Whether a promoted topic is known to have got no record since its promotion. A forced
+/// promotion writes a marker for each transaction that it aborts.
 pub(super) fn is_unused(topic: &MirrorTopicStatus) -> bool {
     let mut partitions = topic.partitions.iter();
-    partitions.all(|it| it.end_offset == it.promoted_offset)
+    partitions.all(|it| it.end_offset == it.promoted_offset + it.aborted.len() as i64)
 }
 
 /// Whether committed offsets in this topic would point to the same records in a new copy.

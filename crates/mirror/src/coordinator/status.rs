@@ -192,7 +192,8 @@ fn unselected_copies(stored: &StoredMirror) -> Option<String> {
     let selection = stored.selection().ok()?;
     let mut topics = stored.topics();
     topics.retain(|it| it.is_copy() && !selection.copies_topic(it.name()));
-    let (count, first) = (topics.len(), topics.first()?.name());
+    let count = topics.len();
+    let first = topics.first()?.name();
     Some(format!(
         "{count} topic(s), such as {first}, no longer match the patterns, but are still copied, \
          and `promote --all-topics` includes them; delete them here to end that"
@@ -328,11 +329,11 @@ fn add_topic_action(status: &mut MirrorTopicStatus, stored: &StoredMirror, sourc
                 .topic(&status.name)
                 .is_some_and(|it| !it.is_from(source)) =>
         {
-            if source
-                .partitions
-                .iter()
-                .any(|it| Some(0) < it.high_watermark)
-            {
+            if status.promotion == promotion::FORCED && source.is_odradek {
+                let message = "the source has a new topic with this name; after a drill, delete \
+                               the topic here, and after a failover, delete it in the source";
+                status.problems.push(problem(RECREATED, message));
+            } else if source.is_used() {
                 let message = "the source has a new topic with this name, and none of its records \
                                is here; stop its producers, and read them there with a consumer";
                 status.problems.push(problem(RECREATED, message));
@@ -349,11 +350,12 @@ fn add_topic_action(status: &mut MirrorTopicStatus, stored: &StoredMirror, sourc
                 }));
             status.problems.extend(late_writes(status));
             let is_writable = stored.image.mirrors.state(status.topic_id) == TopicState::Writable;
-            let is_forced = status.promotion == promotion::FORCED;
-            if is_writable && is_forced && status.problems.is_empty() && is_unused(status) {
-                let message = "it has got no record since its forced promotion, and the source \
-                               still accepts writes; after a drill, use `odradek mirror recopy` \
-                               here, and after a failover, use it in the source";
+            let is_forced = status.promotion == promotion::FORCED && !status.is_fenced;
+            // No mirror can make a Kafka source read-only after a failover.
+            if is_writable && is_forced && (source.is_odradek || is_unused(status)) {
+                let message = "it was promoted by force, and the source still accepts writes; \
+                               after a drill, use `odradek mirror recopy` here; after a failover, \
+                               use it in the source, or delete the topic there";
                 status.problems.push(problem(UNFENCED, message));
             }
         }

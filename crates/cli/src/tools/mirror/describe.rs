@@ -97,7 +97,9 @@ async fn wait(
             match topic.state {
                 MirrorState::InSync => _ = caught_up.insert(topic.id),
                 MirrorState::Copying if caught_up.contains(&topic.id) => {}
-                MirrorState::Promoted if report::lacks_records(topic) => {
+                MirrorState::Promoted
+                    if report::lacks_records(topic) || report::is_split(topic) =>
+                {
                     return Err(Failure::Stopped(report::progress(topic).join("\n")));
                 }
                 MirrorState::Promoted | MirrorState::Outgoing => {}

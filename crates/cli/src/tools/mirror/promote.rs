@@ -5,9 +5,7 @@ use std::time::Duration;
 use odradek_client::admin::mirrors::{MirrorState, MirrorStatus, MirrorTopic, Promotion};
 use tokio::time::Instant;
 
-use super::{
-    Failure, MirrorOptions, grouped::Grouped, patterns, recopy::has_problem, report, watch,
-};
+use super::{Failure, MirrorOptions, grouped::Grouped, patterns, report, watch};
 use crate::output::{complain, say};
 
 #[derive(Debug, clap::Args)]
@@ -104,11 +102,14 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     };
     let names = promotable(topics.of(&mirror)?)?;
     let mut selected = topics.of(&mirror)?.into_iter();
-    if let Some(topic) = selected.find(|it| has_problem(it, "SourceNotFenced")) {
+    if promotion == Promotion::Fenced
+        && let Some(topic) = selected.find(|it| report::is_split(it))
+    {
         let name = &topic.name;
         let reasons = report::progress(topic).join("\n");
         return Err(Failure::Stopped(format!(
-            "{name} is no longer a copy, so nothing is promoted.\n{reasons}"
+            "{name} is no longer a copy, and cannot be fenced, so nothing is promoted. To go on \
+             without it, name the other topics.\n{reasons}"
         )));
     }
     // The promotion clears these failures, and not each of them has offsets to name.

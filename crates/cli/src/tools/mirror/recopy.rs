@@ -7,7 +7,7 @@
 use odradek_client::{
     Admin, Error,
     admin::{
-        mirrors::{MirrorState, MirrorTopic},
+        mirrors::{MirrorState, MirrorTopic, Promotion},
         offsets::OffsetSpec,
     },
 };
@@ -15,7 +15,7 @@ use odradek_mirror::Selection;
 use odradek_protocol::TopicPartition;
 
 use super::{Failure, MirrorOptions, patterns, report};
-use crate::output::say;
+use crate::output::{complain, say};
 
 const SAVE_FIRST: &str = "The source may lack some of their records. After a forced promotion, \
                           save those with `odradek mirror export` on the promoted cluster.";
@@ -41,7 +41,16 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let name = &options.mirror.name;
     let mirror = admin.describe_mirror(name).await?;
     let mut topics = patterns::select(&mirror, &options.topics)?;
-    topics.retain(|it| cannot_continue(it));
+    let named = patterns::split(&options.topics);
+    let spared = topics.extract_if(.., |it| !cannot_continue(it, named.contains(&it.name)));
+    let spared: Vec<_> = spared.filter(|it| report::is_split(it)).collect();
+    for topic in &spared {
+        complain(&format!(
+            "{} is left out, because clients may use it here. To give it up, name it in --topics, \
+             or delete it if it has got records here.",
+            topic.name
+        ));
+    }
     if topics.is_empty() {
         let message = "None of these topics has failed or diverged, so nothing is deleted.";
         return Err(Failure::Stopped(message.to_owned()));
@@ -93,19 +102,27 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
             format!("Deleted {name} here. The mirror copies it again.")
         });
     }
-    Ok(())
+    match spared.len() {
+        0 => Ok(()),
+        count => Err(Failure::Stopped(format!(
+            "{count} topic(s) still accept writes in both clusters."
+        ))),
+    }
 }
 
-/// Also true if the clients have gone back to the source, and have written nothing here.
-fn cannot_continue(topic: &MirrorTopic) -> bool {
-    let is_unused = topic
-        .partitions
-        .iter()
-        .all(|it| it.end_offset == it.promoted_offset);
+/// Also true if the clients have gone back to the source, and have written nothing here. After a
+/// planned promotion, a missing fence alone does not show that, so the user must name the topic.
+fn cannot_continue(topic: &MirrorTopic, is_named: bool) -> bool {
+    let is_unused = topic.partitions.iter().all(|it| {
+        let markers = it.aborted.len() as i64;
+        it.end_offset == it.promoted_offset.map(|end| end + markers)
+    });
+    let is_unfenced = has_problem(topic, "SourceNotFenced")
+        && (is_named || topic.promotion == Some(Promotion::Forced));
     topic.state == MirrorState::Failed
         || has_problem(topic, "Diverged")
         || has_problem(topic, "PromotedAndDeleted")
-        || (has_problem(topic, "LateWrites") || has_problem(topic, "SourceNotFenced")) && is_unused
+        || (has_problem(topic, "LateWrites") || is_unfenced) && is_unused
 }
 
 fn is_in_source(topic: &MirrorTopic) -> bool {
@@ -117,7 +134,7 @@ fn is_in_source(topic: &MirrorTopic) -> bool {
         || has_problem(topic, "SourceTopicRecreated")
 }
 
-pub(super) fn has_problem(topic: &MirrorTopic, reason: &str) -> bool {
+fn has_problem(topic: &MirrorTopic, reason: &str) -> bool {
     topic.problems.iter().any(|it| it.reason == reason)
 }
 

@@ -1,7 +1,9 @@
 //! The status of a mirror as lines of text, and as JSON. Pure.
 
 use odradek_client::{
-    admin::mirrors::{MirrorProblem, MirrorSpec, MirrorStatus, MirrorTopic, Promotion},
+    admin::mirrors::{
+        MirrorProblem, MirrorSpec, MirrorState, MirrorStatus, MirrorTopic, Promotion,
+    },
     uuid_text,
 };
 use serde_json::{Value, json};
@@ -91,6 +93,17 @@ pub(super) fn progress(topic: &MirrorTopic) -> Vec<String> {
 pub(super) fn lacks_records(topic: &MirrorTopic) -> bool {
     let mut reasons = topic.problems.iter().map(|it| it.reason.as_str());
     reasons.any(|it| ["LateWrites", "SourceTopicRecreated"].contains(&it))
+}
+
+/// Whether a promoted topic and its source both accept writes, as after a drill.
+pub(super) fn is_split(topic: &MirrorTopic) -> bool {
+    topic
+        .problems
+        .iter()
+        .any(|it| it.reason == "SourceNotFenced")
+        || topic.state == MirrorState::Promoted
+            && topic.promotion == Some(Promotion::Forced)
+            && lacks_records(topic)
 }
 
 /// Puts the mirror's own problems before the reasons to wait, if there are reasons.

@@ -26,8 +26,8 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::ledger::{
-    ACL, DELETED, KEY_BYTES_MAX, OWN, QUOTA, acl_key, is_shared, names_topic, principal_of,
-    quota_key,
+    ACL, DELETED, DRILL, KEY_BYTES_MAX, OWN, QUOTA, RECORDS_MAX, acl_key, is_shared, names_topic,
+    principal_of, quota_key,
 };
 use crate::{
     decide::{
@@ -36,12 +36,9 @@ use crate::{
         quotas::{QuotaAlteration, alter_quotas},
     },
     image::{AccessRule, MetadataImage, QuotaEntity, ResourcePattern, access_rule_record},
-    mirror::{FORMER_FENCE, MirrorLedgerRecord, MirrorRecord},
+    mirror::{FORCED, FORMER_FENCE, MirrorLedgerRecord, MirrorRecord},
     records::{AccessRuleRecord, Record},
 };
-
-/// Keeps an entry of the metadata log small. The next merge does the rest.
-const RECORDS_MAX: usize = 2000;
 
 /// The result of a merge.
 #[derive(Debug, Default)]
@@ -54,6 +51,24 @@ pub struct Merged {
     pub kept: usize,
     /// The number of those that the source has deleted, and that a writable topic may need.
     pub outliving: usize,
+}
+
+impl Merged {
+    /// Whether it removes a quota, or an ACL that is about more than one topic.
+    pub fn removes_general_rules(&self) -> bool {
+        self.records.iter().any(|record| match record {
+            Record::AccessRule(rule) => {
+                let pattern = ResourcePattern {
+                    resource_type: rule.resource_type,
+                    pattern_type: rule.pattern_type,
+                    name: rule.resource_name.as_str().into(),
+                };
+                rule.is_removed && !names_topic(&pattern)
+            }
+            Record::ClientQuota(quota) => quota.is_removed,
+            _ => false,
+        })
+    }
 }
 
 /// The ACL that stops the producers of a topic in a Kafka source.
@@ -129,24 +144,7 @@ pub fn keep_closed(
     }
 }
 
-/// Changes the source's `acls` so that a merge leaves all rules as they are, except those that name
-/// one topic.
-pub fn freeze_general_rules(image: &MetadataImage, mirror: &str, acls: &mut Vec<AclCreation>) {
-    let is_known = |pattern: &ResourcePattern, rule: &AccessRule| {
-        let key = acl_key(pattern, rule);
-        let has = |key: &str| image.mirrors.in_ledger(mirror, key);
-        has(&key) || has(&format!("{OWN}{key}"))
-    };
-    acls.retain(|it| {
-        let (pattern, rule) = binding(it);
-        names_topic(&pattern) || !image.acls.contains(&pattern, &rule) && is_known(&pattern, &rule)
-    });
-    let ours = image.acls.iter();
-    let ours = ours.filter(|(pattern, rule)| !names_topic(pattern) && is_known(pattern, rule));
-    acls.extend(ours.map(|(pattern, rule)| creation_of(pattern, rule)));
-}
-
-fn creation_of(pattern: &ResourcePattern, rule: &AccessRule) -> AclCreation {
+pub(super) fn creation_of(pattern: &ResourcePattern, rule: &AccessRule) -> AclCreation {
     AclCreation {
         resource_type: pattern.resource_type,
         resource_name: pattern.name.to_string(),
@@ -190,8 +188,18 @@ pub fn copy_access(
         }
     });
     let promoted = promoted.filter_map(|it| name_of(it.topic_id));
-    // The application stays here if its topic is deleted and created again.
-    let retired = siblings.iter().flat_map(|it| &it.retired_topics);
+    // The application stays here if its topic is deleted and created again, but not after a drill.
+    let retired = siblings.iter().flat_map(|sibling| {
+        let is_forced = |name| {
+            image
+                .mirrors
+                .in_ledger(&sibling.name, &format!("{FORCED}{name}"))
+        };
+        sibling
+            .retired_topics
+            .iter()
+            .filter(move |it| !is_forced(*it))
+    });
     let promoted = promoted.chain(retired.map(String::as_str));
     let copies = topics().filter(|it| it.state.is_mirrored());
     let writable = image.topics.iter();
@@ -423,11 +431,15 @@ impl Merge<'_> {
                     .in_ledger(&mirror.name, &format!("{DELETED}{key}"))
             };
             let is_deleted_own = copied.is_none() && (is_own || has_tombstone());
-            let is_kept = match remote.returns {
-                Returns::Never => is_deleted_own || local != copied,
-                Returns::UnlessOwn => is_deleted_own,
-                Returns::Always => false,
-            };
+            let is_of_drill = image
+                .mirrors
+                .in_ledger(&mirror.name, &format!("{DRILL}{key}"));
+            let is_kept = is_of_drill
+                || match remote.returns {
+                    Returns::Never => is_deleted_own || local != copied,
+                    Returns::UnlessOwn => is_deleted_own,
+                    Returns::Always => false,
+                };
             match creation {
                 _ if local == Some(value.as_str()) => {
                     if copied == local || KEY_BYTES_MAX < key.len() + OWN.len() {
@@ -454,11 +466,12 @@ impl Merge<'_> {
             let local = here.get(key).filter(|_| !ledger.contains_key(key));
             let records = match local.map(|it| (&it.fate, it.is_needed)) {
                 Some((EntryChange::Deleted(deletion), false)) => vec![(**deletion).clone()],
-                Some((EntryChange::Deleted(_), true)) => {
+                Some((EntryChange::Deleted(_) | EntryChange::Outlives, _)) => {
                     self.merged.outliving += 1;
                     continue;
                 }
-                _ => Vec::new(),
+                Some((EntryChange::Stays, _)) => continue,
+                None => Vec::new(),
             };
             self.write(format!("{OWN}{key}"), None, records);
         }

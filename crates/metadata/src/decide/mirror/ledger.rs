@@ -28,6 +28,10 @@ pub(super) const DELETED: &str = "deleted ";
 /// it from here, so it must not come back after its deletion.
 pub(super) const OWN: &str = "own ";
 
+/// The prefix of a rule that the source has got during a drill. It is not copied before the source
+/// takes over.
+pub(super) const DRILL: &str = "drill ";
+
 /// The entry of the ledger that says that the source has taken over with our rules.
 const SHARED: &str = "shared";
 
@@ -36,6 +40,9 @@ const TAKEN: &str = "taken ";
 
 /// The longest string in a record.
 pub(super) const KEY_BYTES_MAX: usize = i16::MAX as usize;
+
+/// Keeps an entry of the metadata log small. The next merge does the rest.
+pub(super) const RECORDS_MAX: usize = 2000;
 
 /// Whether the mirror follows a source that mirrors our rules, too.
 pub fn is_shared(image: &MetadataImage, mirror: &str) -> bool {
@@ -98,7 +105,9 @@ pub(super) fn share(
             .strip_prefix(DELETED)
             .filter(|_| taken.diverged.is_empty())
             .unwrap_or(key);
-        let is_rule = acls && rule.starts_with(ACL) || quotas && rule.starts_with(QUOTA);
+        let is_rule = acls && rule.starts_with(ACL)
+            || quotas && rule.starts_with(QUOTA)
+            || key.starts_with(DRILL);
         match wanted.get(key) {
             Some(value) if value.as_deref() == Some(copied) => drop(wanted.remove(key)),
             None if is_rule && taken.is_complete || key.starts_with(TAKEN) => {

@@ -15,6 +15,7 @@
 //! - A change that has been made already has no records.
 
 pub mod access;
+pub mod drill;
 pub mod ledger;
 mod lifecycle;
 mod lookup;
@@ -153,6 +154,10 @@ fn decide(
         Change::DropBlank { topic_id, leader_epochs } =>
             topics::drop_blank(image, *topic_id, leader_epochs),
         Change::Unretire { mirror, topic } => recopy::unretire(image, mirror, topic),
+        Change::CopyInDrill { mirror, original, acls } => {
+            lookup::running_mirror(image, mirror)?;
+            Ok(drill::copy_in_drill(image, mirror, *original, acls).records)
+        }
         Change::ShareAccess { mirror, takeover } => ledger::share(image, mirror, takeover),
         Change::ExpireTombstones { mirror, acls, quotas, now_ms } =>
             Ok(tombstones::expire(image, mirror, acls.as_deref(), quotas.as_deref(), *now_ms)),

@@ -1,6 +1,8 @@
 //! Replaces a topic with a new copy. The controller deletes the topic, and the mirror's next round
 //! creates it again. In between, the ledger has the request, with the deleted topic's configs.
 
+use std::str::FromStr;
+
 use uuid::Uuid;
 
 use super::{
@@ -19,6 +21,25 @@ fn key(topic: &str) -> String {
     format!("recopy {topic}")
 }
 
+/// The prefixes of the lines with numbers. These have no `=`, unlike those with configs.
+const REPLICAS: &str = "replicas ";
+const EPOCH: &str = "epoch ";
+
+/// The replication factor that a topic had before its recopy.
+pub fn replication_factor(image: &MetadataImage, mirror: &str, topic: &str) -> Option<i16> {
+    number(image, mirror, topic, REPLICAS)
+}
+
+/// The highest leader epoch that a topic had before its recopy. librdkafka ignores lower ones.
+pub fn leader_epoch(image: &MetadataImage, mirror: &str, topic: &str) -> Option<i32> {
+    number(image, mirror, topic, EPOCH)
+}
+
+fn number<T: FromStr>(image: &MetadataImage, mirror: &str, topic: &str, prefix: &str) -> Option<T> {
+    let mut lines = image.mirrors.ledger_entry(mirror, &key(topic))?.lines();
+    lines.find_map(|it| it.strip_prefix(prefix)?.parse().ok())
+}
+
 /// The configs that a topic had before its recopy. `None` unless one is under way.
 pub fn configs<'a>(
     image: &'a MetadataImage,
@@ -27,6 +48,13 @@ pub fn configs<'a>(
 ) -> Option<impl Iterator<Item = (&'a str, &'a str)> + use<'a>> {
     let lines = image.mirrors.ledger_entry(mirror, &key(topic))?.lines();
     Some(lines.filter_map(|it| it.split_once('=')))
+}
+
+/// The number of recopies that are under way.
+pub fn count(image: &MetadataImage, mirror: &str) -> usize {
+    let prefix = key("");
+    let keys = image.mirrors.ledger(mirror).map(|it| it.0);
+    keys.filter(|it| it.starts_with(&prefix)).count()
 }
 
 /// Ends the recopy of a topic, if there is one.
@@ -73,7 +101,11 @@ pub(super) fn copy_again(image: &MetadataImage, mirror: &str, topic_id: Uuid) ->
     let configs = image.configs.of_topic(name);
     // The throttles name replicas of the deleted topic, and can be too long for one entry.
     let configs = configs.iter().filter(|it| !it.0.contains(".throttled."));
-    let lines: Vec<_> = configs.map(|(key, it)| format!("{key}={it}")).collect();
+    let mut lines: Vec<_> = configs.map(|(key, it)| format!("{key}={it}")).collect();
+    let replicas = topic.partition(0).map(|it| it.replicas_to_be().len());
+    lines.extend(replicas.map(|count| format!("{REPLICAS}{count}")));
+    let epoch = topic.partitions.iter().map(|it| it.leader_epoch.0).max();
+    lines.extend(epoch.map(|epoch| format!("{EPOCH}{epoch}")));
     let request = entry(&mirror.name, key(name), Some(lines.join("\n")));
     // The removal of a promoted topic retires its name, so the mirror's record comes after it.
     let mut mirror = mirror.clone();

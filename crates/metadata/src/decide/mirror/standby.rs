@@ -122,6 +122,15 @@ pub(super) fn reverse(
         ..MirrorTopicRecord::default()
     };
     let mut records: Vec<_> = next_epochs(topic).chain([copy.into()]).collect();
+    // The mirror that has brought the topic here must not copy it again once it is deleted.
+    if present.is_promoted()
+        && present.mirror != mirror.name
+        && let Some(former) = image.mirrors.get(&present.mirror)
+    {
+        let source = Some(present.source_topic_id).filter(|_| image.has_durability_level());
+        let source = source.unwrap_or_default();
+        records.extend(edited(&**former, |it| it.retire(&topic.name, source)));
+    }
     for index in 0..topic.partitions.len() as i32 {
         // The log is the original. But the new source may have compacted since its promotion, which
         // can be long ago, so the continuation gets a second read like any first copy.

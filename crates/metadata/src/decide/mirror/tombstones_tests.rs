@@ -11,7 +11,8 @@ use odradek_protocol::{
 };
 
 use super::{
-    access::{copy_access, fence, freeze_general_rules, has_acl, keep_closed},
+    access::{copy_access, fence, has_acl, keep_closed},
+    drill::copy_in_drill,
     tests::{add, identify, name},
     tombstones::{self, GRACE_MS},
 };
@@ -276,10 +277,12 @@ fn a_drill_adds_and_removes_no_general_rule() {
     let mut acls = vec![old.clone()];
     active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
     acls = vec![new.clone(), fence("drill")];
-    freeze_general_rules(&active.image, &name(), &mut acls);
-    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
-    let present = [old, new, fence("drill")].map(|it| has_acl(&active.image, &it));
+    let original = active.image.topic("drill").unwrap().id;
+    active.commit(copy_in_drill(&active.image, &name(), original, &acls).records);
+    let present = [&old, &new, &fence("drill")].map(|it| has_acl(&active.image, it));
     assert_eq!(present, [true, false, true]);
+    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
+    assert!(!has_acl(&active.image, &new), "also after the drill");
 }
 
 #[test]
