@@ -22,7 +22,7 @@
 pub(crate) mod administration;
 #[cfg(test)]
 mod follow_tests;
-pub(crate) mod group_offsets;
+mod group_offsets;
 mod heartbeats;
 pub(crate) mod internal_topic;
 pub(crate) mod lag;

@@ -68,10 +68,7 @@ impl CommittedOffset {
         let partition = image
             .topic_by_id(self.topic_id)
             .and_then(|it| it.partition(index));
-        let losses = partition.into_iter().flat_map(|it| &it.losses);
-        let reused =
-            losses.filter(|it| it.reuses_offsets() && it.is_settled() && self.precedes(it));
-        match reused.map(|it| it.first_offset).min() {
+        match partition.and_then(|it| it.first_reused_after(self.epoch())) {
             Some(first) if first < self.offset => (first, None),
             _ => {
                 let before_loss = partition.and_then(epoch_before_possible_loss);
@@ -80,10 +77,10 @@ impl CommittedOffset {
         }
     }
 
-    /// Whether the group committed it before `loss`. An older leader epoch alone does not show
-    /// that, because some clients always send the same.
-    fn precedes(&self, loss: &Loss) -> bool {
-        self.loss_epoch.max(self.leader_epoch.map_or(0, |it| it.0)) < loss.leader_epoch
+    /// The group committed it before the losses after this epoch. The leader epoch alone does not
+    /// show that, because some clients always send the same.
+    fn epoch(&self) -> i32 {
+        self.loss_epoch.max(self.leader_epoch.map_or(0, |it| it.0))
     }
 
     /// A copied offset ages only from the promotion on, because its group was in use elsewhere.

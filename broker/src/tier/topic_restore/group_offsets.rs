@@ -24,10 +24,7 @@ use odradek_tier::{
     store::StoreError,
 };
 
-use crate::{
-    coordinator::group_offsets::CommittedOffset,
-    tier::{Tier, problems::TierError, stored},
-};
+use crate::tier::{Tier, problems::TierError, stored};
 
 /// A group that commits all the time has a block in each of hundreds of objects.
 const READS_MAX: usize = 16;
@@ -54,13 +51,15 @@ pub(super) async fn page(
         let log = (log.topic_id, log.partition);
         let target = (topic.id, partition);
         let limit = image.tier.restored_limit(log, position, target);
-        let committed = CommittedOffset::from(value);
-        let (offset, _) = committed.position(image, partition);
+        let epoch = value.loss_epoch.max(value.leader_epoch);
+        let reused = topic
+            .partition(partition)
+            .and_then(|it| it.first_reused_after(epoch));
         Some(GroupOffset {
             group_id,
             partition,
-            offset: offset.min(limit.unwrap_or(i64::MAX)),
-            metadata: committed.metadata.into(),
+            offset: limit.into_iter().chain(reused).fold(value.offset, i64::min),
+            metadata: value.metadata,
         })
     });
     Ok(BackupAnswer {

@@ -270,6 +270,17 @@ impl PartitionImage {
         self.losses.iter().rfind(|it| it.reuses_offsets())
     }
 
+    /// The first offset that losses after this leader epoch have given to other records. A
+    /// position from that epoch must go back there.
+    pub fn first_reused_after(&self, epoch: i32) -> Option<i64> {
+        let reusing = self
+            .losses
+            .iter()
+            .filter(|it| it.reuses_offsets() && it.is_settled());
+        let later = reusing.filter(|it| epoch < it.leader_epoch);
+        later.map(|it| it.first_offset).min()
+    }
+
     /// The replicas after the current move, if any, preferred leader first.
     pub fn replicas_to_be(&self) -> &[BrokerId] {
         let moving = self.moving.as_deref();
