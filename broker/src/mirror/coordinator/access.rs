@@ -204,8 +204,9 @@ pub(super) async fn check_acls(
             && original.is_some_and(|it| !it.is_odradek)
             && known.as_ref().is_some_and(|it| !it.contains(&fence(name)))
         {
-            let message = "its fence has been removed in the source; if the clients have gone back \
-                           there, use `odradek mirror recopy`, and otherwise delete the source topic";
+            let message = "its fence has been removed in the source; if the clients have gone \
+                           back there, use `odradek mirror recopy`, and otherwise delete the \
+                           source topic";
             findings.add(name, problem(UNFENCED, message));
         }
     }
@@ -447,7 +448,7 @@ async fn deleted_in_source(
     without_original(source, stored, &names).await
 }
 
-/// Those of the copies with these `names` whose original is gone.
+/// The copies among `names` whose original is gone.
 async fn without_original(
     source: &Source,
     stored: &StoredMirror,

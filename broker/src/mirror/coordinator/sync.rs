@@ -269,12 +269,10 @@ impl Round {
         let name = &described.resource_name;
         let config = ctx.parts.replicas.live_config().now();
         let local = stored.image.configs.of_topic(name);
-        let recopied = || {
-            recopy::configs(&stored.image, &ctx.name, name)
-                .into_iter()
-                .flatten()
-        };
-        let tiering = recopied().filter(|it| configs::TIER_KEYS.contains(&it.0));
+        let recopied = recopy::configs(&stored.image, &ctx.name, name)
+            .into_iter()
+            .flatten();
+        let tiering = recopied.filter(|it| configs::TIER_KEYS.contains(&it.0));
         let tiering: ConfigMap = tiering.collect();
         let here = if stored.topic(name).is_some() {
             &local
@@ -297,42 +295,20 @@ impl Round {
                 .or_default()
                 .push(name.clone());
         }
-        let former_epoch = recopy::leader_epoch(&stored.image, &ctx.name, name).unwrap_or(i32::MIN);
-        let source_epochs = source
-            .partitions
-            .iter()
-            .map(|it| it.leader_epoch.max(former_epoch));
-        let source_epochs: Vec<_> = source_epochs.collect();
-        let mut configs = difference.changes;
+        let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
+        let configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
-            // The copy inherits the local configs and the replication factor of the topic that it
-            // replaces.
-            let own = local.iter().map(|(key, value)| (&**key, &**value));
-            let own: BTreeMap<_, _> = recopied().chain(own).collect();
-            let is_kept = |key: &str| {
-                config_rule(key, true) == ConfigRule::Skip
-                    || tiering.contains_key(key) && configs.iter().all(|it| it.key != key)
-            };
-            let own: Vec<_> = own.into_iter().filter(|it| is_kept(it.0)).collect();
-            configs.extend(own.into_iter().map(|(key, value)| ConfigValue {
-                key: key.to_owned(),
-                value: Some(value.to_owned()),
-            }));
-            let blank = stored.image.topic(name).and_then(|it| it.partition(0));
-            let blank = blank.map(|it| it.replicas_to_be().len() as i16);
-            let former =
-                blank.or_else(|| recopy::replication_factor(&stored.image, &ctx.name, name));
-            let usual = config
-                .topics
-                .replication_factor
-                .max(source.replication_factor);
-            let topic = mirror::SourceTopic {
+            let mut topic = mirror::SourceTopic {
                 name: name.clone(),
                 source_topic_id: source.id,
                 source_epochs,
-                replication_factor: former.unwrap_or(usual),
+                replication_factor: config
+                    .topics
+                    .replication_factor
+                    .max(source.replication_factor),
                 configs,
             };
+            inherit(&mut topic, stored, &tiering);
             let mirror = ctx.name.clone();
             return self.push(name, Change::AddTopic { mirror, topic });
         };
@@ -380,5 +356,36 @@ impl Round {
             ))
         }));
         self.findings
+    }
+}
+
+/// Gives a new copy the local configs, the replication factor and the leader epochs of the topic
+/// that it replaces: an empty one, or one that a recopy has deleted. That one had the `tiering`.
+fn inherit(topic: &mut mirror::SourceTopic, stored: &StoredMirror, tiering: &ConfigMap) {
+    let image = &stored.image;
+    let mirror = &stored.mirror.name;
+    let name = &topic.name;
+    let local = image.configs.of_topic(name);
+    let own = local.iter().map(|(key, value)| (&**key, &**value));
+    let recopied = recopy::configs(image, mirror, name).into_iter().flatten();
+    let own: BTreeMap<_, _> = recopied.chain(own).collect();
+    for (key, value) in own {
+        let is_set = topic.configs.iter().any(|it| it.key == key);
+        if config_rule(key, true) == ConfigRule::Skip || tiering.contains_key(key) && !is_set {
+            topic.configs.push(ConfigValue {
+                key: key.to_owned(),
+                value: Some(value.to_owned()),
+            });
+        }
+    }
+    let blank = image.topic(name).and_then(|it| it.partition(0));
+    let blank = blank.map(|it| it.replicas_to_be().len() as i16);
+    if let Some(factor) = blank.or_else(|| recopy::replication_factor(image, mirror, name)) {
+        topic.replication_factor = factor;
+    }
+    if let Some(former) = recopy::leader_epoch(image, mirror, name) {
+        for epoch in &mut topic.source_epochs {
+            *epoch = former.max(*epoch);
+        }
     }
 }
