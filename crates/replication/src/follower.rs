@@ -275,6 +275,15 @@ impl Follower {
                 ..*self
             };
         }
+        if !self.replica.in_sync && replica.in_sync {
+            // It may have joined at a high watermark that stood still, far from the log end.
+            let complete_at = Some(now);
+            return Self {
+                replica,
+                complete_at,
+                ..*self
+            };
+        }
         Self { replica, ..*self }
     }
 
@@ -452,5 +461,17 @@ mod tests {
         assert!(follower.is_eligible());
         follower.replica.live_epoch = None;
         assert!(!follower.is_eligible());
+    }
+
+    #[test]
+    fn a_follower_that_joins_behind_the_log_end_gets_the_full_time() {
+        let start = Instant::now();
+        let mut joining = follower(false, start);
+        joining.fetched(to(10), None, 50, start);
+        let mut joined = joining.described_as(follower(true, start).replica, start);
+        for (after, keeps_up) in [(LAG_MAX, true), (LAG_MAX + seconds(1), false)] {
+            joined.check_lag(50, start + after, LAG_MAX);
+            assert_eq!(joined.keeps_up, keeps_up);
+        }
     }
 }

@@ -287,9 +287,11 @@ impl Leader {
         ends.all(|end| end.is_some_and(|end| end <= offset))
     }
 
-    /// Whether every in-sync follower has shown in this epoch that its log reaches `end`.
+    /// Whether every in-sync follower has shown in this epoch that its log reaches `end`. A
+    /// proposed one counts too, because the change that admits it may also elect it.
     pub fn isr_has_reached(&self, end: i64) -> bool {
-        let mut in_sync = self.followers.iter().filter(|it| it.replica.in_sync);
+        let counts = |it: &&Follower| it.replica.in_sync || self.is_proposed(it.replica.broker);
+        let mut in_sync = self.followers.iter().filter(counts);
         in_sync.all(|follower| Some(end) <= follower.log_end())
     }
 

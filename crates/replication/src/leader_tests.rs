@@ -253,6 +253,23 @@ fn a_follower_that_stalls_just_before_it_can_join_delays_commits_only_briefly() 
 }
 
 #[test]
+fn a_hand_over_waits_for_a_follower_that_is_only_proposed() {
+    let mut case = Case::new(&[(2, true), (3, false)], 1);
+    case.fetches(2, 9);
+    case.fetches(3, 9);
+    assert!(case.leader.propose(9..9, case.now, LAG_MAX).is_some());
+    let follower = FollowerIdentity {
+        broker: BrokerId(2),
+        broker_epoch: None,
+    };
+    let fetched = case
+        .leader
+        .follower_fetched(follower, to(12), 9..12, case.now);
+    assert!(fetched.is_ok());
+    assert!(case.leader.isr_has_reached(9) && !case.leader.isr_has_reached(12));
+}
+
+#[test]
 fn fetches_of_strangers_and_of_earlier_incarnations_prove_nothing() {
     let mut case = Case::new(&[(2, true)], 1);
     let mut fetched = |broker, broker_epoch| {

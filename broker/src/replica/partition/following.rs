@@ -181,12 +181,13 @@ impl Partition {
         appended?;
         advanced?;
         // The leader lets a follower join as soon as it reports the high watermark.
-        if told.high_watermark <= log_end
-            && self.view.recovery_point() < told.high_watermark
-            && self.state(ReplicaState::flushes_to_join)
-            && !self.flush_before_answering(log, &[], self.services.clock.now_ms())
-        {
-            return Err(LogAppendError::Offline.into());
+        if told.high_watermark <= log_end && self.state(ReplicaState::flushes_to_join) {
+            if self.view.recovery_point() < told.high_watermark
+                && !self.flush_before_answering(log, &[], self.services.clock.now_ms())
+            {
+                return Err(LogAppendError::Offline.into());
+            }
+            self.update(ReplicaState::flushed_to_join);
         }
         self.note_flush_ms(log);
         Ok(log_end)

@@ -136,7 +136,13 @@ impl ReplicaState {
     /// Whether this replica must have the committed records on its disk before it reports them.
     /// When it joins the ISR, the replicas that have flushed them long ago may be deleted.
     pub const fn flushes_to_join(&self) -> bool {
-        self.is_new
+        self.is_new && !self.has_flushed_to_join
+    }
+
+    /// The old records are on the disk. The later ones are as young as on any follower, and commits
+    /// that wait for this replica must not wait for a flush of each.
+    pub const fn flushed_to_join(&mut self) {
+        self.has_flushed_to_join = true;
     }
 
     /// How many committed records this follower lacks, according to its leader's last response.

@@ -70,6 +70,8 @@ pub struct ReplicaState {
     is_electable: bool,
     /// Whether a reassignment adds this replica, or it has begun empty and was not in sync since.
     is_new: bool,
+    /// Whether it has flushed the committed records once since it is new.
+    has_flushed_to_join: bool,
     /// Whether the partition has no other replica.
     is_alone: bool,
     has_unsettled_loss: bool,
@@ -203,6 +205,7 @@ impl ReplicaState {
             partition_epoch: assignment.partition_epoch,
             is_electable: assignment.is_electable,
             is_new: !assignment.is_electable && (assignment.is_arriving || log.end() == 0),
+            has_flushed_to_join: false,
             is_alone: assignment.others.is_empty(),
             has_unsettled_loss: assignment.has_unsettled_loss,
             committed_start: assignment.committed_start,
@@ -278,6 +281,7 @@ impl ReplicaState {
         self.partition_epoch = assignment.partition_epoch;
         self.is_electable = assignment.is_electable;
         self.is_new = !assignment.is_electable && (assignment.is_arriving || self.is_new);
+        self.has_flushed_to_join &= self.is_new;
         self.is_alone = assignment.others.is_empty();
         self.has_unsettled_loss = assignment.has_unsettled_loss;
         self.committed_start = assignment.committed_start;

@@ -516,6 +516,9 @@ fn a_replica_on_a_new_disk_flushes_until_it_has_been_in_sync() {
     }
     assert!(!replica(&led_by(2)).flushes_to_join());
     let mut state = ReplicaState::new(ME, &led_by(2), &Empty, 0, Instant::now());
+    let mut flushed = state.clone();
+    flushed.flushed_to_join();
+    assert!(!flushed.flushes_to_join(), "one flush is enough");
     for (epoch, is_electable, flushes) in [(1, false, true), (2, true, false), (3, false, false)] {
         let assignment = Assignment {
             partition_epoch: PartitionEpoch(epoch),
