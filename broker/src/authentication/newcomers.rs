@@ -6,7 +6,6 @@
 //! stay, because in a crowd of real clients they are about to finish.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, HashMap},
     net::IpAddr,
     sync::Arc,
@@ -20,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 /// The TLS handshakes that may compute before the requests of connected clients get a turn.
 const HANDSHAKES_AT_ONCE: usize = 4;
 
-/// One in this many connections of an address is too old to be evicted.
+/// One in this many connections of the busiest addresses is too old to be evicted.
 const SPARED_PART: usize = 32;
 
 /// The connections that share one limit.
@@ -89,13 +88,13 @@ impl Newcomers {
 
 impl Waiting {
     fn next_to_evict(&self) -> Option<(IpAddr, u64)> {
-        let candidates = self.by_address.iter().filter_map(|(address, places)| {
-            let (oldest, _) = places.first_key_value()?;
-            Some((places.len(), Reverse(*oldest), *address))
-        });
-        let (count, _, address) = candidates.max()?;
-        let number = self.by_address[&address].keys().nth(count / SPARED_PART)?;
-        Some((address, *number))
+        let most = self.by_address.values().map(BTreeMap::len).max()?;
+        let busiest = self.by_address.iter().filter(|it| it.1.len() == most);
+        let places = busiest.flat_map(|(address, places)| places.keys().map(|it| (*it, *address)));
+        let mut places: Vec<_> = places.collect();
+        let spared = places.len() / SPARED_PART;
+        let (_, (number, address), _) = places.select_nth_unstable(spared);
+        Some((*address, *number))
     }
 
     fn remove(&mut self, address: IpAddr, number: u64) {
@@ -149,11 +148,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_head_of_a_crowd_keeps_its_places() {
-        let newcomers = Newcomers::new(64, TIME_MAX);
-        let enter = |_| newcomers.enter([10, 0, 0, 1].into());
-        let places: Vec<_> = (0..1000).map(enter).collect();
-        let evicted = [0, 1, 2].map(|it| places[it].evicted.is_cancelled());
-        assert_eq!(evicted, [false, false, true]);
+        for addresses in [1, 1000] {
+            let newcomers = Newcomers::new(64, TIME_MAX);
+            let enter = |it: u32| newcomers.enter(IpAddr::V4((it % addresses).into()));
+            let places: Vec<_> = (0..1000).map(enter).collect();
+            let evicted = [0, 1, 2].map(|it| places[it].evicted.is_cancelled());
+            assert_eq!(evicted, [false, false, true]);
+        }
     }
 
     #[tokio::test(start_paused = true)]
