@@ -27,8 +27,8 @@ use super::{
 };
 use crate::api::Kind;
 
-/// A connection may always hold this much of a request. Heartbeats, commits and most fetches fit,
-/// so they never wait for memory.
+/// A connection may always hold this much of a request. Heartbeats and commits fit, so they never
+/// wait for memory.
 pub(crate) const FREE_REQUEST_BYTES: usize = 4 << 10;
 
 /// A connection may always hold this much of a response: one TLS record.
@@ -36,6 +36,9 @@ pub(crate) const FREE_RESPONSE_BYTES: usize = 16 << 10;
 
 /// A waiting fetch keeps about 600 bytes for each partition, which has 30 in the request.
 const FETCH_BYTES_PER_FRAME_BYTE: usize = 20;
+
+/// A client's fetch needs no reservation up to this size, which most of them have.
+const FREE_FETCH_BYTES: usize = 1 << 10;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -116,8 +119,10 @@ impl Budgets {
         let (budget, work_factor) = match kind {
             // A connection has many of these in flight, so small ones count too.
             Kind::Produce => (&self.produce, 0),
+            Kind::Fetch if self.reserves_work && FREE_FETCH_BYTES < frame_bytes => {
+                (&self.requests, FETCH_BYTES_PER_FRAME_BYTE)
+            }
             _ if frame_bytes <= FREE_REQUEST_BYTES => return None,
-            Kind::Fetch if self.reserves_work => (&self.requests, FETCH_BYTES_PER_FRAME_BYTE),
             Kind::Other if self.reserves_work => {
                 (&self.requests, Decoder::ELEMENT_BYTES_PER_FRAME_BYTE)
             }

@@ -105,7 +105,7 @@ struct Group<'a> {
 
 /// A run is written when it is larger than this. Groups are smaller as they arrive, but
 /// `compression.type` can make each of their batches thousands of times larger.
-const RUN_BYTES_MAX: u64 = 64 << 20;
+const RUN_BYTES_MAX: u64 = 8 << 20;
 
 /// Batches that have their offsets but are not written yet.
 struct Run {
