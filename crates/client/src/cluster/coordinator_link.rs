@@ -13,6 +13,9 @@ use super::{
 };
 use crate::error::Error;
 
+/// While an answer is this late, the cluster is asked whether the coordinator has moved.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3);
+
 /// Sends requests to the coordinator of one group or transactional id.
 #[derive(Debug)]
 pub(crate) struct CoordinatorLink {
@@ -48,9 +51,12 @@ impl CoordinatorLink {
     ) -> Result<R::Response, Error> {
         let attempt = async {
             let coordinator = self.find().await?;
-            let connection = self.cluster.connect_to(&coordinator).await?;
-            let request = request(&connection)?;
-            Ok(connection.call(&request).await?)
+            let answer = async {
+                let connection = self.cluster.connect_to(&coordinator).await?;
+                let request = request(&connection)?;
+                Ok(connection.call(&request).await?)
+            };
+            Box::pin(self.unless_moved(&coordinator, answer)).await
         };
         self.watched(attempt).await
     }
@@ -76,8 +82,11 @@ impl CoordinatorLink {
     ) -> Result<R::Response, Error> {
         let attempt = async {
             let coordinator = self.find().await?;
-            let connection = self.cluster.connect_to(&coordinator).await?;
-            Ok(connection.call_up_to(version_max, request).await?)
+            let answer = async {
+                let connection = self.cluster.connect_to(&coordinator).await?;
+                Ok(connection.call_up_to(version_max, request).await?)
+            };
+            Box::pin(self.unless_moved(&coordinator, answer)).await
         };
         self.watched(attempt).await
     }
@@ -125,6 +134,29 @@ impl CoordinatorLink {
         let found = self.cluster.find_coordinator(self.kind, &self.name).await?;
         *self.known.lock() = Some(found.clone());
         Ok(found)
+    }
+
+    /// Gives an `answer` up once the cluster names another coordinator. A frozen broker closes no
+    /// connection.
+    async fn unless_moved<T>(
+        &self,
+        asked: &Coordinator,
+        answer: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let moved = async {
+            loop {
+                tokio::time::sleep(OVERDUE_AFTER).await;
+                let found = self.cluster.find_coordinator(self.kind, &self.name).await;
+                if found.is_ok_and(|it| it.id != asked.id) {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            biased; // The answer first.
+            answer = answer => answer,
+            () = moved => Err(Error::Incomplete(format!("the coordinator of {}", self.name))),
+        }
     }
 
     /// Forgets the coordinator if `attempt` fails, because the coordinator may have moved.

@@ -8,7 +8,7 @@
 //! - Records of a fetch from before a seek or a new assignment are never returned.
 //! - Records fetched before a pause are kept, and are returned after the partition is resumed.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use odradek_protocol::Uuid;
 use tokio::time::Instant;
@@ -68,19 +68,21 @@ pub(crate) struct Assigned {
     pub(crate) end_offset: i64,
     /// The id of the topic in which the position lies, once the metadata has shown it.
     topic_id: Option<Uuid>,
+    /// The id of the topic from which a poll has last returned records.
+    polled_topic_id: Option<Uuid>,
 }
 
 /// The ids that some topics had at one time.
 #[derive(Debug)]
 pub(crate) struct TopicIds {
     cluster_id: Option<String>,
-    by_name: BTreeMap<Arc<str>, Uuid>,
+    by_place: BTreeMap<TopicPartition, Uuid>,
 }
 
 impl TopicIds {
     /// Whether `image` shows that the topic has been deleted and created again.
-    pub(crate) fn is_recreated(&self, topic: &str, image: &ClusterImage) -> bool {
-        let ids = self.by_name.get(topic).zip(image.topics.get(topic));
+    pub(crate) fn is_recreated(&self, place: &TopicPartition, image: &ClusterImage) -> bool {
+        let ids = self.by_place.get(place).zip(image.topics.get(&place.topic));
         self.cluster_id == image.cluster_id
             && ids.is_some_and(|(old, new)| !new.id.is_nil() && *old != new.id)
     }
@@ -116,6 +118,7 @@ impl Assignment {
                 nearer: None,
                 end_offset: 0,
                 topic_id: None,
+                polled_topic_id: None,
             });
             self.by_place.insert(place, assigned);
         }
@@ -151,6 +154,7 @@ impl Assignment {
             nearer: None,
             end_offset: 0,
             topic_id: None,
+            polled_topic_id: assigned.polled_topic_id,
         };
         true
     }
@@ -162,6 +166,7 @@ impl Assignment {
             self.cluster_id = Some(id.to_owned());
             for assigned in self.by_place.values_mut() {
                 assigned.topic_id = None;
+                assigned.polled_topic_id = None;
             }
         }
     }
@@ -186,13 +191,21 @@ impl Assignment {
         }
     }
 
-    /// The ids of the topics in which the positions lie.
-    pub(crate) fn topic_ids(&self) -> TopicIds {
-        let known = self.by_place.iter();
-        let known = known.filter_map(|(place, it)| Some((Arc::clone(&place.topic), it.topic_id?)));
+    /// The ids of the topics in which these offsets lie. One that is not the position comes from
+    /// polled records, which may be older than the position's topic.
+    pub(crate) fn topic_ids<'a>(
+        &self,
+        offsets: impl Iterator<Item = (&'a TopicPartition, i64)>,
+    ) -> TopicIds {
+        let known = offsets.filter_map(|(place, offset)| {
+            let assigned = self.by_place.get(place)?;
+            let is_position = self.position(place).is_some_and(|it| it.offset == offset);
+            let polled = assigned.polled_topic_id.filter(|_| !is_position);
+            Some((place.clone(), polled.or(assigned.topic_id)?))
+        });
         TopicIds {
             cluster_id: self.cluster_id.clone(),
-            by_name: known.collect(),
+            by_place: known.collect(),
         }
     }
 
@@ -231,6 +244,7 @@ impl Assignment {
             assigned.take_records(&mut records, records_max);
             if taken < records.len() {
                 self.last_polled = Some(place.clone());
+                assigned.polled_topic_id = assigned.topic_id;
             }
         }
         Ok(records)
@@ -398,6 +412,20 @@ mod tests {
             assignment.follow_topic_ids(|_| Some(Uuid::from_u128(id)));
             assert_eq!(assignment.position(&place("t", 0)).is_some(), has_position);
         }
+    }
+
+    #[test]
+    fn the_offset_of_a_polled_record_stays_in_its_topic() {
+        let mut assignment = assignment([2, 2]);
+        let [old, new] = [1, 2].map(Uuid::from_u128);
+        assignment.follow_topic_ids(|_| Some(old));
+        poll(&mut assignment, 1);
+        assignment.follow_topic_ids(|_| Some(new));
+        let at = place("t", 0);
+        assignment.seek(&at, START);
+        assignment.follow_topic_ids(|_| Some(new));
+        let id_of = |offset| assignment.topic_ids([(&at, offset)].into_iter()).by_place[&at];
+        assert_eq!([id_of(1), id_of(0)], [old, new]);
     }
 
     #[test]

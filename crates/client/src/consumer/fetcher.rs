@@ -94,7 +94,8 @@ enum Event {
         asked: Asked,
         answer: Result<FetchResponse, Error>,
     },
-    Overdue(Vec<TopicPartition>),
+    /// This broker is late with its response.
+    Overdue(i32),
     Refreshed(Result<(), Error>),
 }
 
@@ -234,8 +235,7 @@ impl Fetcher {
                 sleep(wait).await;
                 loop {
                     sleep(OVERDUE_AFTER).await;
-                    let partitions = asked.keys().cloned().collect();
-                    let _ = events.send(Event::Overdue(partitions)).await;
+                    let _ = events.send(Event::Overdue(id)).await;
                 }
             };
             let answer = tokio::select! {
@@ -271,7 +271,7 @@ impl Fetcher {
                 asked,
                 answer,
             } => self.fetched(broker, &asked, answer),
-            Event::Overdue(partitions) => self.doubt_brokers(&partitions),
+            Event::Overdue(broker) => self.doubt_brokers(&self.read_from(broker)),
             Event::Refreshed(refreshed) => {
                 self.staleness.answered(Instant::now());
                 if let Err(error) = refreshed {
@@ -285,6 +285,19 @@ impl Fetcher {
                 }
             }
         }
+    }
+
+    /// The partitions that fetch from a broker, also those that its current request leaves out.
+    fn read_from(&self, broker: i32) -> Vec<TopicPartition> {
+        let image = self.cluster.image();
+        let now = Instant::now();
+        let assignment = self.shared.assignment.lock();
+        let there = assignment.iter().filter(|(place, assigned)| {
+            let partition = image.partition(&place.topic, place.partition);
+            let leader = partition.and_then(|it| it.leader);
+            leader.is_some_and(|it| assigned.broker(it, now) == broker)
+        });
+        there.map(|it| it.0.clone()).collect()
     }
 
     /// Looks the leaders up again, and goes back to them. They can name other read replicas.

@@ -114,9 +114,11 @@ impl Commits {
     }
 
     fn job(&self, offsets: Offsets, outcome: oneshot::Sender<Result<(), Error>>) -> Job {
+        let each = offsets.iter().map(|(place, it)| (place, it.offset));
+        let topic_ids = self.shared.assignment.lock().topic_ids(each);
         Job {
             offsets,
-            topic_ids: self.shared.assignment.lock().topic_ids(),
+            topic_ids,
             called_in: (
                 self.link.identity().generation,
                 self.revocations.load(Relaxed),
@@ -217,8 +219,7 @@ impl Committer {
             self.shared.wanted.notify_one();
         }
         let image = cluster.image();
-        let is_stale =
-            |at: &TopicPartition, _: &mut _| job.topic_ids.is_recreated(&at.topic, &image);
+        let is_stale = |at: &TopicPartition, _: &mut _| job.topic_ids.is_recreated(at, &image);
         match job.offsets.extract_if(.., is_stale).last() {
             Some((at, _)) => Error::check(
                 format!("commit {at}"),
