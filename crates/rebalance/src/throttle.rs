@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::{
     Admin, Error,
     admin::{
-        configs::{ByResource, ConfigChange, ConfigResource},
+        configs::{ByResource, ConfigChange, ConfigDetail, ConfigResource, ConfigValue},
         offsets::ByPartition,
     },
 };
@@ -45,6 +45,26 @@ pub async fn set(
 /// Removes the rates of these brokers.
 pub async fn clear_brokers(admin: &Admin, brokers: &BTreeSet<i32>) -> Result<Skipped, Error> {
     change_brokers(admin, brokers, &deleted(&BROKER_KEYS)).await
+}
+
+/// The topics that list single replicas as throttled, as a move leaves them.
+pub async fn listing_topics(admin: &Admin) -> Result<BTreeSet<String>, Error> {
+    let names = admin.list_topics().await?.into_keys();
+    let topics: Vec<_> = names
+        .map(|it| ConfigResource::Topic(it.to_string()))
+        .collect();
+    let is_list = |it: &ConfigValue| {
+        TOPIC_KEYS.contains(&it.name.as_str())
+            && it.value.as_ref().is_some_and(|it| it.contains(':'))
+    };
+    let described = admin
+        .describe_configs(&topics, ConfigDetail::default())
+        .await;
+    let listing = described.into_iter().filter_map(|found| match found {
+        (ConfigResource::Topic(name), Ok(configs)) if configs.iter().any(is_list) => Some(name),
+        _ => None,
+    });
+    Ok(listing.collect())
 }
 
 /// Removes the lists of throttled replicas of these topics.

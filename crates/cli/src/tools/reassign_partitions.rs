@@ -336,7 +336,21 @@ async fn execute(admin: &Admin, options: &Options) -> Result<(), Failure> {
         );
         let wanted = plan.partitions.iter();
         let wanted = wanted.map(|(at, planned)| (at.clone(), planned.replicas.clone()));
-        throttle::set(admin, &wanted.collect(), &current, bytes_per_second).await?;
+        let mut wanted: ByPartition<_> = wanted.collect();
+        let mut current = current;
+        // The lists of a topic are replaced, and must keep its running moves.
+        let topics = plan.topics();
+        for (at, running) in admin.list_reassignments(None).await? {
+            if topics.contains(&*at.topic) {
+                wanted.entry(at.clone()).or_insert_with(|| running.target());
+                let old = running
+                    .replicas
+                    .iter()
+                    .filter(|it| !running.adding.contains(it));
+                current.insert(at, old.copied().collect());
+            }
+        }
+        throttle::set(admin, &wanted, &current, bytes_per_second).await?;
         output::line(&format!(
             "The inter-broker throttle limit was set to {bytes_per_second} B/s"
         ));

@@ -74,6 +74,9 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<Outcome, Failure>
     let under_way = observed.under_way();
     tell(&wish, &observed, &moves, &under_way, options.throttle);
     if moves.is_empty() && under_way.is_empty() {
+        if options.execute && options.throttle.is_some() {
+            clear_throttles(admin, BTreeSet::new()).await?;
+        }
         return Ok(Outcome::Done);
     }
     if !options.execute {
@@ -159,7 +162,7 @@ async fn carry_out(
     }
     if options.throttle.is_some() {
         let topics: BTreeSet<_> = all().map(|it| it.topic.to_owned()).collect();
-        throttle::clear(admin, &topics).await?;
+        clear_throttles(admin, topics).await?;
     }
     Ok(outcome)
 }
@@ -169,6 +172,7 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     let under_way = admin.list_reassignments(None).await?;
     if under_way.is_empty() {
         output::line("No partitions are moving.");
+        clear_throttles(admin, BTreeSet::new()).await?;
         return Ok(Outcome::Done);
     }
     let topics = under_way.keys().map(|at| at.topic.to_string()).collect();
@@ -183,6 +187,15 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
             }
         }
     }
-    throttle::clear(admin, &topics).await?;
+    clear_throttles(admin, topics).await?;
     Ok(outcome)
+}
+
+/// Removes the throttles of these topics, and those that an interrupted run has left.
+async fn clear_throttles(admin: &Admin, mut topics: BTreeSet<String>) -> Result<(), Failure> {
+    topics.extend(odradek_rebalance::throttle::listing_topics(admin).await?);
+    if !topics.is_empty() {
+        throttle::clear(admin, &topics).await?;
+    }
+    Ok(())
 }

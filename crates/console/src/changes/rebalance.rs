@@ -177,7 +177,10 @@ impl Run {
             .await;
         if self.rate.is_some() {
             let brokers = self.from.values().chain(self.to.values()).flatten();
-            throttle::clear_brokers(&self.admin, &brokers.copied().collect()).await?;
+            // The rates also limit the moves of others.
+            if self.admin.list_reassignments(None).await?.is_empty() {
+                throttle::clear_brokers(&self.admin, &brokers.copied().collect()).await?;
+            }
             let topics = partitions.iter().map(|at| at.topic.to_string());
             throttle::clear_topics(&self.admin, &topics.collect()).await?;
         }
