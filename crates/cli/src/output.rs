@@ -1,9 +1,12 @@
-//! The standard streams. If the reader closes the pipe (`| head`), the program exits silently, like
-//! other programs.
+//! The standard streams. If the reader closes the pipe (`| head`), the output is dropped, and the
+//! tool finishes its changes. A tool that [only prints](only_prints) exits silently.
 
 use std::{
     io::{self, BufWriter, IsTerminal, Stdout, Write},
-    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+    sync::{
+        LazyLock, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use crate::{progress, table::Table, words::printable};
@@ -11,6 +14,13 @@ use crate::{progress, table::Table, words::printable};
 /// Buffered standard output. One system call per record would take most of the time.
 static STDOUT: LazyLock<Mutex<BufWriter<Stdout>>> =
     LazyLock::new(|| Mutex::new(BufWriter::new(io::stdout())));
+
+static ONLY_PRINTS: AtomicBool = AtomicBool::new(false);
+
+/// Declares that the tool has nothing left to do once nobody reads its output.
+pub(crate) fn only_prints() {
+    ONLY_PRINTS.store(true, Relaxed);
+}
 
 fn stdout() -> MutexGuard<'static, BufWriter<Stdout>> {
     // The buffer can still be written after a panic.
@@ -77,6 +87,8 @@ fn settle(result: io::Result<()>) {
     let is_closed = failure.kind() == io::ErrorKind::BrokenPipe;
     if !is_closed {
         error(&format!("write to standard output: {failure}"));
+    } else if !ONLY_PRINTS.load(Relaxed) {
+        return;
     }
     #[expect(
         clippy::disallowed_methods,

@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use super::printing::{PrintOutcome, Reader, is_missing, options::PrintOptions};
+use super::printing::{PrintOutcome, Reader, check_leaders, is_missing, options::PrintOptions};
 use crate::{Outcome, connection::ClientOptions, output, usage};
 
 /// The default of both the group and the client id.
@@ -115,6 +115,10 @@ impl Reader for Reading {
 
     async fn poll(&mut self, wait: Duration) -> Result<Vec<ShareRecord>, Error> {
         self.consumer.poll(wait).await
+    }
+
+    async fn check_silence(&self, admin: &Admin) -> Result<(), Error> {
+        check_leaders(admin, |at| *at.topic == *self.topic).await
     }
 
     fn content(record: &ShareRecord) -> (&ConsumerRecord, Option<i16>) {

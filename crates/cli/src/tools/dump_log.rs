@@ -137,6 +137,7 @@ impl DumpError {
 
 #[expect(clippy::unused_async, reason = "as every tool is run")]
 pub(crate) async fn run(options: Options) -> Outcome {
+    output::only_prints();
     for path in &options.files {
         output::line(&format!("Dumping {}", path.display()));
         if let Err(error) = dump(path, &options) {

@@ -364,9 +364,28 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
     Ok(())
 }
 
+/// No broker lists the transactions of an offline partition, which would look as if they hung.
+async fn check_coordinators(admin: &Admin) -> Result<(), Error> {
+    let described = admin
+        .describe_topics(&["__transaction_state".to_owned()])
+        .await?;
+    let topics = described.into_iter().filter_map(|it| it.1.ok());
+    let mut partitions = topics.flat_map(|it| it.partitions.into_values());
+    partitions
+        .find(|it| it.leader.is_none())
+        .map_or(Ok(()), |it| {
+            Err(Error::Refused {
+                what: format!("list the transactions of __transaction_state-{}", it.index),
+                code: ErrorCode::CoordinatorNotAvailable,
+                message: None,
+            })
+        })
+}
+
 /// The transactions that the coordinators know, by producer id.
 async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDescription>, Error> {
     let mut known = BTreeMap::new();
+    check_coordinators(admin).await?;
     for listed in admin.list_transactions(None, None).await? {
         match admin.describe_transaction(&listed.id).await {
             Ok(description) => {

@@ -53,6 +53,7 @@ struct Search {
 
 #[expect(clippy::unused_async, reason = "all tools have one signature")]
 pub(crate) async fn run(mut options: Options) -> Outcome {
+    output::only_prints();
     if options.files.is_empty() {
         if io::stdin().is_terminal() {
             output::error("Name the audit files, or pipe them into this command.");

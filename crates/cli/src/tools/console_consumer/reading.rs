@@ -10,9 +10,7 @@ use odradek_client::{
     consumer::record::ConsumerRecord,
 };
 
-use odradek_protocol::ErrorCode;
-
-use crate::tools::printing::{PrintOutcome, Reader, is_missing};
+use crate::tools::printing::{PrintOutcome, Reader, check_leaders, is_missing};
 
 /// The topics or the partition to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,23 +80,16 @@ impl Reader for Reading {
     }
 
     async fn check_silence(&self, admin: &Admin) -> Result<(), Error> {
-        let assigned = self.consumer.assignment();
-        if assigned.is_empty() {
-            return Ok(());
+        // A consumer without partitions may be waiting for its coordinator.
+        if let Some(member) = self
+            .consumer
+            .group_membership()
+            .filter(|it| it.generation < 0)
+        {
+            admin.group_offsets(&member.group_id).await?;
         }
-        let topics = admin.list_topics().await?;
-        let offline = assigned.iter().find(|at| {
-            let topic = topics.get(&*at.topic);
-            let partition = topic.and_then(|it| it.partitions.get(&at.partition));
-            partition.is_some_and(|it| it.leader.is_none())
-        });
-        offline.map_or(Ok(()), |at| {
-            Err(Error::Refused {
-                what: format!("read {at}"),
-                code: ErrorCode::LeaderNotAvailable,
-                message: None,
-            })
-        })
+        let assigned = self.consumer.assignment();
+        check_leaders(admin, |at| assigned.contains(at)).await
     }
 
     fn content(record: &ConsumerRecord) -> (&ConsumerRecord, Option<i16>) {

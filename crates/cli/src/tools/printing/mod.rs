@@ -13,11 +13,15 @@ pub(crate) mod options;
 mod schemas;
 
 use std::{
+    collections::BTreeMap,
     io::{self, ErrorKind},
     time::Duration,
 };
 
-use odradek_client::{Admin, Error, ErrorCode, consumer::record::ConsumerRecord};
+use odradek_client::{
+    Admin, Error, ErrorCode, TopicPartition, admin::offsets::OffsetSpec,
+    consumer::record::ConsumerRecord,
+};
 use tokio::time::Instant;
 
 use self::{deserializer::DeserializeError, formatter::Formatter, schemas::Schemas};
@@ -48,9 +52,7 @@ pub(crate) trait Reader {
     fn settle(&mut self, records: &[Self::Record], fates: &[PrintOutcome]);
 
     /// Fails if the reader's silence may not be the end of the records.
-    async fn check_silence(&self, _: &Admin) -> Result<(), Error> {
-        Ok(())
-    }
+    async fn check_silence(&self, admin: &Admin) -> Result<(), Error>;
 
     async fn close(self) -> Result<(), Error>;
 }
@@ -155,6 +157,9 @@ impl Printer {
                 .patience
                 .is_some_and(|it| it <= last_record_at.elapsed())
             {
+                if let Some((topic, _)) = missing {
+                    check_topic(admin, topic).await?;
+                }
                 reader.check_silence(admin).await?;
                 break;
             }
@@ -230,6 +235,32 @@ async fn check_topic(admin: &Admin, topic: String) -> Result<(), Failure> {
     let nearest = suggest::nearest(&topic, topics.keys().map(|name| &**name));
     let hint = nearest.map_or_else(String::new, |it| format!("; did you mean '{it}'?"));
     Err(Failure::NoTopic { topic, hint })
+}
+
+/// Fails unless the leader of each partition that `is_read` answers.
+pub(crate) async fn check_leaders(
+    admin: &Admin,
+    is_read: impl Fn(&TopicPartition) -> bool,
+) -> Result<(), Error> {
+    let mut wanted = BTreeMap::new();
+    for (name, topic) in admin.list_topics().await? {
+        for partition in topic.partitions.values() {
+            let at = TopicPartition::new(&*name, partition.index);
+            if !is_read(&at) {
+                continue;
+            }
+            if partition.leader.is_none() {
+                return Err(Error::Refused {
+                    what: format!("read {at}"),
+                    code: ErrorCode::LeaderNotAvailable,
+                    message: None,
+                });
+            }
+            wanted.insert(at, OffsetSpec::Latest);
+        }
+    }
+    let mut ends = admin.list_offsets(&wanted).await.into_values();
+    ends.try_for_each(|end| end.map(drop))
 }
 
 pub(crate) async fn is_missing(admin: &Admin, topic: &str) -> Result<bool, Error> {
