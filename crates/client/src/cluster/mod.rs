@@ -135,16 +135,23 @@ impl Cluster {
         if self.is_of_controllers() {
             return self.ask_controllers(wanted).await;
         }
-        let topics = match wanted {
-            Wanted::All => None,
-            Wanted::Named(names) => Some(names.iter().map(|name| named(name)).collect()),
-        };
-        let request = MetadataRequest {
-            topics,
-            allow_auto_topic_creation,
-            ..Default::default()
-        };
-        let answer = self.ask_any(&request).await?;
+        let request = request_about(wanted, allow_auto_topic_creation);
+        self.learn(wanted, self.ask_any(&request).await?)
+    }
+
+    /// Whether a broker says that it reaches no quorum, so that it may be a deposed leader. Another
+    /// broker is then asked about the `wanted` topics.
+    pub(crate) async fn is_cut_off(&self, broker: i32, wanted: &Wanted) -> Result<bool, Error> {
+        let connection = self.connect(Target::Broker(broker)).await?;
+        if !outage::lacks_quorum(&connection).await? {
+            return Ok(false);
+        }
+        let other = self.any_but(Some(connection.address())).await?;
+        self.learn(wanted, other.call(&request_about(wanted, false)).await?)?;
+        Ok(true)
+    }
+
+    fn learn(&self, wanted: &Wanted, answer: MetadataResponse) -> Result<Arc<ClusterImage>, Error> {
         Error::check("describe the cluster", answer.error_code, None)?;
         let before = self
             .image
@@ -351,6 +358,18 @@ impl Cluster {
             tracing::debug!(what, failures, error = %last, "trying again");
             sleep_until(next).await;
         }
+    }
+}
+
+fn request_about(wanted: &Wanted, allow_auto_topic_creation: bool) -> MetadataRequest {
+    let topics = match wanted {
+        Wanted::All => None,
+        Wanted::Named(names) => Some(names.iter().map(|name| named(name)).collect()),
+    };
+    MetadataRequest {
+        topics,
+        allow_auto_topic_creation,
+        ..Default::default()
     }
 }
 

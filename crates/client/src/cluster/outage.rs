@@ -87,3 +87,15 @@ impl Outages {
         }
     }
 }
+
+/// Whether the broker reaches no metadata quorum. Kafka does not say so.
+pub(super) async fn lacks_quorum(connection: &Connection) -> Result<bool, Error> {
+    if connection.version_of::<OutagesRequest>().is_err() {
+        return Ok(false);
+    }
+    let request = OutagesRequest {
+        with_outages: true,
+        ..Default::default()
+    };
+    Ok(connection.call(&request).await?.lacks_quorum)
+}

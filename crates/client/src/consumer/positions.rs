@@ -25,7 +25,11 @@ use crate::{
         leaders::Question,
         offsets::{self, FoundOffset, OffsetSpec},
     },
-    cluster::{Cluster, coordinator_link::CoordinatorLink, image::ClusterImage},
+    cluster::{
+        Cluster,
+        coordinator_link::CoordinatorLink,
+        image::{ClusterImage, Wanted},
+    },
     error::Error,
 };
 
@@ -216,7 +220,11 @@ impl Positions {
                 ask: validation::question,
                 read: validation::answers,
             };
-            let mut found = question.try_put(&cluster).await;
+            let mut found = if Box::pin(is_leader_deposed(&cluster, &asked)).await {
+                BTreeMap::new()
+            } else {
+                question.try_put(&cluster).await
+            };
             let each = asked.into_iter().map(|(place, turn, in_doubt)| {
                 let outcome = found.remove(&place).unwrap_or_else(|| missing(&place));
                 (place, turn, in_doubt, outcome)
@@ -376,6 +384,20 @@ fn by_leader<T>(asked: Asked<T>, image: &ClusterImage) -> impl Iterator<Item = A
         groups.entry(leader).or_default().push(it);
     }
     groups.into_values()
+}
+
+/// A leader with an older epoch than a position lacks its records, but that proves no loss if it is
+/// cut off from its cluster. `asked` are partitions of one leader.
+async fn is_leader_deposed(cluster: &Cluster, asked: &Asked<InDoubt>) -> bool {
+    let mut each = asked.iter();
+    let ahead = each.find(|(.., it)| Some(it.leader_epoch) < it.position.leader_epoch);
+    let image = cluster.image();
+    let leader = ahead.and_then(|(at, ..)| image.partition(&at.topic, at.partition)?.leader);
+    let Some(leader) = leader else {
+        return false;
+    };
+    let topics = Wanted::Named(asked.iter().map(|it| Arc::clone(&it.0.topic)).collect());
+    cluster.is_cut_off(leader, &topics).await.unwrap_or(true)
 }
 
 fn missing<T>(place: &TopicPartition) -> Result<T, Error> {
