@@ -39,15 +39,15 @@ use crate::{
     },
     machine::clock::Clock,
     metadata::MetadataHandle,
-    replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
+    replica::{AppendError, AppendReply, InLog, Partition, PartitionError, Replicas, RequiredAcks},
 };
 
 /// How long a marker may take to reach every in-sync replica. Then the coordinator is told to
-/// retry. The first marker may still be written; a duplicate does no harm.
+/// retry, and the retry waits for the same marker: a new one would take as long again.
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The end of a transaction, as sent by its coordinator.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EndOfTransaction {
     pub(crate) producer: ProducerIdentity,
     pub(crate) outcome: Outcome,
@@ -120,7 +120,11 @@ pub(crate) struct MarkerWriter {
     pub(crate) clock: Clock,
     /// The outcomes that [`orphans`](super::orphans) has found.
     pub(super) outcomes: Arc<Mutex<BTreeMap<OpenTransaction, Outcome>>>,
+    pub(super) overdue: Arc<Mutex<OverdueMarkers>>,
 }
+
+/// The markers that are in a log, and were not committed in time, by partition and producer id.
+pub(super) type OverdueMarkers = BTreeMap<(TopicPartition, i64), (EndOfTransaction, InLog)>;
 
 impl MarkerWriter {
     /// Enqueues a marker before it returns, and resolves when every in-sync replica has it.
@@ -130,11 +134,35 @@ impl MarkerWriter {
         partition: &TopicPartition,
         end: &EndOfTransaction,
     ) -> impl Future<Output = Result<(), MarkerError>> + Send + use<> {
+        let key = (partition.clone(), end.producer.id);
         let enqueued = match self.checked(partition, end) {
-            Ok(end) => self.enqueue_marker(partition, &end),
+            Ok(checked) => self
+                .earlier_attempt(&key, end)
+                .unwrap_or_else(|| self.enqueue_marker(partition, &checked)),
             Err(error) => Enqueued::OfClients(Err(error)),
         };
-        enqueued.done()
+        let overdue = Arc::clone(&self.overdue);
+        let end = end.clone();
+        enqueued.done(move |in_log| drop(overdue.lock().insert(key, (end, in_log))))
+    }
+
+    /// The same marker, if this leader has it in its log, and no transaction has begun after it.
+    fn earlier_attempt(
+        &self,
+        key: &(TopicPartition, i64),
+        end: &EndOfTransaction,
+    ) -> Option<Enqueued> {
+        let (earlier, in_log) = self.overdue.lock().remove(key)?;
+        let partition = self
+            .replicas
+            .partition(&key.0.topic, key.0.partition)
+            .ok()?;
+        let mut open = partition.view().open_transactions().into_iter();
+        let is_same = earlier == *end
+            && in_log.epoch == partition.leader_epoch()
+            && in_log.appended.last_offset < partition.view().log_end_offset()
+            && !open.any(|it| it.producer_id == end.producer.id);
+        is_same.then_some(Enqueued::InLog(partition, in_log))
     }
 
     /// The open transaction of this producer, if it may have begun before the log lost its end. It
@@ -245,22 +273,29 @@ impl MarkerWriter {
 enum Enqueued {
     OfClients(Result<(Arc<Partition>, AppendReply), PartitionError>),
     OfGroups(Result<Appending, GroupError>),
+    InLog(Arc<Partition>, InLog),
 }
 
 impl Enqueued {
-    async fn done(self) -> Result<(), MarkerError> {
-        let (partition, reply) = match self {
+    async fn done(self, note_overdue: impl FnOnce(InLog)) -> Result<(), MarkerError> {
+        let (partition, in_log) = match self {
             Self::OfGroups(ending) => return Ok(ending?.done().await?),
-            Self::OfClients(enqueued) => enqueued?,
+            Self::OfClients(enqueued) => {
+                let (partition, reply) = enqueued?;
+                (partition, reply.await.map_err(|_| AppendError::Stopping)??)
+            }
+            Self::InLog(partition, in_log) => (partition, in_log),
         };
-        let in_log = reply.await.map_err(|_| AppendError::Stopping)??;
         let Some(committed) = partition.committed(&in_log) else {
             return Ok(());
         };
         match timeout(COMMIT_TIME_MAX, committed).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(AppendError::NotLeader.into()),
-            Err(_) => Err(MarkerError::TimedOut),
+            Err(_) => {
+                note_overdue(in_log);
+                Err(MarkerError::TimedOut)
+            }
         }
     }
 }

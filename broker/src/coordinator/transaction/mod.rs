@@ -107,6 +107,7 @@ impl Transactions {
                 groups: Arc::clone(groups),
                 clock: clock.clone(),
                 outcomes: Arc::default(),
+                overdue: Arc::default(),
             },
             peers: BrokerConnections::new(
                 dialler,
