@@ -17,6 +17,9 @@ use odradek_client::{
 use super::{Failure, Options, Topics};
 use crate::output;
 
+/// Only the controller lists the moves, and a cluster without one is described too.
+const MOVES_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(5);
+
 /// Describes these topics.
 pub(super) async fn describe(
     admin: &Admin,
@@ -32,7 +35,8 @@ pub(super) async fn describe(
         .eligible_leaders(&names, options.partition_size_limit_per_response)
         .await?;
     // As in Kafka's tool, a user who may not list the moves sees none.
-    let moves = admin.list_reassignments(None).await.unwrap_or_default();
+    let moves = tokio::time::timeout(MOVES_TIME_MAX, admin.list_reassignments(None)).await;
+    let moves = moves.ok().and_then(Result::ok).unwrap_or_default();
     let is_of_partitions = options.only_some_partitions();
     for topic in topics.values() {
         let resource = ConfigResource::Topic(topic.name.to_string());
