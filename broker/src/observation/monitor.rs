@@ -36,7 +36,7 @@ const DISK_THREADS: StallCause = StallCause {
 const STALE_METADATA: StallCause = StallCause {
     reason: "MetadataStale",
     message: "this broker is fenced and gets no metadata, so it refuses clients. Check the network \
-              between it and the controllers, in both directions",
+              between it and the controllers, in both directions, and the disk of a controller",
 };
 
 const PRODUCE: StallCause = StallCause {
