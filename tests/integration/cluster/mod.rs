@@ -15,6 +15,7 @@
 //! - [`transactions`]: transactions stay atomic when any broker is killed.
 //! - [`liveness`]: how dead brokers and slow followers are found.
 //! - [`grey_failures`]: blocked ports, dropped connections and slow links, made by [`proxy`].
+//! - [`frozen`]: brokers that hang, and close no connection.
 //! - [`copies`]: the copy of a data folder displaces no broker.
 //! - [`bucket`]: new replicas and restores with tiered storage.
 //! - [`clocks`]: a wrong clock deletes nothing.
@@ -52,6 +53,7 @@ mod encryption;
 mod failover;
 mod file_sweep;
 mod followers;
+mod frozen;
 mod grey_failures;
 mod host_names;
 mod hung_disks;

@@ -35,7 +35,7 @@ impl Cluster {
             endpoint_type: CONTROLLERS,
             ..Default::default()
         };
-        let answer = self.any().await?.call(&request).await?;
+        let answer = self.call_any(&request).await?;
         Error::check(
             "find the controllers",
             answer.error_code,

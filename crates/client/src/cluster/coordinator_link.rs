@@ -8,13 +8,10 @@ use odradek_protocol::{ErrorCode, request::Request};
 use parking_lot::Mutex;
 
 use super::{
-    Cluster,
+    Cluster, OVERDUE_AFTER,
     coordinators::{Coordinator, Kind},
 };
 use crate::error::Error;
-
-/// While an answer is this late, the cluster is asked whether the coordinator has moved.
-const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// Sends requests to the coordinator of one group or transactional id.
 #[derive(Debug)]
@@ -99,8 +96,11 @@ impl CoordinatorLink {
     ) -> Result<R::Response, Error> {
         let attempt = async {
             let coordinator = self.find().await?;
-            let connection = self.cluster.connect_to_join(&coordinator).await?;
-            Ok(connection.call_within(request, timeout).await?)
+            let answer = async {
+                let connection = self.cluster.connect_to_join(&coordinator).await?;
+                Ok(connection.call_within(request, timeout).await?)
+            };
+            Box::pin(self.unless_moved(&coordinator, answer)).await
         };
         self.watched(attempt).await
     }
@@ -146,6 +146,7 @@ impl CoordinatorLink {
         let moved = async {
             loop {
                 tokio::time::sleep(OVERDUE_AFTER).await;
+                self.cluster.pool.note_silence(&asked.address);
                 let found = self.cluster.find_coordinator(self.kind, &self.name).await;
                 if found.is_ok_and(|it| it.id != asked.id) {
                     return;

@@ -44,30 +44,8 @@ impl Cluster {
         kind: Kind,
         names: &[String],
     ) -> Result<BTreeMap<String, Result<Coordinator, Error>>, Error> {
-        let connection = self.any().await?;
-        let version = connection.version_of::<FindCoordinatorRequest>()?;
-        let mut found = BTreeMap::new();
-        if FIND_SEVERAL_VERSION <= version {
-            let request = FindCoordinatorRequest {
-                key_type: kind as i8,
-                coordinator_keys: names.to_vec(),
-                ..Default::default()
-            };
-            let answer = connection.call(&request).await?;
-            let each = answer.coordinators.into_iter();
-            found.extend(each.map(|it| (it.key.clone(), coordinator(it))));
-        } else {
-            for name in names {
-                let request = FindCoordinatorRequest {
-                    key_type: kind as i8,
-                    key: name.clone(),
-                    ..Default::default()
-                };
-                let answer = connection.call(&request).await?;
-                found.insert(name.clone(), coordinator(only(name, answer)));
-            }
-        }
-        Ok(found)
+        self.ask_any(|connection| ask_for(connection, kind, names))
+            .await
     }
 
     /// The coordinator of one group or transactional id.
@@ -101,6 +79,36 @@ impl Cluster {
         self.open(coordinator.id, &coordinator.address, Purpose::Membership)
             .await
     }
+}
+
+async fn ask_for(
+    connection: Connection,
+    kind: Kind,
+    names: &[String],
+) -> Result<BTreeMap<String, Result<Coordinator, Error>>, Error> {
+    let version = connection.version_of::<FindCoordinatorRequest>()?;
+    let mut found = BTreeMap::new();
+    if FIND_SEVERAL_VERSION <= version {
+        let request = FindCoordinatorRequest {
+            key_type: kind as i8,
+            coordinator_keys: names.to_vec(),
+            ..Default::default()
+        };
+        let answer = connection.call(&request).await?;
+        let each = answer.coordinators.into_iter();
+        found.extend(each.map(|it| (it.key.clone(), coordinator(it))));
+    } else {
+        for name in names {
+            let request = FindCoordinatorRequest {
+                key_type: kind as i8,
+                key: name.clone(),
+                ..Default::default()
+            };
+            let answer = connection.call(&request).await?;
+            found.insert(name.clone(), coordinator(only(name, answer)));
+        }
+    }
+    Ok(found)
 }
 
 /// Converts a single-key response to an entry of a multi-key response.

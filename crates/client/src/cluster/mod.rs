@@ -25,8 +25,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use arc_swap::ArcSwap;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
-use odradek_protocol::messages::metadata::{
-    MetadataRequest, MetadataRequestTopic, MetadataResponse,
+use odradek_protocol::{
+    messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
+    request::Request,
 };
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -41,8 +42,9 @@ use crate::{config::ClientConfig, error::Error};
 /// A request for any broker also tries the next broker if it has no connection after this time.
 const NEXT_BROKER_AFTER: Duration = Duration::from_secs(1);
 
-/// A request for metadata also goes to another broker if it has no answer after this time.
-const SECOND_OPINION_AFTER: Duration = Duration::from_secs(3);
+/// While a response is this much overdue, the client asks whether another broker has taken over. A
+/// frozen broker closes no connection.
+pub(crate) const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,7 +138,7 @@ impl Cluster {
             return self.ask_controllers(wanted).await;
         }
         let request = request_about(wanted, allow_auto_topic_creation);
-        self.learn(wanted, self.ask_any(&request).await?)
+        self.learn(wanted, self.call_any(&request).await?)
     }
 
     /// Whether a broker says that it reaches no quorum, so that it may be a deposed leader. Another
@@ -160,18 +162,34 @@ impl Cluster {
         Ok(Arc::new(before.updated(wanted, answer)))
     }
 
-    /// Also asks a second broker if the first is silent for long, because it may be frozen.
-    async fn ask_any(&self, request: &MetadataRequest) -> Result<MetadataResponse, Error> {
+    /// Asks any broker. While it is silent, asks one more after each [`OVERDUE_AFTER`].
+    async fn ask_any<T, F>(&self, ask: impl Fn(Connection) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
         let first = self.any().await?;
-        let of_second = async {
-            sleep(SECOND_OPINION_AFTER).await;
-            let second = self.any_but(Some(first.address())).await.ok()?;
-            second.call(request).await.ok()
+        let of_others = async {
+            let mut silent = first.address().clone();
+            sleep(OVERDUE_AFTER).await;
+            loop {
+                self.pool.note_silence(&silent);
+                let other = self.any_but(Some(&silent)).await.ok()?;
+                silent = other.address().clone();
+                if let Ok(answer) = timeout(OVERDUE_AFTER, ask(other)).await {
+                    return answer.ok();
+                }
+            }
         };
         tokio::select! {
-            answer = first.call(request) => Ok(answer?),
-            Some(answer) = Box::pin(of_second) => Ok(answer),
+            answer = ask(first.clone()) => answer,
+            Some(answer) = Box::pin(of_others) => Ok(answer),
         }
+    }
+
+    /// Sends a request that is safe to repeat, as [`ask_any`](Self::ask_any) does.
+    pub(crate) async fn call_any<R: Request>(&self, request: &R) -> Result<R::Response, Error> {
+        let call = |connection: Connection| async move { Ok(connection.call(request).await?) };
+        self.ask_any(call).await
     }
 
     /// A connection to `target`. Looks the broker up first if necessary.

@@ -4,13 +4,16 @@
 //! - If a connection fails, the next attempt comes only after a pause, for all callers.
 //! - A caller that expects a certain broker gets only a connection that was opened for that broker.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::backoff::Backoff;
+
+/// How long a broker with an overdue response is asked only after the others.
+const SUSPICION: Duration = Duration::from_secs(30);
 
 /// The purpose of a connection. A request that waits at the broker blocks all later requests on its
 /// connection, so requests that may wait long have their own connections.
@@ -31,7 +34,8 @@ pub(crate) enum Readiness {
     Open,
     /// No attempt to connect was made yet.
     Untried,
-    /// It was lost, or the last attempt to connect failed. The broker may hang.
+    /// It was lost, a response is overdue, or the last attempt to connect failed. The broker may
+    /// hang.
     Lost,
     /// An attempt to connect is running, or the pause after a failed one is not over.
     Delayed,
@@ -50,6 +54,8 @@ pub(crate) struct Pool {
 struct ConnectionSlot {
     /// Locked while connecting, so that other callers wait and share the new connection.
     state: tokio::sync::Mutex<SlotState>,
+    /// When a response was last overdue.
+    silent_at: Mutex<Option<Instant>>,
 }
 
 #[derive(Debug, Default)]
@@ -125,12 +131,19 @@ impl Pool {
             return Readiness::Delayed;
         };
         let open = state.connection.as_ref();
+        let silent_at = *place.silent_at.lock();
         match state.not_before {
+            None if silent_at.is_some_and(|at| at.elapsed() < SUSPICION) => Readiness::Lost,
             _ if open.is_some_and(|connection| connection.lost().is_none()) => Readiness::Open,
             Some(not_before) if Instant::now() < not_before => Readiness::Delayed,
             _ if state.was_dialled => Readiness::Lost,
             _ => Readiness::Untried,
         }
+    }
+
+    /// Notes that a response is overdue. A frozen broker closes no connection.
+    pub(crate) fn note_silence(&self, address: &Address) {
+        *self.place(address, Purpose::Requests).silent_at.lock() = Some(Instant::now());
     }
 
     fn place(&self, address: &Address, purpose: Purpose) -> Arc<ConnectionSlot> {

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     TopicPartition,
     cluster::{
-        Cluster,
+        Cluster, OVERDUE_AFTER,
         coordinator_link::CoordinatorLink,
         image::{self, ClusterImage},
         staleness::Staleness,
@@ -39,10 +39,6 @@ use crate::{
 
 /// The capacity of the fetcher's event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
-
-/// While a response is this much overdue, the consumer asks whether the leader has changed. A
-/// frozen broker closes no connection.
-const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// See the module's documentation.
 #[derive(Debug)]

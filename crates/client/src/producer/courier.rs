@@ -17,7 +17,7 @@ use crate::{
     TopicPartition,
     by_topic::by_topic,
     cluster::{
-        Cluster, Target,
+        Cluster, OVERDUE_AFTER, Target,
         image::{LeaderHint, Wanted},
     },
     error::Error,
@@ -93,13 +93,13 @@ pub(crate) async fn run(
         let connected = tokio::select! {
             biased; // With an open connection, `wait_for_move` never starts.
             connected = cluster.connect(Target::Broker(shipment.broker)) => connected,
-            moved = wait_for_move(&cluster, &shipment) => Err(moved),
+            moved = wait_for_move(&cluster, &shipment, SLOW_DIAL) => Err(moved),
         };
         if terms.acks == 0 {
             unanswered_on = connected.as_ref().ok().cloned();
         }
         let sent = match connected {
-            Ok(connection) => carry(connection, &terms, shipment, &returns).await,
+            Ok(connection) => carry(&cluster, connection, &terms, shipment, &returns).await,
             Err(error) => Err((shipment, error)),
         };
         if let Err((shipment, error)) = sent {
@@ -112,8 +112,8 @@ pub(crate) async fn run(
 
 /// Refreshes the metadata until the broker leads no partition of the shipment. Then returns the
 /// error that the broker would return. Without this, a broker that hangs would block the shipment
-/// for `socket.connection.setup.timeout.ms`.
-async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
+/// for `socket.connection.setup.timeout.ms` or `request.timeout.ms`.
+async fn wait_for_move(cluster: &Cluster, shipment: &Shipment, pause: Duration) -> Error {
     let places = || shipment.items.iter().map(|item| &item.place);
     let wanted = Wanted::Named(places().map(|place| Arc::clone(&place.topic)).collect());
     loop {
@@ -130,7 +130,7 @@ async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
                 message: None,
             };
         }
-        sleep(cluster.config().retry_backoff.max(SLOW_DIAL)).await;
+        sleep(cluster.config().retry_backoff.max(pause)).await;
         refresh(cluster, &wanted).await;
     }
 }
@@ -143,6 +143,7 @@ async fn refresh(cluster: &Cluster, wanted: &Wanted) {
 
 /// Sends one shipment. A separate task waits for the response.
 async fn carry(
+    cluster: &Arc<Cluster>,
     connection: Connection,
     terms: &Terms,
     shipment: Shipment,
@@ -162,9 +163,21 @@ async fn carry(
         Err(error) => return Err((shipment, error.into())),
     };
     let returns = returns.clone();
+    let cluster = Arc::clone(cluster);
     tokio::spawn(async move {
-        let answer = pending.wait().await.map(Answer::Response);
-        let answer = answer.map_err(Error::from);
+        // The close fails all requests in flight, so that their batches keep their order.
+        let leave_frozen = async {
+            sleep(OVERDUE_AFTER).await;
+            Box::pin(wait_for_move(&cluster, &shipment, OVERDUE_AFTER)).await;
+            connection.close();
+            std::future::pending().await
+        };
+        let answer = tokio::select! {
+            biased; // The answer first.
+            answer = pending.wait() => answer,
+            never = leave_frozen => never,
+        };
+        let answer = answer.map(Answer::Response).map_err(Error::from);
         let _ = returns.send(Returned { shipment, answer }).await;
     });
     Ok(())

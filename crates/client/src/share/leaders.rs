@@ -15,7 +15,10 @@ use std::{
 };
 
 use odradek_protocol::ErrorCode;
-use tokio::{task::JoinSet, time::Instant};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::{
     acquired::Acquired,
@@ -28,7 +31,7 @@ use super::{
 use crate::{
     TopicPartition,
     clock::sleep_until_some,
-    cluster::{Cluster, image::Wanted, staleness::Staleness},
+    cluster::{Cluster, OVERDUE_AFTER, image::Wanted, staleness::Staleness},
     error::Error,
 };
 
@@ -192,8 +195,15 @@ impl Leaders {
         for (&broker, session) in &mut self.sessions {
             if let Some(request) = next(broker, session) {
                 let cluster = Arc::clone(&self.cluster);
+                let partitions: Vec<_> = session.partitions().values().cloned().collect();
+                let wait = self.config.fetch_max_wait;
                 self.requests.spawn(async move {
-                    (broker, exchange(&cluster, broker, request, timeout).await)
+                    let answer = tokio::select! {
+                        biased; // The answer first.
+                        answer = exchange(&cluster, broker, request, timeout) => answer,
+                        error = replaced(&cluster, broker, &partitions, wait) => Err(error),
+                    };
+                    (broker, answer)
                 });
             }
         }
@@ -326,6 +336,28 @@ impl Leaders {
         let kept = self.results.entry(place).or_insert(Ok(()));
         if kept.is_ok() {
             *kept = result;
+        }
+    }
+}
+
+/// Resolves when a response that should come after `wait` is overdue, and `broker` leads none of
+/// the `partitions` any more.
+async fn replaced(
+    cluster: &Cluster,
+    broker: i32,
+    partitions: &[TopicPartition],
+    wait: Duration,
+) -> Error {
+    let topics = Wanted::Named(partitions.iter().map(|it| Arc::clone(&it.topic)).collect());
+    sleep(wait).await;
+    loop {
+        sleep(OVERDUE_AFTER).await;
+        let Ok(image) = cluster.refresh(&topics).await else {
+            continue;
+        };
+        let leader = |it: &TopicPartition| image.partition(&it.topic, it.partition)?.leader;
+        if !partitions.is_empty() && partitions.iter().all(|it| leader(it) != Some(broker)) {
+            return Error::Incomplete(format!("the fetch from broker {broker}"));
         }
     }
 }
