@@ -106,6 +106,22 @@ async fn what_a_broker_forgot_goes_on_under_another_identity() {
 }
 
 #[tokio::test]
+async fn a_producer_id_is_not_used_in_another_cluster() {
+    let brokers = Brokers::start(|_| Reaction::Behave).await;
+    let producer = brokers.producer(&[SINGLE, ("metadata.max.age.ms", "10")]);
+    send_all(&producer, 0..3).await;
+    let first = brokers.arrivals()[0].producer_id;
+    brokers.state.lock().unwrap().cluster_id = "another";
+    let changed = async {
+        while brokers.arrivals().last().unwrap().producer_id == first {
+            send_all(&producer, 0..1).await;
+        }
+    };
+    timeout(PATIENCE, changed).await.expect("a new producer id");
+    assert_eq!(brokers.arrivals().last().unwrap().sequence, 0);
+}
+
+#[tokio::test]
 async fn after_a_loss_at_the_broker_it_goes_on_under_another_identity() {
     let brokers = Brokers::start(|_| Reaction::Behave).await;
     let producer = brokers.producer(&[SINGLE]);

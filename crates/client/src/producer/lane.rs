@@ -266,6 +266,12 @@ impl Lane {
         self.has_gap = false;
     }
 
+    /// Drops the identity for good. Another cluster may give out the same one, which is new there.
+    pub(crate) fn leave_cluster(&mut self) {
+        self.forget_identity();
+        self.spent = None;
+    }
+
     /// Whether no batch is in flight or waits for a retry.
     pub(crate) fn is_idle(&self) -> bool {
         self.under_way.is_empty() && self.retries.is_empty() && self.failed.is_empty()

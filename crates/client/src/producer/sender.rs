@@ -31,7 +31,7 @@ use super::{
 };
 use crate::{
     TopicPartition,
-    cluster::{Cluster, Target, image::Wanted, staleness::Staleness},
+    cluster::{Cluster, image::Wanted, staleness::Staleness},
     error::Error,
 };
 
@@ -56,6 +56,8 @@ pub(crate) struct Sender {
     transaction: Option<Arc<Membership>>,
     /// The identity that lanes begin with.
     identity: Option<Identity>,
+    /// The cluster of the last metadata. Another cluster gives out the same producer ids.
+    cluster_id: Option<String>,
     /// Whether a request for a new producer id is in flight.
     is_identifying: bool,
     /// The earliest time for the next request for a producer id.
@@ -100,6 +102,7 @@ impl Sender {
             errands: mpsc::channel(2),
             identity: transaction.as_ref().map(|it| it.identity),
             transaction,
+            cluster_id: None,
             is_identifying: false,
             identify_not_before: now,
             stop,
@@ -111,6 +114,7 @@ impl Sender {
         while !self.is_done() {
             let now = Instant::now();
             self.expire(now);
+            self.follow_cluster();
             let wake_at = self.dispatch(now);
             self.refresh(now);
             tokio::select! {
@@ -128,6 +132,21 @@ impl Sender {
         self.accumulator.is_closed()
             && self.accumulator.is_empty()
             && self.lanes.values().all(Lane::is_idle)
+    }
+
+    /// Gives up the producer ids of an earlier cluster.
+    fn follow_cluster(&mut self) {
+        let image = self.cluster.image();
+        if image.cluster_id.is_none() || image.cluster_id == self.cluster_id {
+            return;
+        }
+        let earlier = std::mem::replace(&mut self.cluster_id, image.cluster_id.clone());
+        if earlier.is_some() && self.config.idempotence && self.transaction.is_none() {
+            self.identity = None;
+            for lane in self.lanes.values_mut() {
+                lane.leave_cluster();
+            }
+        }
     }
 
     /// Fails the batches that have waited longer than `delivery.timeout.ms`.
@@ -518,12 +537,11 @@ impl Sender {
 /// Requests a new, unique producer id.
 async fn identity(cluster: &Cluster) -> Result<Identity, Error> {
     let attempt = async || {
-        let connection = cluster.connect(Target::Any).await?;
         let request = InitProducerIdRequest {
             transaction_timeout_ms: i32::MAX,
             ..Default::default()
         };
-        let answer = connection.call(&request).await?;
+        let answer = cluster.call_any(&request).await?;
         Error::check("get a producer id", answer.error_code, None)?;
         Ok(Identity {
             producer_id: answer.producer_id,

@@ -78,6 +78,7 @@ pub(crate) struct State {
     /// The values in the log.
     pub(crate) log: Vec<String>,
     pub(crate) metadata_requests: usize,
+    pub(crate) cluster_id: &'static str,
     /// The broker that gets the next connection, at whichever address.
     pub(crate) misroutes_to: Option<i32>,
 }
@@ -107,6 +108,7 @@ impl Brokers {
             arrivals: Vec::new(),
             log: Vec::new(),
             metadata_requests: 0,
+            cluster_id: "scripted",
             misroutes_to: None,
         }));
         for (broker, listener) in (1..).zip(listeners) {
@@ -222,7 +224,7 @@ impl State {
                 ..Default::default()
             });
         MetadataResponse {
-            cluster_id: Some("scripted".to_owned()),
+            cluster_id: Some(self.cluster_id.to_owned()),
             brokers: brokers.collect(),
             topics: vec![topic],
             ..Default::default()
