@@ -8,7 +8,7 @@
 //! - Records of a fetch from before a seek or a new assignment are never returned.
 //! - Records fetched before a pause are kept, and are returned after the partition is resumed.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use odradek_protocol::Uuid;
 use tokio::time::Instant;
@@ -70,6 +70,8 @@ pub(crate) struct Assigned {
     topic_id: Option<Uuid>,
     /// The id of the topic from which a poll has last returned records.
     polled_topic_id: Option<Uuid>,
+    /// The offsets of those records. A seek back to one of them means that topic.
+    polled_offsets: Range<i64>,
 }
 
 /// The ids that some topics had at one time.
@@ -119,6 +121,7 @@ impl Assignment {
                 end_offset: 0,
                 topic_id: None,
                 polled_topic_id: None,
+                polled_offsets: 0..0,
             });
             self.by_place.insert(place, assigned);
         }
@@ -143,6 +146,12 @@ impl Assignment {
         let Some(assigned) = self.by_place.get_mut(place) else {
             return false;
         };
+        // Offset 0 skips nothing in any topic.
+        let is_polled = |offset| 0 < offset && assigned.polled_offsets.contains(&offset);
+        let goes_back = matches!(
+            whereabouts,
+            Whereabouts::At(it) | Whereabouts::InDoubt(it) if is_polled(it.offset)
+        );
         *assigned = Assigned {
             whereabouts,
             paused: assigned.paused,
@@ -153,8 +162,9 @@ impl Assignment {
             validated_in: None,
             nearer: None,
             end_offset: 0,
-            topic_id: None,
+            topic_id: assigned.polled_topic_id.filter(|_| goes_back),
             polled_topic_id: assigned.polled_topic_id,
+            polled_offsets: assigned.polled_offsets.clone(),
         };
         true
     }
@@ -242,8 +252,9 @@ impl Assignment {
             }
             let taken = records.len();
             assigned.take_records(&mut records, records_max);
-            if taken < records.len() {
+            if let Some((first, last)) = records.get(taken).zip(records.last()) {
                 self.last_polled = Some(place.clone());
+                assigned.polled_offsets = first.offset..last.offset + 1;
                 assigned.polled_topic_id = assigned.topic_id;
             }
         }
@@ -426,6 +437,25 @@ mod tests {
         assignment.follow_topic_ids(|_| Some(new));
         let id_of = |offset| assignment.topic_ids([(&at, offset)].into_iter()).by_place[&at];
         assert_eq!([id_of(1), id_of(0)], [old, new]);
+    }
+
+    #[test]
+    fn a_seek_back_to_a_polled_record_stays_in_its_topic() {
+        let mut assignment = assignment([2, 0]);
+        let [old, new] = [1, 2].map(Uuid::from_u128);
+        assignment.follow_topic_ids(|_| Some(old));
+        poll(&mut assignment, 2);
+        assignment.follow_topic_ids(|_| Some(new));
+        let at = place("t", 0);
+        let back = Position {
+            offset: 1,
+            leader_epoch: None,
+        };
+        assignment.seek(&at, Whereabouts::At(back));
+        let ids = assignment.topic_ids([(&at, 1)].into_iter());
+        assert_eq!(ids.by_place[&at], old);
+        assignment.follow_topic_ids(|_| Some(new));
+        assert_eq!(assignment.position(&at), None);
     }
 
     #[test]
