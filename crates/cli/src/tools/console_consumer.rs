@@ -72,8 +72,12 @@ pub(crate) async fn run(options: Options) -> Outcome {
         }
     };
     let admin = Admin::new(config.client.clone());
-    let consumer = Consumer::with_protocol(config, protocol);
-    printer.run(&admin, Reading { consumer, source }).await
+    let reading = Reading {
+        isolation: config.isolation,
+        consumer: Consumer::with_protocol(config, protocol),
+        source,
+    };
+    printer.run(&admin, reading).await
 }
 
 fn config(options: &Options) -> Result<(ConsumerConfig, GroupProtocol), String> {

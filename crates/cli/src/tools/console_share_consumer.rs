@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use odradek_client::{
     Admin, Error, ShareConsumer,
-    consumer::record::ConsumerRecord,
+    consumer::{config::IsolationLevel, record::ConsumerRecord},
     share::{
         config::ShareConsumerConfig,
         record::{Acknowledgement, ShareRecord},
     },
 };
 
-use super::printing::{PrintOutcome, Reader, check_leaders, is_missing, options::PrintOptions};
+use super::printing::{PrintOutcome, Reader, end_offsets, is_missing, options::PrintOptions};
 use crate::{Outcome, connection::ClientOptions, output, usage};
 
 /// The default of both the group and the client id.
@@ -117,8 +117,12 @@ impl Reader for Reading {
         self.consumer.poll(wait).await
     }
 
-    async fn check_silence(&self, admin: &Admin) -> Result<(), Error> {
-        check_leaders(admin, |at| *at.topic == *self.topic).await
+    /// Other members may hold the records that are left, so one fetch from live leaders suffices.
+    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error> {
+        let isolation = IsolationLevel::ReadUncommitted;
+        end_offsets(admin, isolation, |at| *at.topic == *self.topic).await?;
+        let has_fetched = self.consumer.lock_duration().is_some();
+        Ok(has_fetched && !self.consumer.assignment().is_empty())
     }
 
     fn content(record: &ShareRecord) -> (&ConsumerRecord, Option<i16>) {

@@ -10,7 +10,10 @@ use odradek_protocol::messages::list_offsets::{
 
 pub use super::leaders::ByPartition;
 use super::{Admin, leaders::Question};
-use crate::{LeaderEpoch, by_topic::by_topic, cluster::Cluster, error::Error};
+use crate::{
+    LeaderEpoch, by_topic::by_topic, cluster::Cluster, consumer::config::IsolationLevel,
+    error::Error,
+};
 
 /// The isolation level that sees up to the high watermark.
 const READ_UNCOMMITTED: i8 = 0;
@@ -53,6 +56,16 @@ impl Admin {
     /// Finds an offset of each partition.
     pub async fn list_offsets(&self, wanted: &ByPartition<OffsetSpec>) -> FoundOffsets {
         list_offsets(&self.cluster, wanted, READ_UNCOMMITTED).await
+    }
+
+    /// Like [`list_offsets`](Self::list_offsets), as a consumer with this `isolation.level` sees
+    /// the partitions.
+    pub async fn list_readable_offsets(
+        &self,
+        wanted: &ByPartition<OffsetSpec>,
+        isolation: IsolationLevel,
+    ) -> FoundOffsets {
+        list_offsets(&self.cluster, wanted, isolation.code()).await
     }
 }
 

@@ -6,11 +6,12 @@
 use std::time::Duration;
 
 use odradek_client::{
-    Admin, Consumer, Error, TopicPartition, admin::offsets::OffsetSpec,
-    consumer::record::ConsumerRecord,
+    Admin, Consumer, Error, ErrorCode, TopicPartition,
+    admin::{group_state::GroupState, offsets::OffsetSpec},
+    consumer::{config::IsolationLevel, record::ConsumerRecord},
 };
 
-use crate::tools::printing::{PrintOutcome, Reader, check_leaders, is_missing};
+use crate::tools::printing::{PrintOutcome, Reader, end_offsets, is_missing};
 
 /// The topics or the partition to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +36,28 @@ pub(crate) enum Start {
 pub(crate) struct Reading {
     pub(crate) consumer: Consumer,
     pub(crate) source: Source,
+    pub(crate) isolation: IsolationLevel,
+}
+
+impl Reading {
+    /// Whether this member has yet to join, or to take the partitions that its group gives it.
+    async fn awaits_partitions(&self, admin: &Admin) -> Result<bool, Error> {
+        let member = self.consumer.group_membership();
+        let Some(member) = member.filter(|_| !matches!(self.source, Source::Partition(..))) else {
+            return Ok(false);
+        };
+        let ids = std::slice::from_ref(&member.group_id);
+        let group = match admin.describe_groups(ids).await.into_values().next() {
+            Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
+                return Err(error);
+            }
+            Some(Ok(group)) if group.state == GroupState::Stable => group,
+            _ => return Ok(true),
+        };
+        let me = group.members.iter().find(|it| it.id == member.member_id);
+        let given = me.map(|it| it.assignment.as_ref().map_or(0, Vec::len));
+        Ok(given.is_none_or(|given| self.consumer.assignment().len() < given))
+    }
 }
 
 impl Reader for Reading {
@@ -79,17 +102,14 @@ impl Reader for Reading {
         self.consumer.poll(wait).await
     }
 
-    async fn check_silence(&self, admin: &Admin) -> Result<(), Error> {
-        // A consumer without partitions may be waiting for its coordinator.
-        if let Some(member) = self
-            .consumer
-            .group_membership()
-            .filter(|it| it.generation < 0)
-        {
-            admin.group_offsets(&member.group_id).await?;
+    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error> {
+        if self.awaits_partitions(admin).await? {
+            return Ok(false);
         }
         let assigned = self.consumer.assignment();
-        check_leaders(admin, |at| assigned.contains(at)).await
+        let ends = end_offsets(admin, self.isolation, |at| assigned.contains(at)).await?;
+        let position = |at: &TopicPartition| self.consumer.position(&at.topic, at.partition);
+        Ok(ends.iter().all(|(at, end)| Some(*end) <= position(at)))
     }
 
     fn content(record: &ConsumerRecord) -> (&ConsumerRecord, Option<i16>) {

@@ -19,8 +19,9 @@ use std::{
 };
 
 use odradek_client::{
-    Admin, Error, ErrorCode, TopicPartition, admin::offsets::OffsetSpec,
-    consumer::record::ConsumerRecord,
+    Admin, Error, ErrorCode, TopicPartition,
+    admin::offsets::OffsetSpec,
+    consumer::{config::IsolationLevel, record::ConsumerRecord},
 };
 use tokio::time::Instant;
 
@@ -32,6 +33,9 @@ const POLL: Duration = Duration::from_millis(500);
 
 /// How long to wait for a missing topic. This is enough for a broker to auto-create it.
 const APPEARANCE: Duration = Duration::from_secs(3);
+
+/// How long after `--timeout-ms` the tool waits for records that exist, as during a rebalance.
+const DELAY_MAX: Duration = Duration::from_mins(1);
 
 /// The consumer of a tool.
 pub(crate) trait Reader {
@@ -51,8 +55,8 @@ pub(crate) trait Reader {
     /// Learns the fates of the first records of a poll. The group must get the other records again.
     fn settle(&mut self, records: &[Self::Record], fates: &[PrintOutcome]);
 
-    /// Fails if the reader's silence may not be the end of the records.
-    async fn check_silence(&self, admin: &Admin) -> Result<(), Error>;
+    /// Whether the reader's silence is the end of the records. Fails if nobody can tell.
+    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error>;
 
     async fn close(self) -> Result<(), Error>;
 }
@@ -89,6 +93,8 @@ enum Failure {
     NoTopic { topic: String, hint: String },
     #[error("Error processing message, terminating consumer process: {0}")]
     Record(#[from] DeserializeError),
+    #[error("Records are unread, but none arrives: look for a rebalance, a quota or a slow broker")]
+    Unread,
     #[error("write to standard output: {0}")]
     Output(io::Error),
 }
@@ -157,11 +163,15 @@ impl Printer {
                 .patience
                 .is_some_and(|it| it <= last_record_at.elapsed())
             {
-                if let Some((topic, _)) = missing {
+                if let Some((topic, _)) = missing.take() {
                     check_topic(admin, topic).await?;
                 }
-                reader.check_silence(admin).await?;
-                break;
+                if reader.is_at_end(admin).await? {
+                    break;
+                }
+                if self.patience.unwrap_or_default() + DELAY_MAX < last_record_at.elapsed() {
+                    return Err(Failure::Unread);
+                }
             }
             if let Some((topic, _)) = missing.take_if(|(_, since)| APPEARANCE <= since.elapsed()) {
                 check_topic(admin, topic).await?;
@@ -237,11 +247,12 @@ async fn check_topic(admin: &Admin, topic: String) -> Result<(), Failure> {
     Err(Failure::NoTopic { topic, hint })
 }
 
-/// Fails unless the leader of each partition that `is_read` answers.
-pub(crate) async fn check_leaders(
+/// The end of each partition that `is_read`. Fails unless each leader answers.
+pub(crate) async fn end_offsets(
     admin: &Admin,
+    isolation: IsolationLevel,
     is_read: impl Fn(&TopicPartition) -> bool,
-) -> Result<(), Error> {
+) -> Result<BTreeMap<TopicPartition, i64>, Error> {
     let mut wanted = BTreeMap::new();
     for (name, topic) in admin.list_topics().await? {
         for partition in topic.partitions.values() {
@@ -259,8 +270,11 @@ pub(crate) async fn check_leaders(
             wanted.insert(at, OffsetSpec::Latest);
         }
     }
-    let mut ends = admin.list_offsets(&wanted).await.into_values();
-    ends.try_for_each(|end| end.map(drop))
+    let ends = admin.list_readable_offsets(&wanted, isolation).await;
+    let each = ends
+        .into_iter()
+        .map(|(at, end)| Ok((at, end?.offset.unwrap_or(0))));
+    each.collect()
 }
 
 pub(crate) async fn is_missing(admin: &Admin, topic: &str) -> Result<bool, Error> {
