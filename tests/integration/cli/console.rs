@@ -456,3 +456,34 @@ fn properties_may_come_from_files() {
     );
     assert!(error.contains("--reader-config"), "{error}");
 }
+
+#[test]
+fn a_timeout_during_the_first_rebalance_is_not_taken_for_the_end_of_the_topic() {
+    let broker = Broker::start_with(&[("group.initial.rebalance.delay.ms", "2000")]);
+    ok(&broker, "topics --create --topic t --partitions 2", "");
+    ok(&broker, "console-producer --topic t", "one\n");
+    let consume = "console-consumer --topic t --from-beginning --timeout-ms 1";
+    assert_eq!(ok(&broker, consume, ""), "one\n");
+    let nothing = "console-consumer --include none.* --timeout-ms 1";
+    assert_eq!(ok(&broker, nothing, ""), "");
+
+    let earliest = "configs --alter --entity-type groups --entity-name s \
+                    --add-config share.auto.offset.reset=earliest";
+    ok(&broker, earliest, "");
+    let share = "console-share-consumer --topic t --group s --timeout-ms 1";
+    assert_eq!(ok(&broker, share, ""), "one\n");
+}
+
+#[test]
+fn the_consumers_test_leaves_the_group_of_a_properties_file_alone() {
+    let broker = broker();
+    ok(&broker, "topics --create --topic t --partitions 1", "");
+    ok(&broker, "console-producer --topic t", "one\n");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "group.id=billing\n").unwrap();
+    let path = file.path().display();
+    let test = format!("consumer-perf-test --topic t --num-records 1 --command-config {path}");
+    ok(&broker, &test, "");
+    let groups = ok(&broker, "consumer-groups --list", "");
+    assert!(!groups.contains("billing"), "{groups}");
+}

@@ -152,7 +152,8 @@ fn config(options: &Options) -> Result<(ConsumerConfig, GroupProtocol), String> 
     }
     if let Some(group) = &options.group {
         settings = settings.with("group.id", group);
-    } else if !settings.has("group.id") {
+    } else {
+        // The file may be an application's, whose group would skip all that the test reads.
         let number = fastrand::u32(..NAMELESS_GROUPS);
         settings = settings.with("group.id", format!("perf-consumer-{number}"));
     }
