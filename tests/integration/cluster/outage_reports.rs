@@ -169,3 +169,31 @@ fn without_a_quorum_each_page_and_each_tool_says_so() {
         assert!(tool != "leaderless" || code == 1, "{output}");
     }
 }
+
+#[test]
+fn no_tool_takes_the_groups_of_live_coordinators_for_all_groups() {
+    let factor = [1, 2, 3].map(|node| (node, "offsets.topic.replication.factor", "1"));
+    let mut cluster = Cluster::start_with(&factor);
+    for arguments in [
+        "topics --create --topic orders --replica-assignment 1",
+        "consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute",
+        "consumer-groups --describe --all-groups",
+    ] {
+        let (code, output, error) = said(cluster.broker(1), arguments, "");
+        assert_eq!(code, 0, "{arguments}: {output}{error}");
+    }
+    cluster.broker_mut(3).kill();
+    wait::until("the partitions of broker 3 are offline", || {
+        let (_, output, _) = said(cluster.broker(1), "leaderless", "");
+        output.find("__consumer_offsets")
+    });
+    for arguments in [
+        "consumer-groups --describe --all-groups",
+        "consumer-groups --reset-offsets --all-groups --all-topics --to-latest --execute",
+        "share-groups --describe --all-groups",
+    ] {
+        let (code, output, error) = said(cluster.broker(1), arguments, "");
+        assert_eq!(code, 1, "{arguments}: {output}{error}");
+        assert!(output.contains("its groups are unknown"), "{output}");
+    }
+}

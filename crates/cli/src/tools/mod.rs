@@ -1,6 +1,7 @@
 //! The tools, one file each, under the names of Kafka's scripts without `kafka-` and `.sh`.
 //! `throttle` is shared by the tools that move partitions, `group_admin` by the tools that
-//! administer groups, and `printing` by the console consumers.
+//! administer groups, `coordinators` by those that need all groups or transactions, and `printing`
+//! by the console consumers.
 //!
 //! Each tool has its `Options` and its `run`. Large tools are folders, and keep computations apart
 //! from requests. `dump_log` reads files, and is the only tool that uses `odradek_storage`.
@@ -22,6 +23,7 @@ mod console_producer;
 mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf_test;
+mod coordinators;
 mod delete_records;
 mod dump_log;
 mod features;

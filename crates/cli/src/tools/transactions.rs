@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use super::reason;
+use super::{coordinators::check_transaction_coordinators, reason};
 use crate::{Outcome, connection::ConnectionOptions, output};
 
 /// Prints transactions and producers, and aborts hanging transactions.
@@ -155,8 +155,8 @@ async fn list(
     id_pattern: Option<&str>,
 ) -> Result<(), String> {
     let listed = admin.list_transactions(longer_than_ms, id_pattern).await;
-    let listed = listed.map_err(|error| format!("Failed to list transactions: {error}"))?;
-    let rows = listed.into_iter().map(|it| {
+    let failed = |error| format!("Failed to list transactions: {error}");
+    let rows = listed.map_err(failed)?.into_iter().map(|it| {
         let coordinator = it.coordinator_id.to_string();
         let producer = it.producer_id.to_string();
         [it.id, coordinator, producer, it.state]
@@ -168,7 +168,7 @@ async fn list(
         "TransactionState",
     ];
     print(titles, rows);
-    Ok(())
+    check_transaction_coordinators(admin).await.map_err(failed)
 }
 
 async fn describe(admin: &Admin, id: &str) -> Result<(), String> {
@@ -364,28 +364,11 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
     Ok(())
 }
 
-/// No broker lists the transactions of an offline partition, which would look as if they hung.
-async fn check_coordinators(admin: &Admin) -> Result<(), Error> {
-    let described = admin
-        .describe_topics(&["__transaction_state".to_owned()])
-        .await?;
-    let topics = described.into_iter().filter_map(|it| it.1.ok());
-    let mut partitions = topics.flat_map(|it| it.partitions.into_values());
-    partitions
-        .find(|it| it.leader.is_none())
-        .map_or(Ok(()), |it| {
-            Err(Error::Refused {
-                what: format!("list the transactions of __transaction_state-{}", it.index),
-                code: ErrorCode::CoordinatorNotAvailable,
-                message: None,
-            })
-        })
-}
-
 /// The transactions that the coordinators know, by producer id.
 async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDescription>, Error> {
     let mut known = BTreeMap::new();
-    check_coordinators(admin).await?;
+    // The transactions of an offline partition would look as if they hung.
+    check_transaction_coordinators(admin).await?;
     for listed in admin.list_transactions(None, None).await? {
         match admin.describe_transaction(&listed.id).await {
             Ok(description) => {

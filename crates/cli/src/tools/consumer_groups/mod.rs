@@ -21,7 +21,10 @@ use regex::Regex;
 
 use self::options::Action;
 pub(crate) use self::options::Options;
-use super::group_admin::{self, failure::Failure, selection::Groups};
+use super::{
+    coordinators::check_group_coordinators,
+    group_admin::{self, failure::Failure, selection::Groups},
+};
 use crate::{Outcome, output, usage};
 
 /// The warning of Kafka's tool for a reset with neither `--dry-run` nor `--execute`.
@@ -91,6 +94,7 @@ async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, Failur
     match groups {
         Groups::Named(ids) => Ok(ids.clone()),
         Groups::All => {
+            check_group_coordinators(admin).await?;
             let filter = GroupFilter {
                 types: vec![GroupType::Classic, GroupType::Consumer],
                 ..Default::default()

@@ -20,6 +20,7 @@ use odradek_client::{
 
 pub(crate) use self::options::Options;
 use self::options::{Action, Reset};
+use super::coordinators::check_group_coordinators;
 use super::group_admin::{
     self, complain,
     failure::{Failure, exception, sentence},
@@ -72,7 +73,10 @@ async fn describe(
 ) -> Result<Outcome, Failure> {
     let ids = match groups {
         Groups::Named(ids) => ids.clone(),
-        Groups::All => listed(admin, Vec::new()).await?.into_keys().collect(),
+        Groups::All => {
+            check_group_coordinators(admin).await?;
+            listed(admin, Vec::new()).await?.into_keys().collect()
+        }
     };
     for group in group_admin::found(groups, admin.describe_share_groups(&ids).await)? {
         let id = &group.id;
@@ -135,7 +139,10 @@ async fn delete(admin: &Admin, groups: Groups) -> Result<Outcome, Failure> {
     let known = listed(admin, Vec::new()).await?;
     let ids: BTreeSet<String> = match groups {
         Groups::Named(ids) => ids.into_iter().collect(),
-        Groups::All => known.keys().cloned().collect(),
+        Groups::All => {
+            check_group_coordinators(admin).await?;
+            known.keys().cloned().collect()
+        }
     };
     let mut empty = Vec::new();
     let mut results = BTreeMap::new();
