@@ -177,11 +177,13 @@ impl Run {
             .await;
         if self.rate.is_some() {
             let brokers = self.from.values().chain(self.to.values()).flatten();
-            // The rates also limit the moves of others.
-            if self.admin.list_reassignments(None).await?.is_empty() {
+            // The rates and the lists of replicas also limit the moves of others.
+            let others = self.admin.list_reassignments(None).await?;
+            if others.is_empty() {
                 throttle::clear_brokers(&self.admin, &brokers.copied().collect()).await?;
             }
             let topics = partitions.iter().map(|at| at.topic.to_string());
+            let topics = topics.filter(|topic| others.keys().all(|at| *at.topic != **topic));
             throttle::clear_topics(&self.admin, &topics.collect()).await?;
         }
         Ok(())
