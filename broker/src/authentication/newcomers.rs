@@ -13,8 +13,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+use super::turns::Turns;
 
 /// The TLS handshakes that may compute before the requests of connected clients get a turn.
 const HANDSHAKES_AT_ONCE: usize = 4;
@@ -28,8 +30,8 @@ pub(crate) struct Newcomers {
     count_max: usize,
     time_max: Duration,
     waiting: Mutex<Waiting>,
-    /// A permit for the first step of a TLS handshake. A signature takes about a millisecond.
-    pub(crate) handshake_turns: Semaphore,
+    /// A turn for the first step of a TLS handshake. A signature takes about a millisecond.
+    pub(crate) handshake_turns: Turns,
 }
 
 #[derive(Debug, Default)]
@@ -58,7 +60,7 @@ impl Newcomers {
             count_max,
             time_max,
             waiting: Mutex::default(),
-            handshake_turns: Semaphore::new(HANDSHAKES_AT_ONCE),
+            handshake_turns: Turns::new(HANDSHAKES_AT_ONCE),
         })
     }
 

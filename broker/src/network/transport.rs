@@ -9,15 +9,20 @@
 
 use std::io::{self, IoSlice, Write};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use rustix::net::{SendAncillaryBuffer, SendFlags};
 use rustls::{ServerConnection, pki_types::CertificateDer};
-use tokio::{io::Interest, net::TcpStream};
+use tokio::{
+    io::{Interest, Ready},
+    net::TcpStream,
+};
 
 use super::{
     budgets::FREE_REQUEST_BYTES,
     buffer_pool::{self, Buffer, BufferPool},
 };
+use crate::authentication::turns::Turns;
 
 /// The most encrypted bytes that are read at once.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -88,7 +93,7 @@ impl Transport {
     /// without TLS.
     pub(crate) async fn shake_hands(
         &self,
-        turns: &tokio::sync::Semaphore,
+        turns: &Turns,
     ) -> io::Result<Vec<CertificateDer<'static>>> {
         let Some(tls) = &self.tls else {
             return Ok(Vec::new());
@@ -98,9 +103,14 @@ impl Transport {
             let mut turn = None;
             // Once the signature is paid for, the rest must not wait behind newer clients.
             if tls.lock().session.protocol_version().is_none() {
-                turn = Some(turns.acquire().await);
+                turn = Some(turns.take().await);
                 // All tasks that are ready run first, so a crowd of new clients cannot stall them.
                 tokio::task::yield_now().await;
+                // A client that has left gets no signature.
+                let ready = self.socket.ready(Interest::READABLE).now_or_never();
+                if ready.transpose()?.is_some_and(Ready::is_read_closed) {
+                    return Err(io::ErrorKind::UnexpectedEof.into());
+                }
             }
             let step = tls.lock().shake_hands(&self.socket);
             drop(turn);
