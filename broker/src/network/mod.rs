@@ -9,6 +9,7 @@
 //! - [`frame_reader`]: bytes to frames.
 //! - [`pipeline`]: the in-flight requests of one connection, and the order of their responses.
 //! - [`response_writer`]: writes responses and file ranges to the socket.
+//! - [`page_cache`]: whether a file range would wait for the disk.
 //! - [`transport`]: the socket itself, encrypted or not.
 //! - `in_memory`: a connection without a socket, for simulations.
 //!
@@ -32,6 +33,7 @@ pub(crate) mod in_memory;
 pub(crate) mod listener;
 mod memory_budget;
 mod pace;
+mod page_cache;
 mod pipeline;
 mod response_writer;
 mod revocation;

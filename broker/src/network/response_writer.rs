@@ -36,6 +36,7 @@ use crate::{
         buffer_pool::BufferPool,
         memory_budget::{Priority, Reservation},
         pace::{Pace, Rating},
+        page_cache,
         transport::Transport,
     },
 };
@@ -194,6 +195,8 @@ impl ResponseWriter {
             missing = missing
                 .checked_sub(bytes)
                 .ok_or(WriteError::GapsAndRangesDiffer)?;
+            let is_evicted = |fd| page_cache::is_evicted(fd, position, bytes);
+            let hot = hot && !file.fd().is_some_and(is_evicted);
             self.parts.push_back(Part::Range(Range {
                 file,
                 position,
