@@ -186,6 +186,17 @@ impl RequestContext {
         }
     }
 
+    /// Waits for work that may need the controller. Without a quorum the wait is short, because it
+    /// holds up the records behind this request, which need no controller.
+    pub(super) async fn unless_quorum_lacks<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        const WAIT_MAX: std::time::Duration = std::time::Duration::from_millis(50);
+        if self.services.staleness.lacks_quorum() {
+            tokio::time::timeout(WAIT_MAX, work).await.ok()
+        } else {
+            Some(work.await)
+        }
+    }
+
     /// Whether another broker fetches copies of its corrupt records.
     pub(crate) fn is_scrub(&self, request: &FetchRequest) -> bool {
         request.replica_state.replica_id == SCRUB_REPLICA_ID

@@ -48,7 +48,13 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: FindCoordinatorRequest,
 ) -> FindCoordinatorResponse {
-    let ready = prepare(ctx, request.key_type).await;
+    let ready = ctx
+        .unless_quorum_lacks(prepare(ctx, request.key_type))
+        .await;
+    let ready = ready.unwrap_or(Err((
+        ErrorCode::CoordinatorNotAvailable,
+        "The broker reaches no metadata quorum.",
+    )));
     let find = |key: &str| {
         if request.key_type == SHARE && !names_share_partition(key) {
             return Err((

@@ -174,7 +174,8 @@ async fn create_missing(
     // Internal topics need special settings, so the code that uses them creates them.
     let is_missing = |name: &&String| !topic_name::is_internal(name) && image.topic(name).is_none();
     let names: Vec<_> = names.iter().filter(is_missing).cloned().collect();
-    if names.is_empty() {
+    // A wait for a missing controller would hold up the produces of this connection.
+    if names.is_empty() || services.staleness.lacks_quorum() {
         return BTreeMap::new();
     }
     // A wait for the audit log would hold up the produces of this connection.

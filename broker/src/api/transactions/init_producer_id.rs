@@ -68,7 +68,8 @@ async fn producer(
         }
         return renewed.map_err(|_| code);
     }
-    let next = ctx.services.metadata.next_producer_id().await;
+    let next = ctx.unless_quorum_lacks(ctx.services.metadata.next_producer_id());
+    let next = next.await.ok_or(ErrorCode::CoordinatorLoadInProgress)?;
     let id = next.map_err(|error| {
         tracing::warn!(error = %ErrorChain(&error), "cannot allocate a producer id");
         // Every client retries after this code, which is right if the metadata log is slow.
