@@ -284,7 +284,12 @@ impl Follower {
                 ..*self
             };
         }
-        Self { replica, ..*self }
+        let mut described = Self { replica, ..*self };
+        if !replica.in_sync && self.replica.live_epoch != replica.live_epoch {
+            // It may have kept up until its stop. That says nothing about it after a restart.
+            described.fell_behind();
+        }
+        described
     }
 
     /// The follower's broker, with the broker epoch of its last fetch.
@@ -473,5 +478,31 @@ mod tests {
             joined.check_lag(50, start + after, LAG_MAX);
             assert_eq!(joined.keeps_up, keeps_up);
         }
+    }
+
+    #[test]
+    fn a_follower_that_kept_up_until_its_stop_must_catch_up_after_the_restart() {
+        let now = Instant::now();
+        let stopping = OtherReplica {
+            broker: BrokerId(2),
+            in_sync: false,
+            is_electable: false,
+            is_unverified: false,
+            is_arriving: false,
+            is_given_up: false,
+            live_epoch: None,
+        };
+        let log = FollowerLog { start: 0, end: 9 };
+        let mut follower = Follower::new(stopping, now);
+        follower.fetched(log, Some(1), 9, now);
+        // The new process fetches before the controller has unfenced it.
+        follower.fetched(log, Some(2), 900, now);
+        let restarted = OtherReplica {
+            live_epoch: Some(2),
+            ..stopping
+        };
+        let mut follower = follower.described_as(restarted, now);
+        follower.check_lag(900, now, Duration::from_secs(30));
+        assert!(!follower.keeps_up);
     }
 }
