@@ -51,6 +51,8 @@ use crate::{
 pub(crate) enum Work {
     /// Appends of followers, and reads for followers and coordinators.
     Replication,
+    /// Appends of new replicas, which flush before they join the ISR.
+    Joining,
     /// Role changes, transaction markers, and the writes of coordinators.
     Priority,
     /// Checkpoint files, and other short work on the log directory.
@@ -66,8 +68,9 @@ pub(crate) enum Work {
 }
 
 impl Work {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Replication,
+        Self::Joining,
         Self::Priority,
         Self::Checkpoint,
         Self::Flush,
@@ -79,6 +82,7 @@ impl Work {
     const fn thread_name(self) -> &'static str {
         match self {
             Self::Replication => "disk-replica",
+            Self::Joining => "disk-joining",
             Self::Priority => "disk-priority",
             Self::Checkpoint => "disk-checkpoint",
             Self::Flush => "disk-flush",
@@ -162,7 +166,7 @@ impl DiskPool {
         match work {
             // With three replicas, a broker copies twice as much as its clients write.
             Work::Replication => 2 * self.io_threads,
-            Work::Priority => self.io_threads,
+            Work::Joining | Work::Priority => self.io_threads,
             Work::Checkpoint => 4,
             Work::Flush => flushes_max,
             // This work needs more CPU for each sync than a flush does.

@@ -12,9 +12,12 @@ use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchResponse, PartitionData},
 };
-use odradek_replication::state::{
-    follow::{Demand, Fetched, Unusable},
-    permits::TruncationPermit,
+use odradek_replication::{
+    ReplicaState,
+    state::{
+        follow::{Demand, Fetched, Unusable},
+        permits::TruncationPermit,
+    },
 };
 use odradek_storage::{error::LogError, history::HistoryState};
 use tokio::{
@@ -22,12 +25,15 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::session::{FetchSession, Followed, Key};
+use super::{
+    endpoints::FetcherKind,
+    session::{FetchSession, Followed, Key},
+};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     disk::{
         FetcherThread, SERIAL_TIME_MAX,
-        pool::{JobLost, catch_panic},
+        pool::{JobLost, Work, catch_panic},
     },
     replica::{
         cuts::{end_after_truncation, prepare_cuts},
@@ -77,6 +83,7 @@ type DoingPart = oneshot::Receiver<Vec<Result<LogEnd, JobLost>>>;
 pub(super) async fn take_over(
     replicas: &Arc<Replicas>,
     session: &FetchSession,
+    kind: FetcherKind,
     response: FetchResponse,
     thread: Option<&FetcherThread>,
 ) -> Vec<(Key, Copied)> {
@@ -109,7 +116,10 @@ pub(super) async fn take_over(
                     let is_first = producers.is_some()
                         || has_records && followed.partition.awaits_first_records();
                     let job = append_job(replicas, followed, fetched, producers);
-                    if is_first || followed.partition.append_may_wait() {
+                    if followed.partition.state(ReplicaState::flushes_to_join) {
+                        let pool = &replicas.services.pool;
+                        long.push((key, followed, pool.submit_as(Work::Joining, job)));
+                    } else if is_first || followed.partition.append_may_wait() {
                         long.push((key, followed, replicas.services.pool.submit(job)));
                     } else if let Some(thread) = thread.filter(|_| !is_late) {
                         copied.push((key, outcome(followed, thread.run(job).await.ok())));
@@ -138,14 +148,19 @@ pub(super) async fn take_over(
     }
     let deadline = began + LONG_APPEND_WAIT;
     for (key, followed, done) in long {
-        copied.push((key, await_long(followed, done, deadline).await));
+        copied.push((key, await_long(followed, done, deadline, kind).await));
     }
     copied
 }
 
 /// No commit waits for a replica that is behind, so its fetcher has time.
-async fn await_long(followed: &Followed, mut done: Doing, deadline: Instant) -> Copied {
-    if 0 < followed.partition.replica_lag() {
+async fn await_long(
+    followed: &Followed,
+    mut done: Doing,
+    deadline: Instant,
+    kind: FetcherKind,
+) -> Copied {
+    if kind == FetcherKind::CatchUp {
         return outcome(followed, done.await.ok());
     }
     if let Ok(done) = timeout_at(deadline, &mut done).await {

@@ -233,7 +233,9 @@ impl ReplicaFetcher<'_> {
         let held_back =
             Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let writes = self.writes_of(&response);
-        let copied = copying::take_over(self.replicas, &self.session, response, self.thread).await;
+        let kind = self.route.kind;
+        let copied =
+            copying::take_over(self.replicas, &self.session, kind, response, self.thread).await;
         let now = Instant::now();
         self.keep_to_share(writes, now);
         let fetchers = self.replicas.fetchers();
