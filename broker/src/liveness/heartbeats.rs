@@ -274,7 +274,12 @@ impl Heartbeats {
         let me = me.ok_or_else(|| BeatError::other("this process is not registered any more"))?;
         let clock = self.replicas.clock();
         times::note(clock, me.id, &image, &[]);
-        let has_bad_disk = self.health.offline().is_some() || self.replicas.hung_disk.is_hung();
+        // The records on a failed disk can still be read. A hung disk would hold up every new
+        // partition, and every ISR that its replica joins.
+        let is_useless = self.replicas.hung_disk.is_hung()
+            || self.health.offline().is_some() && !has_only_copies(&image, me.id);
+        let mut brokers = image.brokers.values();
+        let has_successor = brokers.any(|it| it.id != me.id && it.is_active());
         let beat = Heartbeat {
             broker: me.id,
             broker_epoch: me.broker_epoch,
@@ -282,7 +287,7 @@ impl Heartbeats {
             busy: self.replicas.busy(BUSY_PARTITIONS_MAX),
             reachability: self.reachability.report(),
             wants: match wants {
-                Wish::Serve if has_bad_disk && !is_needed(&image, me.id) => Wish::BeFenced,
+                Wish::Serve if is_useless && has_successor => Wish::BeFenced,
                 wants => wants,
             },
         };
@@ -305,11 +310,9 @@ impl Heartbeats {
     }
 }
 
-/// Whether no other broker is active, or `me` is the only in-sync replica of a partition. Such a
-/// broker stays unfenced when its disk has failed, because its records can still be read.
-/// Exception: it is fenced if it keeps a healthy eligible replica from becoming the leader.
-fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
-    let mut brokers = image.brokers.values();
+/// Whether `me` is the only in-sync replica of a partition, and keeps no healthy eligible replica
+/// from becoming a leader.
+fn has_only_copies(image: &MetadataImage, me: BrokerId) -> bool {
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let alone: Vec<_> = partitions.filter(|it| it.isr == [me]).collect();
     let mut eligible = alone.iter().flat_map(|it| &it.elr);
@@ -319,7 +322,7 @@ fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
             .get(id)
             .is_some_and(|it| it.id != me && it.is_active())
     });
-    !brokers.any(|it| it.id != me && it.is_active()) || (!alone.is_empty() && !is_in_the_way)
+    !alone.is_empty() && !is_in_the_way
 }
 
 fn to_wire(beat: Heartbeat, time_ms: i64) -> BrokerHeartbeatRequest {

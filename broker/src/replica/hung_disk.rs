@@ -1,7 +1,8 @@
 //! Whether the disk hangs, and the jobs other than appends that can show it.
 //!
 //! `background::stall_watch` decides. A broker without producers writes only when it creates,
-//! configures or deletes a log.
+//! configures or deletes a log. The page cache takes the appends of a light load, so there only the
+//! checkpoint files reach the disk.
 
 use std::sync::{
     Arc,

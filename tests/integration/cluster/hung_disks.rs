@@ -94,14 +94,18 @@ async fn an_idle_broker_without_a_vote_is_fenced_when_it_cannot_create_a_log() {
     hung.wait_until_ready();
     hung.set("replica.lag.time.max.ms", "2000");
     let switch = make_hangable(&mut hung, &folder);
+    create(&cluster, "alone", &[FOLLOWER]).await;
+    send_all(&cluster.producer(), "alone", Some(0), &values("v", 1)).await;
     fs::write(&switch, "").unwrap();
 
     create(&cluster, "t", &[FOLLOWER, 1, 2]).await;
     wait_for_readiness(&hung, 503);
     cluster.wait_for("t", |it| it.leader == Some(1)).await;
     send_all(&cluster.producer(), "t", Some(0), &values("v", 10)).await;
+    cluster.wait_for("alone", |it| it.leader.is_none()).await;
 
     fs::remove_file(switch).unwrap();
     wait_for_readiness(&hung, 200);
+    send_all(&cluster.producer(), "alone", Some(0), &values("v", 1)).await;
     cluster.wait_for("t", |it| it.isr.len() == 3).await;
 }
