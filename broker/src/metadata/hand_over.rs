@@ -32,7 +32,12 @@ impl Announcer {
     pub(super) async fn tell(&self, image: &MetadataImage, leaders: &Leaders) {
         let brokers = leaders.iter().filter_map(|it| image.brokers.get(it));
         let each: Vec<_> = brokers.map(|it| self.tell_one(it)).collect();
-        let _ = timeout(NOTICE_TIME_MAX, join_all(each)).await;
+        if timeout(NOTICE_TIME_MAX, join_all(each)).await.is_err() {
+            tracing::warn!(
+                ?leaders,
+                "a leader has not confirmed an election, so records with acks=1 may be lost"
+            );
+        }
     }
 
     async fn tell_one(&self, broker: &BrokerImage) {

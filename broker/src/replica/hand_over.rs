@@ -4,18 +4,24 @@
 //! The leader stops acknowledging such records, and waits for its followers. A follower that needs
 //! too long leaves the ISR, so that the election chooses another one.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use odradek_replication::relay::Bypass;
-use tokio::time::{Instant, sleep};
+use odradek_replication::{ReplicaState, relay::Bypass};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{partition::Partition, replicas::Replicas};
-use crate::metadata::hand_over::NOTICE_TIME_MAX;
+use crate::metadata::{MetadataHandle, hand_over::NOTICE_TIME_MAX};
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The time that every follower gets. The rest of the notice is for the change of the ISR.
 const CATCH_UP_TIME: Duration = Duration::from_secs(2);
+
+/// The part of a notice that is left for the way to the leader and back.
+const ANSWER_TIME: Duration = Duration::from_millis(250);
 
 /// How long a stop waits for followers that the ISR cannot spare.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -23,15 +29,23 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// The time from the end of the wait for an election until the old leader learns its result.
 const ELECTION_TIME: Duration = Duration::from_secs(1);
 
+/// How long a leader with a slow disk or link may need to learn that result.
+const LATE_RESULT_MAX: Duration = Duration::from_secs(10);
+
 /// Longer than any stop.
 const STOP_TIME: Duration = Duration::from_hours(1);
 
 impl Replicas {
     /// Prepares an election that the controller has announced. It may replace any leader here.
     pub(crate) async fn prepare_for_election(&self) {
-        let until = Instant::now() + NOTICE_TIME_MAX;
+        let until = Instant::now() + NOTICE_TIME_MAX - ANSWER_TIME;
         self.begin_hand_over(NOTICE_TIME_MAX + ELECTION_TIME);
         wait_for_followers(self.online(), until).await;
+    }
+
+    /// Lets the hand-over for an announced election last until this broker knows the result.
+    pub(crate) fn expect_election(self: &Arc<Self>, metadata: MetadataHandle) {
+        tokio::spawn(hand_over_until_result(Arc::downgrade(self), metadata));
     }
 
     /// Prepares the elections of a controlled shutdown.
@@ -54,20 +68,65 @@ impl Replicas {
         wait_for_followers(led, Instant::now() + patience).await;
     }
 
+    /// Prepares the proposals that may end a reassignment of a leader. The controller announces
+    /// that election too, but by then the proposed ISR cannot change any more.
+    pub(super) async fn prepare_for_end_of_moves(&self, proposing: &[Arc<Partition>]) {
+        let is_at_risk = |it: &&Arc<Partition>| {
+            it.state(ReplicaState::may_end_own_move) && it.isr_lacks_acknowledged()
+        };
+        let mut lagging: Vec<_> = proposing.iter().filter(is_at_risk).cloned().collect();
+        if !lagging.is_empty() {
+            self.begin_hand_over(CATCH_UP_TIME + ELECTION_TIME);
+            drop_slow_followers(&mut lagging, Instant::now() + CATCH_UP_TIME).await;
+        }
+    }
+
     fn begin_hand_over(&self, duration: Duration) {
         self.outbox().hand_over_until(Instant::now() + duration);
         self.services.hand_over_for(duration);
     }
 }
 
-async fn wait_for_followers(mut lagging: Vec<Arc<Partition>>, until: Instant) {
+/// Prolongs a hand-over until this broker has applied all that the controller has committed. Until
+/// then another broker may lead already.
+async fn hand_over_until_result(replicas: Weak<Replicas>, metadata: MetadataHandle) {
+    let step = ELECTION_TIME / 4;
+    sleep(NOTICE_TIME_MAX + 2 * step).await;
+    let learning = async {
+        while metadata.catch_up().await.is_err() {
+            sleep(step).await;
+        }
+        let applied = metadata.image().applied_index;
+        metadata.acted().reached(applied).await;
+    };
+    let prolonging = async {
+        while let Some(running) = replicas.upgrade() {
+            running.begin_hand_over(2 * step);
+            drop(running);
+            sleep(step).await;
+        }
+    };
+    tokio::select! {
+        biased; // The result first.
+        _ = timeout(LATE_RESULT_MAX, learning) => {}
+        () = prolonging => {}
+    }
+}
+
+/// Gives the followers time to get the acknowledged records. Leaves the partitions in `lagging`
+/// whose followers have not made it.
+async fn drop_slow_followers(lagging: &mut Vec<Arc<Partition>>, until: Instant) {
     for partition in lagging.iter().filter(|it| it.relay().is_relayed()) {
         partition.relay().wake_followers();
     }
-    wait(&mut lagging, until.min(Instant::now() + CATCH_UP_TIME)).await;
-    for partition in &lagging {
+    wait(lagging, until).await;
+    for partition in lagging {
         partition.drop_followers_without_acknowledged();
     }
+}
+
+async fn wait_for_followers(mut lagging: Vec<Arc<Partition>>, until: Instant) {
+    drop_slow_followers(&mut lagging, until.min(Instant::now() + CATCH_UP_TIME)).await;
     wait(&mut lagging, until).await;
     if let Some(first) = lagging.first() {
         tracing::warn!(

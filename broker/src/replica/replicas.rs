@@ -101,6 +101,7 @@ impl Drop for Replicas {
     fn drop(&mut self) {
         drop(self.services.to_follow.take());
         drop(self.services.isr_due.take());
+        drop(self.services.isr_due_of_leaving.take());
         drop(self.services.outbox.due.take());
     }
 }
@@ -139,6 +140,7 @@ impl Replicas {
                 outbox: Arc::new(Outbox::new(&config.relay)),
                 to_follow: Arc::default(),
                 isr_due: Arc::default(),
+                isr_due_of_leaving: Arc::default(),
                 resigning: Arc::default(),
                 disputes: Arc::default(),
                 to_repair: Arc::default(),
@@ -425,10 +427,11 @@ impl Replicas {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Option<T> {
         let replicas = Arc::clone(self);
-        let done = self
-            .services
-            .pool
-            .submit_as(Work::Checkpoint, move || work(&replicas));
+        let watched = move || {
+            let _job = replicas.hung_disk.begin_job();
+            work(&replicas)
+        };
+        let done = self.services.pool.submit_as(Work::Checkpoint, watched);
         done.await.ok()
     }
 

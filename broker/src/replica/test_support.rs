@@ -187,6 +187,7 @@ impl TestBroker {
         let endpoints = Endpoints {
             leaders: Arc::new(Alone),
             controller: Arc::new(Alone),
+            controller_for_moves: Arc::new(Alone),
         };
         tokio::spawn(Arc::clone(&self.manager).run(watch, endpoints, stop.clone()));
         Running {

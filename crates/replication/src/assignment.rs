@@ -14,6 +14,7 @@ use crate::{
 
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Assignment {
     /// The leader; `None` while no eligible replica is alive.
     pub leader: Option<BrokerId>,
@@ -25,6 +26,8 @@ pub struct Assignment {
     pub is_electable: bool,
     /// Whether a reassignment adds this replica.
     pub is_arriving: bool,
+    /// Whether a reassignment removes this replica.
+    pub is_leaving: bool,
     /// Whether an election may have lost records, and no leader has looked yet.
     pub has_unsettled_loss: bool,
     /// The records that a leader has deleted.
@@ -99,6 +102,7 @@ impl Assignment {
             partition_epoch: partition.partition_epoch,
             is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
             is_arriving: is_arriving(&me),
+            is_leaving: moving.is_some_and(|moving| !moving.to.contains(&me)),
             has_unsettled_loss: !partition.losses.iter().all(Loss::is_settled),
             committed_start: CommittedStart::from(&partition.log_start),
             in_sync: partition.isr.len(),

@@ -297,8 +297,9 @@ impl Leader {
 
     /// Lets the in-sync followers whose logs end below `end` count as too slow, the shortest log
     /// first. The ISR keeps `min.insync.replicas`, and a follower that can take over.
-    pub(crate) fn drop_followers_below(&mut self, end: i64) {
-        let spare = self.in_sync().saturating_sub(self.min_in_sync.max(2));
+    pub(crate) fn drop_followers_below(&mut self, end: i64, high_watermark: i64) {
+        let members = self.in_sync() + usize::from(self.admits_follower(high_watermark));
+        let spare = members.saturating_sub(self.min_in_sync.max(2));
         let in_sync = self.followers.iter_mut().filter(|it| it.replica.in_sync);
         let mut behind: Vec<_> = in_sync.filter(|it| it.log_end() < Some(end)).collect();
         behind.sort_by_key(|it| it.log_end());
@@ -352,6 +353,13 @@ impl Leader {
             .map(|follower| follower.log_end().unwrap_or(0))
             .fold(log_end, i64::min);
         current.max(committed)
+    }
+
+    /// Whether the next proposal adds a follower to the ISR.
+    pub(crate) fn admits_follower(&self, high_watermark: i64) -> bool {
+        let mut outside = self.followers.iter().filter(|it| !it.replica.in_sync);
+        matches!(self.proposal, Proposal::None | Proposal::Refused)
+            && outside.any(|it| self.may_join(it, high_watermark))
     }
 
     /// Whether commits wait for the follower on `broker`.

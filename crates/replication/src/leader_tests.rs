@@ -126,7 +126,7 @@ fn a_planned_election_drops_the_shortest_logs_but_keeps_a_successor_and_the_mini
         let mut case = Case::new(&[(2, true), (3, true)], min_in_sync);
         case.fetches(2, 7);
         case.fetches(3, 5);
-        case.leader.drop_followers_below(end);
+        case.leader.drop_followers_below(end, 3);
         assert_eq!(case.proposes(1), proposed, "{min_in_sync} {end}");
     }
 }

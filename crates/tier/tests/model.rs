@@ -166,6 +166,7 @@ impl World {
             is_electable: true,
             in_sync: 1,
             is_arriving: false,
+            is_leaving: false,
             has_unsettled_loss: false,
             committed_start: CommittedStart::default(),
             trust: Trust::Unverified,

@@ -51,7 +51,9 @@ pub(in crate::api) async fn handle(
             let _ = ctx.connection.life_line.set(line);
         }
         if hello.purpose == HAND_OVER {
-            ctx.services.replicas.prepare_for_election().await;
+            let replicas = &ctx.services.replicas;
+            replicas.expect_election(ctx.services.metadata.clone());
+            replicas.prepare_for_election().await;
         }
         let all = &ctx.services.inbound;
         is_working = all.is_working(hello.silent_connection_id);

@@ -140,7 +140,8 @@ impl Cluster {
             });
             let endpoints = Endpoints {
                 leaders: Arc::clone(&dialler) as _,
-                controller: dialler,
+                controller: Arc::clone(&dialler) as _,
+                controller_for_moves: dialler,
             };
             let manager = Arc::clone(&broker.manager);
             let (learned, images) = watch::channel(Arc::clone(&image));

@@ -59,3 +59,22 @@ async fn a_new_replica_has_the_old_records_on_its_disk_before_it_joins_the_isr()
     until(|| in_sync(&cluster).contains(&2)).await;
     assert_eq!(cluster.replica(2, "t").view().recovery_point(), 3);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_change_that_ends_a_move_cannot_elect_a_follower_without_acknowledged_records() {
+    let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    cluster.network.isolate(2, true);
+    let acknowledged = enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
+    assert!(leader.acknowledge_early(&acknowledged));
+
+    cluster.change("t", |partition| {
+        partition.replicas = vec![2, 3, 1];
+        partition.moving_from = vec![1, 2];
+        partition.moving_to = vec![2, 3];
+    });
+    until(|| in_sync(&cluster).contains(&3)).await;
+    assert_eq!(in_sync(&cluster), [1, 3]);
+}

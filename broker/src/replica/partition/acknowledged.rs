@@ -23,12 +23,13 @@ impl Partition {
     /// Call this before `records` are acknowledged without a commit. If the leader may be about to
     /// be replaced, the result is `false`, and the acknowledgement must wait.
     pub(crate) fn acknowledge_early(&self, records: &InLog) -> bool {
+        let end = records.appended.last_offset + 1;
         // Below `min.insync.replicas` there is no commit to wait for.
-        let may = || !self.services.is_handing_over() || self.is_under_min_isr();
+        let isr_has = || self.state(|it| it.leading().is_some_and(|it| it.isr_has_reached(end)));
+        let may = || !self.services.is_handing_over() || isr_has();
         if !may() {
             return false;
         }
-        let end = records.appended.last_offset + 1;
         self.acknowledged_end.fetch_max(end, SeqCst);
         may()
     }

@@ -47,7 +47,11 @@ impl Partition {
 
     /// Asks for a check of the in-sync set.
     pub(crate) fn look_at_isr(self: &Arc<Self>) {
-        self.add_to(&self.services.isr_due);
+        if self.state(odradek_replication::ReplicaState::is_leaving) {
+            self.add_to(&self.services.isr_due_of_leaving);
+        } else {
+            self.add_to(&self.services.isr_due);
+        }
     }
 
     /// The numbers of replicas; `None` while this replica does not lead.

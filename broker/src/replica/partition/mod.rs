@@ -175,6 +175,8 @@ pub(crate) struct PartitionServices {
     pub(crate) to_follow: Arc<Worklist<Partition>>,
     /// Partitions that this broker leads, and whose in-sync set may have to change.
     pub(crate) isr_due: Arc<Worklist<Partition>>,
+    /// Takes the place of `isr_due` while a reassignment removes this broker's replica.
+    pub(crate) isr_due_of_leaving: Arc<Worklist<Partition>>,
     /// Partitions whose replica here cannot take records.
     pub(crate) resigning: Arc<Worklist<PartitionIdentity>>,
     /// Partitions whose replica here refuses to follow its leader.

@@ -122,4 +122,6 @@ pub(crate) trait ControllerEndpoint: fmt::Debug + Send + Sync {
 pub(crate) struct Endpoints {
     pub(crate) leaders: Arc<dyn LeaderEndpoint>,
     pub(crate) controller: Arc<dyn ControllerEndpoint>,
+    /// A second connection, for proposals whose answer may wait for a planned election.
+    pub(crate) controller_for_moves: Arc<dyn ControllerEndpoint>,
 }

@@ -5,6 +5,9 @@
 //! it. One request is in flight at a time. The next one contains all proposals that were made
 //! meanwhile.
 //!
+//! A leader that a reassignment removes has a second loop and connection. Its proposal may end the
+//! move, and then waits for a planned election, which needs the proposals of other partitions.
+//!
 //! **Invariant:** if the answer to a proposal is lost, the same proposal is sent again, until there
 //! is an answer or the metadata shows the result. Until then, commits wait for the replicas of both
 //! in-sync sets.
@@ -26,8 +29,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::endpoints::ControllerEndpoint;
-use crate::replica::{partition::Partition, replicas::Replicas};
+use super::endpoints::{ControllerEndpoint, Endpoints};
+use crate::replica::{
+    partition::{Partition, worklist::Worklist},
+    replicas::Replicas,
+};
 
 /// A proposal, and the partition that makes it.
 type Proposed = (IsrProposal, Arc<Partition>);
@@ -41,19 +47,24 @@ const JOIN_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Sends proposals until `shutdown`.
 pub(super) async fn run(
     replicas: &Arc<Replicas>,
-    controller: &dyn ControllerEndpoint,
+    endpoints: &Endpoints,
     shutdown: &CancellationToken,
 ) {
+    let services = &replicas.services;
     tokio::select! {
         () = shutdown.cancelled() => {}
-        () = carry(replicas, controller) => {}
+        () = carry(replicas, &services.isr_due, &*endpoints.controller) => {}
+        () = carry(replicas, &services.isr_due_of_leaving, &*endpoints.controller_for_moves) => {}
     }
 }
 
 /// The loop that sends proposals. May be dropped at any time. If a proposal has no answer then, the
 /// leader of the next epoch makes its own proposal.
-async fn carry(replicas: &Arc<Replicas>, controller: &dyn ControllerEndpoint) {
-    let isr_due = &replicas.services.isr_due;
+async fn carry(
+    replicas: &Arc<Replicas>,
+    isr_due: &Worklist<Partition>,
+    controller: &dyn ControllerEndpoint,
+) {
     let lag_max = replicas.config.replication.lag_time_max;
     // When to look for slow followers; `None` while there are no followers.
     let mut next_check: Option<Instant> = None;
@@ -78,6 +89,7 @@ async fn carry(replicas: &Arc<Replicas>, controller: &dyn ControllerEndpoint) {
         if next_check.is_none() && !due.is_empty() {
             next_check = Some(Instant::now() + lag_max / 2);
         }
+        replicas.prepare_for_end_of_moves(&due).await;
         let proposed: Vec<Proposed> = due
             .iter()
             .filter_map(|partition| {

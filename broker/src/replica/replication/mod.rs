@@ -53,7 +53,7 @@ pub(super) async fn run(
     tokio::join!(
         follow_until_disk_fails(replicas, endpoints, shutdown),
         shutdown.run_until_cancelled(scrub::run(replicas, &*endpoints.leaders, images)),
-        isr::run(replicas, &*endpoints.controller, shutdown),
+        isr::run(replicas, endpoints, shutdown),
         resignation::run(replicas, &*endpoints.controller, images, shutdown),
         log_reports::run(replicas, &*endpoints.controller, images, shutdown),
     );

@@ -55,8 +55,9 @@ impl Endpoints {
         relay: Arc<dyn RelayEndpoint>,
     ) -> Self {
         let purpose = peer_hello::CONTROLLER;
-        let controller =
-            ActiveController::new(dialler.clone(), quorum, purpose, CONTROLLER_TIME_MAX);
+        let [controller, controller_for_moves] = [quorum.clone(), quorum].map(|quorum| {
+            ActiveController::new(dialler.clone(), quorum, purpose, CONTROLLER_TIME_MAX)
+        });
         let purpose = peer_hello::REPLICATION;
         let dialler = Dialler {
             budget: Some(Arc::clone(&budget)),
@@ -71,6 +72,7 @@ impl Endpoints {
                 relay,
             }),
             controller: Arc::new(controller),
+            controller_for_moves: Arc::new(controller_for_moves),
         }
     }
 }

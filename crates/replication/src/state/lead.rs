@@ -200,10 +200,25 @@ impl ReplicaState {
 
     /// A planned election must not choose a follower that lacks records below `end`.
     pub fn drop_followers_below(&mut self, end: i64) {
+        let high_watermark = self.uncommitted().start;
         if let Some(leader) = self.leading_in(self.leader_epoch) {
-            leader.drop_followers_below(end);
+            leader.drop_followers_below(end, high_watermark);
             self.effects.push(Effect::CheckIsr);
         }
+    }
+
+    /// Whether a reassignment removes this replica.
+    pub const fn is_leaving(&self) -> bool {
+        self.is_leaving
+    }
+
+    /// Whether the next proposal may end a reassignment that replaces this leader.
+    pub fn may_end_own_move(&self) -> bool {
+        let high_watermark = self.uncommitted().start;
+        self.is_leaving
+            && self
+                .leading()
+                .is_some_and(|it| it.admits_follower(high_watermark))
     }
 
     /// The in-sync set to send to the controller; `None` if the current set is right, or the leader

@@ -70,6 +70,8 @@ pub struct ReplicaState {
     is_electable: bool,
     /// Whether a reassignment adds this replica, or it has begun empty and was not in sync since.
     is_new: bool,
+    /// Whether a reassignment removes this replica.
+    is_leaving: bool,
     /// Whether it has flushed the committed records once since it is new.
     has_flushed_to_join: bool,
     /// Whether the partition has no other replica.
@@ -205,6 +207,7 @@ impl ReplicaState {
             partition_epoch: assignment.partition_epoch,
             is_electable: assignment.is_electable,
             is_new: !assignment.is_electable && (assignment.is_arriving || log.end() == 0),
+            is_leaving: assignment.is_leaving,
             has_flushed_to_join: false,
             is_alone: assignment.others.is_empty(),
             has_unsettled_loss: assignment.has_unsettled_loss,
@@ -281,6 +284,7 @@ impl ReplicaState {
         self.partition_epoch = assignment.partition_epoch;
         self.is_electable = assignment.is_electable;
         self.is_new = !assignment.is_electable && (assignment.is_arriving || self.is_new);
+        self.is_leaving = assignment.is_leaving;
         self.has_flushed_to_join &= self.is_new;
         self.is_alone = assignment.others.is_empty();
         self.has_unsettled_loss = assignment.has_unsettled_loss;

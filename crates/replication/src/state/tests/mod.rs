@@ -73,6 +73,7 @@ fn led_by(leader: i32) -> Assignment {
         is_electable: leader == 1,
         in_sync: 1,
         is_arriving: false,
+        is_leaving: false,
         has_unsettled_loss: false,
         committed_start: CommittedStart::default(),
         trust: Trust::Unverified,
