@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use odradek_client::{
-    Address, ClientConfig, Consumer, Producer, ProducerRecord, ShareConsumer, TopicPartition,
+    Address, ClientConfig, Consumer, Producer, ShareConsumer, TopicPartition,
     admin::group_state::GroupState,
     consumer::config::{ConsumerConfig, OffsetReset},
-    producer::config::ProducerConfig,
+    producer::{config::ProducerConfig, record::ProducerRecord},
     share::config::ShareConsumerConfig,
 };
 use odradek_harness::wait::PATIENCE;
