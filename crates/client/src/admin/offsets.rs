@@ -10,13 +10,13 @@ use odradek_protocol::messages::list_offsets::{
 
 pub use super::leaders::ByPartition;
 use super::{Admin, leaders::Question};
-use crate::{
-    LeaderEpoch, by_topic::by_topic, cluster::Cluster, consumer::config::IsolationLevel,
-    error::Error,
-};
+use crate::{LeaderEpoch, by_topic::by_topic, cluster::Cluster, error::Error};
 
 /// The isolation level that sees up to the high watermark.
 const READ_UNCOMMITTED: i8 = 0;
+
+/// The isolation level that sees up to the last stable offset.
+const READ_COMMITTED: i8 = 1;
 
 /// The wanted offset of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,14 +58,10 @@ impl Admin {
         list_offsets(&self.cluster, wanted, READ_UNCOMMITTED).await
     }
 
-    /// Like [`list_offsets`](Self::list_offsets), as a consumer with this `isolation.level` sees
-    /// the partitions.
-    pub async fn list_readable_offsets(
-        &self,
-        wanted: &ByPartition<OffsetSpec>,
-        isolation: IsolationLevel,
-    ) -> FoundOffsets {
-        list_offsets(&self.cluster, wanted, isolation.code()).await
+    /// Like [`list_offsets`](Self::list_offsets), up to the last stable offset, as a consumer with
+    /// `read_committed` sees the partitions.
+    pub async fn list_stable_offsets(&self, wanted: &ByPartition<OffsetSpec>) -> FoundOffsets {
+        list_offsets(&self.cluster, wanted, READ_COMMITTED).await
     }
 }
 

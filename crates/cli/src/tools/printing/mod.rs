@@ -270,7 +270,11 @@ pub(crate) async fn end_offsets(
             wanted.insert(at, OffsetSpec::Latest);
         }
     }
-    let ends = admin.list_readable_offsets(&wanted, isolation).await;
+    let ends = if isolation == IsolationLevel::ReadCommitted {
+        admin.list_stable_offsets(&wanted).await
+    } else {
+        admin.list_offsets(&wanted).await
+    };
     let each = ends
         .into_iter()
         .map(|(at, end)| Ok((at, end?.offset.unwrap_or(0))));
