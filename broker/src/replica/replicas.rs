@@ -414,7 +414,11 @@ impl Replicas {
         self: &Arc<Self>,
         write: impl FnOnce(&Self) -> Result<(), LogDirError> + Send + 'static,
     ) -> bool {
-        let written = self.blocking(write).await;
+        let watched = |replicas: &Self| {
+            let _job = replicas.hung_disk.begin_job();
+            write(replicas)
+        };
+        let written = self.blocking(watched).await;
         if let Some(Err(error)) = &written {
             tracing::error!(error = %ErrorChain(error), "cannot write a checkpoint file");
         }
@@ -427,11 +431,10 @@ impl Replicas {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Option<T> {
         let replicas = Arc::clone(self);
-        let watched = move || {
-            let _job = replicas.hung_disk.begin_job();
-            work(&replicas)
-        };
-        let done = self.services.pool.submit_as(Work::Checkpoint, watched);
+        let done = self
+            .services
+            .pool
+            .submit_as(Work::Checkpoint, move || work(&replicas));
         done.await.ok()
     }
 
