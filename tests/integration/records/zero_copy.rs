@@ -27,6 +27,11 @@ fn returned(line: &str) -> u64 {
         .unwrap_or_default()
 }
 
+/// Whether a call moves log data. A read of one byte only asks whether its page is cached.
+fn moves_log_data(line: &str) -> bool {
+    line.contains(".log>") && !(line.contains("iov_len=1}]") && line.contains("RWF_NOWAIT"))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_consumer_that_keeps_up_reads_no_log_data_into_memory() {
     let broker = Broker::start();
@@ -46,7 +51,7 @@ async fn a_consumer_that_keeps_up_reads_no_log_data_into_memory() {
         );
         offset += 10;
         let lines = trace.end();
-        let of_log: Vec<_> = lines.iter().filter(|it| it.contains(".log>")).collect();
+        let of_log: Vec<_> = lines.iter().filter(|it| moves_log_data(it)).collect();
         (!of_log.is_empty() && of_log.iter().all(|it| it.contains("sendfile("))).then_some(())
     });
 }
@@ -87,10 +92,9 @@ async fn without_verification_no_consumer_reads_log_data_into_memory() {
     assert_eq!(read(&broker, "small", 0, 0, 500).len(), 500);
     let lines = trace.end();
 
-    let of_log = |line: &&String| line.contains(".log>");
     let (sent, read): (Vec<_>, Vec<_>) = lines
         .iter()
-        .filter(of_log)
+        .filter(|line| moves_log_data(line))
         .partition(|line| line.contains("sendfile("));
     let bytes: u64 = sent.iter().map(|line| returned(line)).sum();
     println!(
