@@ -23,6 +23,7 @@ use super::{
         apply::apply,
         checks, copies, deletion_policy,
         plan::{Plan, startup},
+        write::Write,
     },
     status::{conditions::StatusInput, outcome::Outcome, publish},
     survey::survey,
@@ -31,6 +32,7 @@ use super::{
 use crate::{
     brokers::Brokers,
     crd::{cluster::KafkaCluster, warnings::Warning},
+    kubernetes::manifest::Kind,
 };
 
 /// The pause before a KafkaCluster looks again whether the deletion of its predecessor has ended.
@@ -139,7 +141,7 @@ async fn converge<B: Brokers>(
         cluster: &cluster,
         observed,
     };
-    let mut outcome = work_on_brokers(&input, &plan, protection).await?;
+    let mut outcome = work_on_brokers(&input, &plan, written.is_ok(), protection).await?;
     let of_upkeep = outcome.upkeep.as_ref().map_or(&[][..], |it| &it.warnings);
     let of_stages = [of_override.as_slice(), &gathered.warnings, of_upkeep].concat();
     outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
@@ -189,6 +191,7 @@ async fn checked_decision<B: Brokers>(
 async fn work_on_brokers<B: Brokers>(
     input: &StageInput<'_, B>,
     plan: &Plan,
+    is_written: bool,
     protection: &Protection,
 ) -> Result<Outcome, ReconcileError> {
     let mut outcome = Outcome {
@@ -206,7 +209,9 @@ async fn work_on_brokers<B: Brokers>(
         gate::open(&input.context.client, &input.cluster.names, input.observed).await?;
         return Ok(outcome);
     }
-    let (report, features) = operate::step(input).await?;
+    let mut updated = plan.writes.iter().filter_map(Write::updated);
+    let has_written_sets = is_written && updated.any(|(kind, _)| kind == Kind::StatefulSet);
+    let (report, features) = operate::step(input, has_written_sets).await?;
     outcome.obstacles.extend(report.obstacles);
     Ok(Outcome {
         upkeep: Some(Box::pin(upkeep::step(input, report.activity.as_ref())).await),

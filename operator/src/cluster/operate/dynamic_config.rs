@@ -24,7 +24,7 @@ use crate::{
             validate::ValidCluster,
         },
         observe::objects::Observed,
-        resources::{build::protection, plan::startup},
+        resources::{build::protection, plan::startup, revision::recorded},
     },
     crd::cluster::KafkaCluster,
     kubernetes::events::tell,
@@ -34,14 +34,21 @@ use crate::{
 type Values = BTreeMap<String, Option<String>>;
 
 /// Changes the keys whose values differ. Asks nothing if the cluster has no dynamic keys.
+///
+/// Only the StatefulSets record which keys to take back later. So a new specification counts once
+/// they have it, or if this reconciliation `has_written_sets`.
 pub(crate) async fn reconfigure<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,
     cluster: &ValidCluster,
     observed: &Observed,
+    has_written_sets: bool,
 ) -> Result<(), Error> {
     let bootstrap = cluster.names.bootstrap_host();
-    let startup = startup(cluster, observed);
+    let mut startup = startup(cluster, observed);
+    if !has_written_sets {
+        startup = recorded(startup, observed);
+    }
     let mut changed =
         set_defaults(&context.brokers, &bootstrap, resource, &startup, observed).await?;
     let mut outcome = Ok(());

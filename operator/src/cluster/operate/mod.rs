@@ -40,6 +40,7 @@ use crate::brokers::Brokers;
 /// Takes the next step with the brokers themselves, the most urgent first.
 pub(crate) async fn step<B: Brokers>(
     input: &StageInput<'_, B>,
+    has_written_sets: bool,
 ) -> Result<(Report, Features), WriteError> {
     let StageInput {
         context,
@@ -52,7 +53,9 @@ pub(crate) async fn step<B: Brokers>(
     if report.activity.is_some() {
         return Ok((report, Features::default()));
     }
-    if let Err(error) = dynamic_config::reconfigure(context, resource, cluster, observed).await {
+    let reconfigured =
+        dynamic_config::reconfigure(context, resource, cluster, observed, has_written_sets);
+    if let Err(error) = reconfigured.await {
         let obstacle = dynamic_config::obstacle(&error, cluster, observed);
         report.obstacles.push(obstacle);
     }

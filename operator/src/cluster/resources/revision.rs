@@ -62,6 +62,15 @@ pub fn startup(cluster: &ValidCluster, observed: &Observed) -> Startup {
     startup
 }
 
+/// The `wanted` settings if a StatefulSet has them, or else the last ones.
+pub(crate) fn recorded(wanted: Startup, observed: &Observed) -> Startup {
+    let mut templates = observed.sets.values().filter_map(template_startup);
+    if templates.any(|it| it.specified == wanted.specified) {
+        return wanted;
+    }
+    earlier(observed).unwrap_or(wanted)
+}
+
 /// The last settings. Pods keep them if their StatefulSets are deleted with `--cascade=orphan`.
 pub(super) fn earlier(observed: &Observed) -> Option<Startup> {
     observed
