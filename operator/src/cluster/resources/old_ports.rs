@@ -1,8 +1,11 @@
 //! Keeps a broker reachable at its old ports until it restarts with a changed listener. Pure.
+//!
+//! A pod tells which ports it has. Their permitted clients change without a restart, so only the
+//! present objects tell those.
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{build, old_services::Reach};
 use crate::{
@@ -11,7 +14,10 @@ use crate::{
         observe::{objects::Observed, pods::BrokerPod},
     },
     crd::security::Authentication,
-    kubernetes::manifest::{Kind, Manifest},
+    kubernetes::{
+        difference::differs,
+        manifest::{Kind, Manifest},
+    },
 };
 
 /// Begins the name of an old port of the bootstrap Service. No listener has a hyphen in its name.
@@ -45,12 +51,13 @@ pub(super) fn keep(
             let Some(new) = wanted.iter_mut().find(is_same) else {
                 continue;
             };
-            let may_keep_port = may_keep_port(&new.document, &old.document);
+            let present = observed.objects.get(&(old.kind, old.name.clone()));
+            let may_keep_port = may_keep_port(&new.document, &old.document, present);
             let old_spec = &old.document["spec"];
             let spec = &mut new.document["spec"];
             if old.kind == Kind::NetworkPolicy {
                 remove_ports(spec, &awaiting_login(network, target));
-                add_rules(spec, old_spec);
+                add_rules(spec, old_spec, present.map_or(old_spec, |it| &it["spec"]));
             } else if old.name == cluster.names.bootstrap() {
                 add_ports(spec, old_spec);
             } else {
@@ -61,7 +68,6 @@ pub(super) fn keep(
                     None => !has_new_broker,
                 };
                 if is_old && may_keep_port {
-                    let present = observed.objects.get(&(old.kind, old.name.clone()));
                     keep_port(spec, old_spec, present);
                 }
             }
@@ -92,19 +98,23 @@ fn has_moved_node_port(old: &[Manifest], wanted: &[Manifest]) -> bool {
 
 /// A port with other protection must not get more clients than it had: one edit may both expose a
 /// listener and give it a login.
-fn may_keep_port(new: &Value, old: &Value) -> bool {
+fn may_keep_port(new: &Value, old: &Value, present: Option<&Value>) -> bool {
+    let present = present.unwrap_or(old);
     // A cloud takes the scheme of a load balancer from an annotation.
-    let has_same_annotations = new["metadata"]["annotations"] == old["metadata"]["annotations"];
-    let [spec, old] = [&new["spec"], &old["spec"]];
+    let annotations = json!({ "metadata": { "annotations": new["metadata"]["annotations"] } });
+    let has_same_annotations = !differs(&annotations, &json!({ "metadata": present["metadata"] }));
+    let [spec, old, present] = [&new["spec"], &old["spec"], &present["spec"]];
     let protection = |spec: &Value| {
         let name = spec["ports"][0]["targetPort"].as_str()?;
         Some(name.rsplit_once('-')?.0.to_owned())
     };
     let is_routed = |spec: &Value| spec["ports"][0]["appProtocol"].is_null();
+    // A Service that has left the old port may have got its new clients with that write.
     let has_same_clients = has_same_annotations
+        && protection(present) == protection(old)
         && Reach::of(old) == Reach::of(spec)
         && is_routed(old) == is_routed(spec)
-        && old["loadBalancerSourceRanges"] == spec["loadBalancerSourceRanges"];
+        && present["loadBalancerSourceRanges"] == spec["loadBalancerSourceRanges"];
     has_same_clients || protection(old) == protection(spec) && Reach::of(old) <= Reach::of(spec)
 }
 
@@ -166,11 +176,13 @@ fn remove_ports(spec: &mut Value, ports: &[i32]) {
     });
 }
 
-/// Adds the old rules for the ports that no new rule names.
-fn add_rules(spec: &mut Value, old: &Value) {
-    for rule in items(&old["ingress"]) {
-        let named = || items(&spec["ingress"]).flat_map(|it| items(&it["ports"]));
-        let lacking = items(&rule["ports"]).filter(|port| named().all(|it| it != *port));
+/// Adds the present rules for the old ports that no new rule names.
+fn add_rules(spec: &mut Value, old: &Value, present: &Value) {
+    let names = |spec: &Value, port: &Value| {
+        items(&spec["ingress"]).any(|rule| items(&rule["ports"]).any(|it| it == port))
+    };
+    for rule in items(&present["ingress"]) {
+        let lacking = items(&rule["ports"]).filter(|port| names(old, port) && !names(spec, port));
         let lacking: Vec<_> = lacking.cloned().collect();
         if let Some(rules) = spec["ingress"].as_array_mut()
             && !lacking.is_empty()
