@@ -136,6 +136,13 @@ async fn no_broker_is_added_while_an_external_listener_changes() {
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "UnsafeListenerChange", "a new broker");
     assert_eq!(world.server.get(&World::pod(3)), None);
+
+    let mut replaced = spec(&[out("clusterIP")]);
+    replaced["replicas"] = 0.into();
+    replaced["pools"] = json!([{ "name": "new", "replicas": 3 }]);
+    world.change(replaced);
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "UnsafeListenerChange", "a new broker");
 }
 
 #[tokio::test]
@@ -200,4 +207,78 @@ async fn a_template_that_loses_its_annotations_is_put_back_without_a_restart() {
         let now = world.server.get(&path).unwrap();
         assert_eq!(now["spec"]["template"], before["spec"]["template"]);
     }
+}
+
+#[tokio::test]
+async fn ranges_that_came_without_a_restart_protect_a_port_until_it_has_its_login() {
+    let mut listener = out("loadBalancer");
+    listener["sourceRanges"].take();
+    let world = World::new(spec(&[listener.clone()])).await;
+    world.change(spec(&[out("loadBalancer")]));
+    assert!(world.settle().await.is_empty());
+    listener["authentication"] = "scram".into();
+    world.change(spec(&[listener]));
+    roll(&world, |_| {
+        for suffix in SUFFIXES {
+            let spec = &world.service(&format!("demo-kafka-out{suffix}"))["spec"];
+            let port = spec["ports"][0]["targetPort"].as_str().unwrap();
+            assert!(spec["loadBalancerSourceRanges"].is_array() || port.starts_with("scram"));
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn peers_that_came_without_a_restart_protect_the_port_of_a_removed_listener() {
+    let with_policy = |listeners: &[Value]| {
+        let mut spec = spec(listeners);
+        spec["networkPolicy"] = true.into();
+        spec
+    };
+    let mut listener = out("internal");
+    let world = World::new(with_policy(&[listener.clone()])).await;
+    listener["networkPolicyPeers"] = json!([{ "podSelector": { "matchLabels": { "app": "a" } } }]);
+    world.change(with_policy(&[listener]));
+    assert!(world.settle().await.is_empty());
+    world.change(with_policy(&[]));
+    roll(&world, |_| {
+        let policies = world.server.select(|it| it.contains("/networkpolicies/"));
+        let rules = policies.values().next().unwrap()["spec"]["ingress"].as_array();
+        let mut rules = rules.unwrap().iter();
+        let rule = rules.find(|it| it["ports"].to_string().contains("9094"));
+        assert!(rule.unwrap()["from"].is_array(), "{rule:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_statefulset_that_is_deleted_during_the_roll_is_no_new_broker() {
+    let world = World::new(spec(&[out("nodePort")])).await;
+    let mut listener = out("nodePort");
+    listener["nodePort"] = 30_010.into();
+    world.change(spec(&[listener]));
+    world.reconcile().await;
+    let sets = world.server.select(|it| it.contains("/statefulsets/"));
+    let path = sets.keys().next_back().unwrap();
+    world.server.delete(path);
+    world.settle().await;
+    assert!(world.server.get(path).is_some());
+    world.assert_progress("Ready AllBrokersReady", "");
+}
+
+#[tokio::test]
+async fn a_config_that_was_taken_back_while_a_listener_waited_is_not_left_on_the_brokers() {
+    let world = World::new(spec(&[])).await;
+    let mut waiting = out("internal");
+    waiting["certificateSecret"] = "missing".into();
+    let mut both = spec(&[waiting]);
+    both["config"] = json!({ "log.retention.ms": 5000 });
+    world.change(both);
+    world.settle().await;
+    let mut back = spec(&[]);
+    back["config"] = Value::Null;
+    world.change(back);
+    world.settle().await;
+    let retention = world.brokers.defaults.lock().remove("log.retention.ms");
+    assert_ne!(retention.as_deref(), Some("5000"));
 }

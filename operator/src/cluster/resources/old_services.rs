@@ -111,7 +111,6 @@ impl Advertised {
 
 /// Refuses a `nodePort` listener that would wait for ports from a load balancer without any.
 pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
-    check_new_brokers(cluster, observed)?;
     let advertised = Advertised::new(cluster, observed);
     let brokers: Vec<_> = cluster.roster.brokers().map(|it| it.id).collect();
     let endpoints = cluster.startup.network().endpoints(&brokers);
@@ -136,24 +135,36 @@ pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), O
 
 /// A new broker starts with the listeners of the running ones, but gets the Services of the
 /// specification. So it would advertise an address that leads nowhere.
-fn check_new_brokers(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
+pub(crate) fn check_new_brokers(
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Result<(), Obstacle> {
     let wanted = &cluster.startup.network().listeners;
     let is_kept = |old: &Listener| {
         let address = |it: &Listener| (it.name.clone(), it.type_, it.port, it.node_port);
         old.type_ == ListenerType::Internal || wanted.iter().any(|it| address(it) == address(old))
     };
     let pods = observed.pods.iter().filter(|it| !it.is_controller_only());
-    let startups = pods.filter_map(|it| it.startup.as_ref());
-    let changed = startups
-        .flat_map(|it| &it.network().listeners)
-        .find(|it| !is_kept(it));
-    let grows = (1..cluster.roster.nodes().len()).contains(&observed.replicas());
-    let Some(changed) = changed.filter(|_| grows) else {
+    let running = pods.filter_map(|it| Some(it.startup.as_ref()?.network()));
+    let lacks_service = |network: &&Network| {
+        let mut services = build::listener_services(cluster, network).into_iter();
+        services.any(|it| !observed.objects.contains_key(&(it.kind, it.name)))
+    };
+    // A broker whose StatefulSet was deleted is not new: it has its PVC, or else its Services.
+    let has_new_broker = cluster.roster.brokers().any(|node| {
+        node.stays
+            && observed.pods.iter().all(|it| it.name != node.pod)
+            && observed.claims.iter().all(|it| it.pod != node.pod)
+    });
+    let mut listeners = running
+        .filter(|it| has_new_broker && lacks_service(it))
+        .flat_map(|it| &it.listeners);
+    let Some(changed) = listeners.find(|it| !is_kept(it)) else {
         return Ok(());
     };
     let message = format!(
-        "a new broker would get no address for the listener {}, which is being changed: take one \
-         of the two changes back until the other has finished",
+        "a new broker would get no address for the listener {}, which is being changed: take the \
+         new brokers back until that roll has finished",
         changed.name
     );
     Err(Obstacle::permanent("UnsafeListenerChange", message))
