@@ -212,7 +212,7 @@ async fn a_template_that_loses_its_annotations_is_put_back_without_a_restart() {
 #[tokio::test]
 async fn ranges_that_came_without_a_restart_protect_a_port_until_it_has_its_login() {
     let mut listener = out("loadBalancer");
-    listener["sourceRanges"].take();
+    listener.as_object_mut().unwrap().remove("sourceRanges");
     let world = World::new(spec(&[listener.clone()])).await;
     world.change(spec(&[out("loadBalancer")]));
     assert!(world.settle().await.is_empty());
