@@ -26,10 +26,14 @@ eventually() {
   done
 }
 
+# Until a server listens, any connection could take a port from 32768 on as its source port.
 three_free_ports() {
-  python3 -c 'import socket
-sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-print(*(it.getsockname()[1] for it in sockets))'
+  python3 -c 'import contextlib, random, socket
+free = []
+for port in random.sample(range(10000, 20000), 100):
+    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+        free.append(port)
+print(*free[:3])'
 }
 
 start_servers() {
