@@ -71,7 +71,9 @@ pub(super) async fn survey<B: Brokers>(
     cluster.voters = quorum::survey(context, &cluster, observed).await;
     let (held, held_brokers) = scale::hold(context, &cluster, observed).await.unzip();
     cluster.roster = members::roster(&cluster, observed, layout, held.unwrap_or_default());
-    if let Err(obstacle) = old_services::check_new_brokers(&cluster, observed) {
+    let checked = old_services::check_new_brokers(&cluster, observed)
+        .and_then(|()| old_services::check_node_ports(&cluster, observed));
+    if let Err(obstacle) = checked {
         return Ok(Err(obstacle));
     }
     Ok(Ok(Survey {

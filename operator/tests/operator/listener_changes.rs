@@ -282,3 +282,99 @@ async fn a_config_that_was_taken_back_while_a_listener_waited_is_not_left_on_the
     let retention = world.brokers.defaults.lock().remove("log.retention.ms");
     assert_ne!(retention.as_deref(), Some("5000"));
 }
+
+#[tokio::test]
+async fn node_ports_do_not_move_within_their_range() {
+    let at = |port: i32| {
+        let mut listener = out("nodePort");
+        listener["nodePort"] = port.into();
+        spec(&[listener])
+    };
+    let world = World::new(at(30_010)).await;
+    let entrances = || SUFFIXES.map(|it| entrance(&world, it));
+    let before = entrances();
+    for port in [30_009, 30_011] {
+        world.change(at(port));
+        assert!(world.settle().await.is_empty());
+        world.assert_says("Stalled", "UnsafeListenerChange", "ports that are free");
+        assert_eq!(entrances(), before);
+    }
+    world.change(at(30_010));
+    assert!(world.settle().await.is_empty());
+    world.assert_progress("Ready AllBrokersReady", "");
+}
+
+#[tokio::test]
+async fn a_service_gets_new_annotations_together_with_its_new_protection() {
+    let mut listener = out("loadBalancer");
+    let world = World::new(spec(&[listener.clone()])).await;
+    listener["authentication"] = "scram".into();
+    listener["serviceAnnotations"] = json!({ "scheme": "public" });
+    world.change(spec(&[listener]));
+    let shown = |id: usize| {
+        let service = world.service(&format!("demo-kafka-out-{id}"));
+        json!([
+            service["spec"]["ports"][0]["targetPort"],
+            service["metadata"]["annotations"]["scheme"],
+        ])
+    };
+    roll(&world, |old| {
+        for id in old {
+            assert_eq!(shown(*id), json!(["tls-9094", null]));
+        }
+    })
+    .await;
+    for id in 0..3 {
+        assert_eq!(shown(id), json!(["scram-tls-9094", "public"]));
+    }
+}
+
+/// Rolls until the canary has its new Service, pauses, and deletes the pods one after the other.
+/// Returns the ports of the brokers' Services before the change, and at the end.
+async fn ports_around_a_deleted_canary(old: Value, new: Value) -> [[Value; 3]; 2] {
+    let world = World::new(old).await;
+    let port = |id| world.service(&format!("demo-kafka-out-{id}"))["spec"]["ports"][0].take();
+    let before = [0, 1, 2].map(port);
+    let pods = [0, 1, 2].map(|id| pod(&world, id));
+    world.change(new);
+    for _ in 0..20 {
+        if not_restarted(&world, &pods).len() == 3 {
+            world.reconcile().await;
+            world.server.run_pods();
+        }
+    }
+    world.change(json!({ "rollout": { "paused": true } }));
+    world.settle().await;
+    assert_eq!(not_restarted(&world, &pods).len(), 2);
+    assert_ne!([0, 1, 2].map(port), before);
+    for id in 0..3 {
+        world.server.delete(&World::pod(id));
+        world.settle().await;
+    }
+    [before, [0, 1, 2].map(port)]
+}
+
+#[tokio::test]
+async fn a_pod_that_returns_with_the_old_listener_is_reached_at_its_old_port() {
+    for (field, value) in [("nodePort", json!(30_010)), ("tls", json!(false))] {
+        let mut changed = out("nodePort");
+        changed[field] = value;
+        let [before, after] =
+            ports_around_a_deleted_canary(spec(&[out("nodePort")]), spec(&[changed])).await;
+        assert_eq!(after, before, "{field}");
+    }
+}
+
+#[tokio::test]
+async fn a_canary_that_returns_without_its_login_is_not_exposed() {
+    let mut old = spec(&[out("loadBalancer")]);
+    old["services"] = json!({ "annotations": { "scheme": "internal" } });
+    let mut changed = out("loadBalancer");
+    changed["authentication"] = "scram".into();
+    let mut new = spec(&[changed]);
+    new["services"] = Value::Null;
+    let [_, after] = ports_around_a_deleted_canary(old, new).await;
+    let mut ports = after.map(|it| it["targetPort"].to_string());
+    ports.sort();
+    assert_eq!(ports.concat(), r#""scram-tls-9094""tls-9094""tls-9094""#);
+}

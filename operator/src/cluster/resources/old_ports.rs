@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::{build, old_services::Reach};
+use super::{build, old_services::Reach, revision::next_pod_startup};
 use crate::{
     cluster::{
         model::{names::POD_NAME, network::Network, validate::ValidCluster},
@@ -28,48 +28,58 @@ pub(super) fn is_old(port: &Value) -> bool {
     port["name"].as_str().is_some_and(|it| it.starts_with(OLD))
 }
 
-/// Changes the objects that were built for `target`.
+/// Changes the objects that were built for `target`. `stable` are the settings with which pods
+/// return while a canary is tested.
+///
+/// A Service that must stay as it is leaves `wanted`, like that of a removed listener.
 pub(super) fn keep(
-    wanted: &mut [Manifest],
+    wanted: &mut Vec<Manifest>,
     cluster: &ValidCluster,
     observed: &Observed,
     target: &Network,
+    stable: Option<&Network>,
 ) {
-    let is_new = |pod| network_of(pod).is_some_and(|it| !target.needs_restart_of(it));
     let brokers = observed.pods.iter().filter(|it| !it.is_controller_only());
+    let is_new = |pod| network_of(pod).is_some_and(|it| !target.needs_restart_of(it));
     let has_new_broker = brokers.clone().any(|pod| pod.ready && is_new(pod));
-    let mut networks: Vec<_> = brokers.clone().filter_map(network_of).collect();
+    let mut networks: Vec<_> = brokers.filter_map(network_of).collect();
+    networks.extend(stable);
     networks.retain(|it| target.needs_restart_of(it));
     networks.dedup();
+    let specified = wanted.clone();
     for network in networks {
         let old_objects = build::entrances(cluster, network);
-        if has_moved_node_port(&old_objects, wanted) {
-            continue;
-        }
-        for old in old_objects {
-            let is_same = |it: &&mut Manifest| it.kind == old.kind && it.name == old.name;
-            let Some(new) = wanted.iter_mut().find(is_same) else {
+        let services = Versions::all(&old_objects, &specified, observed);
+        for old in &old_objects {
+            let is_same = |it: &Manifest| it.kind == old.kind && it.name == old.name;
+            let Some(at) = wanted.iter().position(is_same) else {
                 continue;
             };
-            let present = observed.objects.get(&(old.kind, old.name.clone()));
-            let may_keep_port = may_keep_port(&new.document, &old.document, present);
             let old_spec = &old.document["spec"];
-            let spec = &mut new.document["spec"];
+            let spec = &mut wanted[at].document["spec"];
             if old.kind == Kind::NetworkPolicy {
+                let present = observed.objects.get(&(old.kind, old.name.clone()));
                 remove_ports(spec, &awaiting_login(network, target));
                 add_rules(spec, old_spec, present.map_or(old_spec, |it| &it["spec"]));
-            } else if old.name == cluster.names.bootstrap() {
+                continue;
+            }
+            if old.name == cluster.names.bootstrap() {
                 add_ports(spec, old_spec);
-            } else {
-                let is_old = match spec["selector"][POD_NAME].as_str() {
-                    Some(name) => brokers
-                        .clone()
-                        .any(|it| it.name == name && network_of(it) == Some(network)),
-                    None => !has_new_broker,
-                };
-                if is_old && may_keep_port {
-                    keep_port(spec, old_spec, present);
-                }
+                continue;
+            }
+            let is_old = match spec["selector"][POD_NAME].as_str() {
+                Some(pod) => network_at(pod, observed).is_some_and(|it| is_like(&it, network)),
+                None => !has_new_broker,
+            };
+            let Some(service) = services.get(old.name.as_str()).filter(|_| is_old) else {
+                continue;
+            };
+            if service.may_keep_port(&services) {
+                // Brokers have served with the stable settings, so Kubernetes accepts their ports.
+                let is_accepted = stable.is_some_and(|it| is_like(it, network));
+                keep_port(spec, old_spec, service.present.filter(|_| !is_accepted));
+            } else if service.may_wait() {
+                wanted.remove(at);
             }
         }
     }
@@ -79,50 +89,128 @@ fn network_of(pod: &BrokerPod) -> Option<&Network> {
     Some(pod.startup.as_ref()?.network())
 }
 
+/// The listeners of a pod, or those that it gets when its StatefulSet creates it.
+fn network_at(pod: &str, observed: &Observed) -> Option<Network> {
+    if let Some(pod) = observed.pods.iter().find(|it| it.name == pod) {
+        return network_of(pod).cloned();
+    }
+    let set = observed.sets.get(pod.rsplit_once('-')?.0)?;
+    Some(next_pod_startup(set)?.network().clone())
+}
+
+fn is_like(one: &Network, other: &Network) -> bool {
+    !one.needs_restart_of(other)
+}
+
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// Whether a Service wants the node port of another. It cannot get it while the other keeps it.
-fn has_moved_node_port(old: &[Manifest], wanted: &[Manifest]) -> bool {
-    let owners = |all: &[Manifest]| -> BTreeMap<i64, String> {
-        let port = |it: &Manifest| it.document["spec"]["ports"][0]["nodePort"].as_i64();
-        let all = all.iter();
-        all.filter_map(|it| Some((port(it)?, it.name.clone())))
-            .collect()
-    };
-    let before = owners(old);
-    let mut after = owners(wanted).into_iter();
-    after.any(|(port, name)| before.get(&port).is_some_and(|it| *it != name))
+/// The versions of one Service of an external listener.
+struct Versions<'a> {
+    /// As it is built for the brokers that have not restarted.
+    old: &'a Value,
+    /// As it is in Kubernetes.
+    present: Option<&'a Value>,
+    /// As it is specified.
+    new: &'a Value,
 }
 
-/// A port with other protection must not get more clients than it had: one edit may both expose a
-/// listener and give it a login.
-fn may_keep_port(new: &Value, old: &Value, present: Option<&Value>) -> bool {
-    let present = present.unwrap_or(old);
-    // A cloud takes the scheme of a load balancer from an annotation.
+impl<'a> Versions<'a> {
+    /// The Services that are both in `old` and in `new`, by name.
+    fn all(
+        old: &'a [Manifest],
+        new: &'a [Manifest],
+        observed: &'a Observed,
+    ) -> BTreeMap<&'a str, Self> {
+        let versions = |old: &'a Manifest| {
+            let is_same = |it: &&Manifest| it.kind == old.kind && it.name == old.name;
+            let versions = Self {
+                old: &old.document,
+                present: observed.objects.get(&(old.kind, old.name.clone())),
+                new: &new.iter().find(is_same)?.document,
+            };
+            Some((old.name.as_str(), versions))
+        };
+        let services = old.iter().filter(|it| it.kind == Kind::Service);
+        services.filter_map(versions).collect()
+    }
+
+    /// A port with other protection must not get more clients than it had: one edit may both expose
+    /// a listener and give it a login.
+    fn may_keep_port(&self, all: &BTreeMap<&str, Versions<'_>>) -> bool {
+        if protection(self.old) == protection(self.new) && reach(self.old) <= reach(self.new) {
+            return true;
+        }
+        // A Service that has left the old port may have got its new clients with that write. The
+        // Services that are still at that port show whether the edit has changed the clients.
+        let witness = |it: &Versions<'_>| {
+            let present = it.at_old_port()?;
+            let is_same_listener = target_port(it.old) == target_port(self.old);
+            is_same_listener.then(|| has_same_clients(it.new, present))
+        };
+        let is_unchanged = witness(self).unwrap_or_else(|| {
+            has_same_clients(self.new, self.old)
+                && all
+                    .values()
+                    .find_map(witness)
+                    .unwrap_or_else(|| self.present.is_none())
+        });
+        is_unchanged && self.has_same_kind()
+    }
+
+    /// Whether the whole change can wait for the restart. It cannot if the brokers or a route need
+    /// something from the new Service before that.
+    fn may_wait(&self) -> bool {
+        let port = |service: &Value| service["spec"]["ports"][0]["port"].clone();
+        self.at_old_port().is_some_and(|present| {
+            self.has_same_kind()
+                && reach(present) == reach(self.new)
+                && (!is_routed(self.new) || port(present) == port(self.new))
+        })
+    }
+
+    /// The present Service, if it still has the old protection.
+    fn at_old_port(&self) -> Option<&'a Value> {
+        let present = self.present?;
+        (protection(present) == protection(self.old)).then_some(present)
+    }
+
+    fn has_same_kind(&self) -> bool {
+        reach(self.old) == reach(self.new) && is_routed(self.old) == is_routed(self.new)
+    }
+}
+
+/// A cloud takes the scheme of a load balancer from an annotation, so annotations count.
+fn has_same_clients(new: &Value, other: &Value) -> bool {
     let annotations = json!({ "metadata": { "annotations": new["metadata"]["annotations"] } });
-    let has_same_annotations = !differs(&annotations, &json!({ "metadata": present["metadata"] }));
-    let [spec, old, present] = [&new["spec"], &old["spec"], &present["spec"]];
-    let protection = |spec: &Value| {
-        let name = spec["ports"][0]["targetPort"].as_str()?;
-        Some(name.rsplit_once('-')?.0.to_owned())
-    };
-    let is_routed = |spec: &Value| spec["ports"][0]["appProtocol"].is_null();
-    // A Service that has left the old port may have got its new clients with that write.
-    let has_same_clients = has_same_annotations
-        && protection(present) == protection(old)
-        && Reach::of(old) == Reach::of(spec)
-        && is_routed(old) == is_routed(spec)
-        && present["loadBalancerSourceRanges"] == spec["loadBalancerSourceRanges"];
-    has_same_clients || protection(old) == protection(spec) && Reach::of(old) <= Reach::of(spec)
+    let ranges = "loadBalancerSourceRanges";
+    !differs(&annotations, &json!({ "metadata": other["metadata"] }))
+        && new["spec"][ranges] == other["spec"][ranges]
 }
 
-/// The Service of an external listener has one port. It keeps the node port that it has, because
+fn reach(service: &Value) -> Reach {
+    Reach::of(&service["spec"])
+}
+
+fn target_port(service: &Value) -> Option<&str> {
+    service["spec"]["ports"][0]["targetPort"].as_str()
+}
+
+fn protection(service: &Value) -> Option<&str> {
+    Some(target_port(service)?.rsplit_once('-')?.0)
+}
+
+/// Only the Service behind a route has no protocol.
+fn is_routed(service: &Value) -> bool {
+    service["spec"]["ports"][0]["appProtocol"].is_null()
+}
+
+/// The Service of an external listener has one port. It keeps the node port of `present`, because
 /// Kubernetes may have refused the one in `old`.
 fn keep_port(spec: &mut Value, old: &Value, present: Option<&Value>) {
     let port = &mut spec["ports"][0];
-    // Only the Service behind a route has no protocol. The route names its new port.
+    // A route names the new port of its Service.
     if port["appProtocol"].is_null() {
         port["targetPort"] = old["ports"][0]["targetPort"].clone();
     } else {

@@ -67,13 +67,7 @@ impl Advertised {
 
     /// Whether an existing Service stays as it is, because `service` has fewer addresses. Only a
     /// broker that has restarted, and cannot be reached through it, gets its new Service earlier.
-    pub(super) fn holds(
-        &self,
-        service: &Manifest,
-        wanted: &[Manifest],
-        observed: &Observed,
-        target: &Network,
-    ) -> bool {
+    pub(super) fn holds(&self, service: &Manifest, observed: &Observed, target: &Network) -> bool {
         let name = &service.name;
         let existing = observed.objects.get(&(service.kind, name.clone()));
         let (Kind::Service, Some(existing), Some(&needed)) =
@@ -94,7 +88,6 @@ impl Advertised {
             && (node_port(&service.document).is_none() || is_same("nodePort"));
         (Reach::of(new) < needed && needed <= Reach::of(old))
             && (serves || !observed.pods.iter().any(has_restarted))
-            && !is_node_port_wanted(name, existing, wanted)
     }
 
     /// Gives a node port that becomes a load balancer the port that brokers still advertise.
@@ -126,6 +119,39 @@ pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), O
                 "the Service {name} stays a load balancer until the brokers have restarted, and \
                  has no node port for them to advertise: set nodePort in the listener {}",
                 endpoint.listener.name
+            );
+            return Err(Obstacle::permanent("UnsafeListenerChange", message));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to move a node port that is in use, except to a Service that replaces its own. Kubernetes
+/// gives a port to one Service at a time, and a broker advertises its port until it restarts.
+pub(crate) fn check_node_ports(
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Result<(), Obstacle> {
+    let advertised = Advertised::new(cluster, observed);
+    let wanted = build::listener_services(cluster, cluster.startup.network());
+    let broker = |service: &Value| service["spec"]["selector"][POD_NAME].clone();
+    for service in &wanted {
+        let Some(port) = node_port(&service.document) else {
+            continue;
+        };
+        let mut existing = observed.objects.iter();
+        let holder = existing.find(|(_, it)| node_port(it) == Some(port));
+        let Some(((_, name), holder)) = holder.filter(|((_, name), _)| *name != service.name)
+        else {
+            continue;
+        };
+        if wanted.iter().any(|it| it.name == *name)
+            || advertised.0.contains_key(name) && broker(holder) != broker(&service.document)
+        {
+            let message = format!(
+                "the Service {} cannot get the node port {port} while the Service {name} has it: \
+                 first move the listener to node ports that are free",
+                service.name
             );
             return Err(Obstacle::permanent("UnsafeListenerChange", message));
         }

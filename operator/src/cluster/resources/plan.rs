@@ -111,7 +111,7 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
         }
     }
     for manifest in &wanted {
-        if advertised.holds(manifest, &wanted, observed, target.network()) {
+        if advertised.holds(manifest, observed, target.network()) {
             continue;
         }
         let mut manifest = relocation::adjust(cluster, observed, manifest.clone());

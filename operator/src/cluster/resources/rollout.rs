@@ -132,7 +132,8 @@ pub(super) fn manifests(
         map.map_or(Value::Null, |mut it| it.document["data"].take())
     };
     let mut wanted = build::manifests(cluster, target);
-    old_ports::keep(&mut wanted, cluster, observed, target.network());
+    let returning = held.map(|it| it.stable.network());
+    old_ports::keep(&mut wanted, cluster, observed, target.network(), returning);
     for Manifest {
         kind,
         name,
