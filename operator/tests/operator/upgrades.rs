@@ -113,6 +113,27 @@ async fn a_listener_keeps_its_keys_until_the_roll_that_changes_its_authenticatio
 }
 
 #[tokio::test]
+async fn no_broker_starts_with_a_dynamic_value_that_weakens_its_new_authentication() {
+    let mut listener = json!({ "name": "out", "port": 9094, "tls": true });
+    let key = "listener.name.out.ssl.client.auth";
+    let world =
+        World::new(json!({ "listeners": [listener], "config": { key: "requested" } })).await;
+    world.settle().await;
+    let stored = || world.brokers.own_configs.lock().len();
+    assert_eq!(stored(), 3);
+
+    listener["authentication"] = json!("tls");
+    world.change(json!({ "listeners": [listener], "config": null }));
+    let mut restarts = 0;
+    for _ in 0..50 {
+        restarts += world.reconcile().await.len();
+        assert_eq!(stored(), 3 - restarts);
+        world.server.run_pods();
+    }
+    assert_eq!(restarts, 3);
+}
+
+#[tokio::test]
 async fn brokers_that_are_down_together_get_corrected_settings() {
     let world = World::new(json!({})).await;
     world.make_unready(1);

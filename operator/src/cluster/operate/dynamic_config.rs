@@ -77,6 +77,35 @@ pub(crate) async fn reconfigure<B: Brokers>(
     outcome
 }
 
+/// Removes a broker's dynamic values that would override the protection in its next config file.
+/// The restarted broker would serve with them until [`reconfigure`] removes them.
+pub(super) async fn clear_overrides(
+    brokers: &impl Brokers,
+    bootstrap: &str,
+    id: usize,
+    running: &Network,
+    next: &Network,
+) -> Result<(), Error> {
+    let reserved = protection(running);
+    let mut keys = protection(next);
+    keys.retain(|key, _| listener_keys::has_effect(key) && !reserved.contains_key(key));
+    keys.retain(|key, _| listener_keys::is_dynamic(key, running));
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let stored = brokers.own_config(bootstrap, id).await?;
+    keys.retain(|key, value| stored.get(key).is_some_and(|it| it.as_ref() != Some(value)));
+    for key in keys.into_keys() {
+        let removal = Values::from([(key, None)]);
+        match brokers.set_own_config(bootstrap, id, removal).await {
+            // The old listener needs this value, so only the restarted broker can give it up.
+            Err(error) if error.code() == Some(ErrorCode::InvalidConfig) => {}
+            outcome => outcome?,
+        }
+    }
+    Ok(())
+}
+
 /// The obstacle for an error of [`reconfigure`]. A refusal is final unless a restart is due, after
 /// which the brokers may know the key or have the file that it names.
 pub(crate) fn obstacle(error: &Error, cluster: &ValidCluster, observed: &Observed) -> Obstacle {

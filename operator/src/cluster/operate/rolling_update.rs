@@ -11,7 +11,7 @@
 use kube::Resource;
 
 use super::{
-    canary, ephemeral,
+    canary, dynamic_config, ephemeral,
     preflight::{self, Scope},
     restart::{Restart, RestartState},
     restart_order::{Broker, Next, Round},
@@ -165,6 +165,10 @@ impl<B: Brokers> Roll<'_, B> {
             let state = format!("waiting until the StatefulSet of {name} has the new settings");
             return Ok(RestartState::polled(state));
         }
+        if let Err(error) = self.clear_overrides(broker).await {
+            let state = format!("cannot remove the old listener config of {name}: {error}");
+            return Ok(RestartState::polled(state));
+        }
         if !skipped.is_empty() {
             let note = format!(
                 "{name} restarts without some checks: {}",
@@ -180,6 +184,23 @@ impl<B: Brokers> Roll<'_, B> {
             .await;
         }
         self.restart.evict(broker, &objections.never_safe).await
+    }
+
+    /// A broker that is down cannot change its config.
+    async fn clear_overrides(&self, broker: &Broker<'_>) -> Result<(), odradek_client::Error> {
+        let pod = broker.pod.filter(|it| it.ready && !it.is_controller_only());
+        let Some(running) = pod.and_then(|it| it.startup.as_ref()) else {
+            return Ok(());
+        };
+        let input = self.input;
+        dynamic_config::clear_overrides(
+            &input.context.brokers,
+            &input.cluster.names.bootstrap_host(),
+            broker.id,
+            running.network(),
+            revision::startup(input.cluster, input.observed).network(),
+        )
+        .await
     }
 
     /// A missing pod that Kubernetes refuses with the stable settings gets the new ones. A canary
