@@ -24,7 +24,9 @@ use crate::{
     brokers::{Brokers, Order},
     cluster::{
         Context,
-        model::{obstacle::Obstacle, task::Task, validate::ValidCluster},
+        model::{
+            names::Names, network::Network, obstacle::Obstacle, task::Task, validate::ValidCluster,
+        },
         observe::{
             addresses::{admin_address, root_cause},
             broker_admin::Orders,
@@ -33,7 +35,7 @@ use crate::{
         },
         resources::{
             apply::{WriteError, assign, only, refused},
-            revision,
+            build, revision,
         },
     },
     crd::cluster::KafkaCluster,
@@ -280,18 +282,11 @@ impl<'a, B: Brokers> Restart<'a, B> {
         all
     }
 
-    /// Whether the pod has a `certificateSecret` that its successor lacks. Its lockout then says
-    /// nothing about that successor, and the restart may be the remedy.
+    /// Whether the pod's lockout says nothing about its successor, so a restart may be the remedy.
     fn leaves_a_certificate(&self, pod: &BrokerPod) -> bool {
-        let target = revision::startup(self.cluster, self.observed);
-        let is_wanted = |secret| {
-            let mut listeners = target.network().listeners.iter();
-            listeners.any(|it| it.certificate_secret.as_ref() == Some(secret))
-        };
-        let running = pod.startup.iter().flat_map(|it| &it.network().listeners);
-        running
-            .filter_map(|it| it.certificate_secret.as_ref())
-            .any(|it| !is_wanted(it))
+        let next = revision::startup(self.cluster, self.observed);
+        let running = pod.startup.as_ref();
+        running.is_some_and(|it| drops_a_secret(&self.cluster.names, it.network(), next.network()))
     }
 
     async fn objections_of(
@@ -399,6 +394,16 @@ impl<'a, B: Brokers> Restart<'a, B> {
 /// cluster.
 const EVICTION_MAX: Duration = Duration::from_secs(5);
 
+/// Whether `running` mounts certificates or CRLs that `next` does not.
+fn drops_a_secret(names: &Names, running: &Network, next: &Network) -> bool {
+    let secrets = |network| -> Vec<_> {
+        let volumes = build::certificate_volumes(names, network);
+        volumes.into_iter().map(|(it, _)| it.secret).collect()
+    };
+    let kept = secrets(next);
+    secrets(running).iter().any(|it| !kept.contains(it))
+}
+
 /// The condition to wait for before a broker may be stopped.
 fn awaited(safety: &RestartSafety) -> Option<String> {
     // One name changes less often than a number, and each change is a write of the status.
@@ -436,7 +441,27 @@ fn budget(cluster: &ValidCluster, pod: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+    use crate::cluster::model::network::TlsStage;
+
+    #[test]
+    fn a_replaced_secret_of_a_certificate_or_a_client_ca_is_dropped() {
+        let network = |certificate: &str, authority: &str| {
+            let listener = json!({
+                "name": "out", "port": 9094, "tls": true, "authentication": "tls",
+                "certificateSecret": certificate, "clientAuthority": { "secret": authority },
+            });
+            let spec = json!({ "storage": { "size": "1Gi" }, "listeners": [listener] });
+            Network::new(&serde_json::from_value(spec).unwrap(), TlsStage::Required)
+        };
+        let names = Names::new("demo", "default");
+        let drops = |next| drops_a_secret(&names, &network("a", "b"), &next);
+        assert!(!drops(network("a", "b")));
+        assert!(drops(network("new", "b")));
+        assert!(drops(network("a", "new")));
+    }
 
     #[test]
     fn a_broker_waits_for_a_partition_by_its_name() {

@@ -39,7 +39,7 @@ use crate::{
     },
     crd::{
         cluster::{KafkaCluster, KafkaClusterSpec},
-        security::Authentication,
+        security::{Authentication, Listener},
     },
     credentials::access::Access,
     kubernetes::{events::warn, manifest::Kind},
@@ -348,5 +348,21 @@ fn access(
             .networks()
             .flat_map(|it| &it.listeners)
             .any(|it| it.authentication == Authentication::None),
+        running_listeners: running_listeners(input),
     }
+}
+
+/// The listeners as they were specified: the Secret of an own authority is not a listener's own.
+fn running_listeners(input: &TlsInput<'_>) -> Vec<Vec<Listener>> {
+    let shared = input.names.listeners_certificate();
+    let mut all: Vec<_> = input
+        .running
+        .iter()
+        .map(|it| it.listeners.clone())
+        .collect();
+    all.dedup();
+    for listener in all.iter_mut().flatten() {
+        listener.certificate_secret.take_if(|it| *it == shared);
+    }
+    all
 }

@@ -249,7 +249,7 @@ pub(super) fn port_name(network: &Network, listener: &Listener) -> String {
 
 /// The volumes with certificates, and their mounts. The kubelet updates the files when a Secret
 /// changes, also while no operator runs.
-pub(super) fn certificates(names: &Names, network: &Network) -> Vec<(Volume, VolumeMount)> {
+pub(crate) fn certificates(names: &Names, network: &Network) -> Vec<(Volume, VolumeMount)> {
     let own = (network.stage != TlsStage::Off).then(|| (REPLICATION, names.certificate()));
     let others = network.listeners.iter();
     let others = others.filter_map(|it| Some((it.name.as_str(), it.certificate_secret.clone()?)));

@@ -43,7 +43,7 @@ mod stateful_set;
 pub(crate) use self::{
     certificate::certificate,
     external::services as listener_services,
-    listeners::{client_bundle, joined_crl, protection},
+    listeners::{certificates as certificate_volumes, client_bundle, joined_crl, protection},
     retained::{GENERATED_FOR, mark_retained, retained},
     route::route,
     stateful_set::stateful_set,
