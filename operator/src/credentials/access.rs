@@ -45,6 +45,8 @@ pub struct Access {
     pub has_authorizer: bool,
     /// Whether any broker has a listener without authentication, or will get one.
     pub has_open_listener: bool,
+    /// The listeners of the pods and their templates. There are several lists during a roll.
+    pub running_listeners: Vec<Vec<Listener>>,
 }
 
 impl Access {

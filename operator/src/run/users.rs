@@ -229,6 +229,7 @@ impl Group {
                 &it.authority.0.bundle,
                 it.has_authorizer,
                 it.has_open_listener,
+                serde_json::to_string(&it.running_listeners).ok(),
             )
         });
         (access, self.is_serving()).hash(&mut hasher);

@@ -6,10 +6,13 @@ use std::time::Duration;
 use odradek_client::Secret;
 use serde_json::{Value, json};
 
-use super::names::{account_name, owner, user_name};
+use super::{
+    login::Login,
+    names::{account_name, owner, user_name},
+};
 use crate::{
     crd::{
-        security::{Authentication, Listener},
+        security::Listener,
         user::{Credential, KafkaUser},
     },
     credentials::{
@@ -123,7 +126,7 @@ impl Issuer<'_> {
                 });
             }
         };
-        if let Some(listener) = listener_of(user, self.listeners) {
+        if let Some(Login { listener, .. }) = Login::of(user, self.listeners, self.access) {
             set("security.protocol", listener.security_protocol());
             if self.access.is_in_bundle(listener) {
                 set("ssl.truststore.type", "PEM");
@@ -133,15 +136,4 @@ impl Issuer<'_> {
         credentials.document["data"][PROPERTIES] = encode(&lines.concat());
         Ok(credentials)
     }
-}
-
-/// The first listener that accepts the user's kind of credential.
-pub(super) fn listener_of<'a>(user: &KafkaUser, listeners: &'a [Listener]) -> Option<&'a Listener> {
-    let wanted = match user.spec.authentication {
-        Credential::Scram => Authentication::Scram,
-        Credential::Tls => Authentication::Tls,
-        Credential::External => return None,
-    };
-    let mut listeners = listeners.iter();
-    listeners.find(|it| it.authentication == wanted && it.trusts_cluster_authority())
 }

@@ -6,6 +6,7 @@
 //! - `ledger`: which KafkaUser owns which account of the brokers
 //! - `departures`, `retention`: the accounts and passwords that outlive their KafkaUsers
 //! - `password`: the password in a Secret of the user's own
+//! - `login`: the listener that a user's Secret and status describe
 //! - `credentials`: the entries of the Secret that the operator writes
 //! - `secret`: the metadata and the ownership of that Secret
 //! - `store`: reads and writes both Secrets
@@ -22,6 +23,7 @@ mod departures;
 mod error;
 mod inputs;
 mod ledger;
+mod login;
 mod names;
 mod password;
 mod plan;

@@ -5,8 +5,8 @@ use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::{
-    credentials::listener_of,
     error::UserError,
+    login::Login,
     names::{is_tenant, namespace, principal},
     secret,
 };
@@ -18,6 +18,7 @@ use crate::{
         user::{Credential, KafkaUser, KafkaUserStatus, Quotas},
         warnings::Warning,
     },
+    credentials::access::Access,
     kubernetes::{events::announce, status::apply_status},
 };
 
@@ -28,9 +29,13 @@ const PROTECTED: &str = "Protected";
 const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The progress of a user whose Secret and account are written.
-pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, has_authorizer: bool) -> Progress {
-    let message = match listener_of(user, &cluster.spec.listeners) {
-        Some(listener) => format!(
+pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, access: &Access) -> Progress {
+    let message = match Login::of(user, &cluster.spec.listeners, access) {
+        Some(login) if !login.is_served => {
+            let message = "some brokers must restart before they have the user's listener";
+            return waiting_for(cluster, message);
+        }
+        Some(Login { listener, .. }) => format!(
             "the Secret {} has the credentials for the listener {}",
             secret::name(user).unwrap_or_default(),
             listener.name
@@ -56,7 +61,7 @@ pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, has_authorizer: 
             };
         }
     };
-    if cluster.spec.authorization.enabled && !has_authorizer {
+    if cluster.spec.authorization.enabled && !access.has_authorizer {
         let message = "the ACLs are created when all brokers run with authorization";
         return waiting_for(cluster, message);
     }
@@ -96,9 +101,17 @@ pub fn after_patience(progress: Progress, user: &KafkaUser, now: Timestamp) -> P
 }
 
 /// The address of the listener that the user's Secret is for. Other namespaces cannot read it in
-/// the status of the cluster.
-pub(super) fn bootstrap_servers(user: &KafkaUser, cluster: &KafkaCluster) -> Option<String> {
-    let name = &listener_of(user, &cluster.spec.listeners)?.name;
+/// the status of the cluster. It changes when all brokers have the new one.
+pub(super) fn bootstrap_servers(
+    user: &KafkaUser,
+    cluster: &KafkaCluster,
+    access: &Access,
+) -> Option<String> {
+    let login = Login::of(user, &cluster.spec.listeners, access)?;
+    if !login.is_served {
+        return user.status.as_ref()?.bootstrap_servers.clone();
+    }
+    let name = &login.listener.name;
     let mut listeners = cluster.status.as_ref()?.listeners.iter();
     let listener = listeners.find(|it| it.name == *name)?;
     Some(listener.bootstrap_servers.clone())

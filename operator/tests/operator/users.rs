@@ -344,6 +344,34 @@ async fn a_user_is_not_protected_while_a_broker_still_has_an_open_listener() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_user_keeps_its_old_listener_until_all_brokers_have_the_new_one() {
+    let world = World::new(protected()).await;
+    world.put_user("alice", &writer("scram"));
+    world.run_operator().await;
+    let told = || {
+        let user = world.server.get(&path(USERS, "alice")).unwrap();
+        let properties = world.secret_entry("alice", "client.properties").unwrap();
+        (user["status"]["bootstrapServers"].to_string(), properties)
+    };
+    let before = told();
+
+    let mut changed = protected();
+    changed["listeners"][0] = json!({ "name": "scram", "port": 9096, "authentication": "scram" });
+    world.change(json!({ "rollout": { "paused": true } }));
+    world.change(changed);
+    world.run_operator().await;
+    assert_eq!(told(), before);
+    assert_eq!(world.user_reason("alice", "Ready"), "WaitingForBrokers");
+
+    world.change(json!({ "rollout": null }));
+    world.settle().await;
+    world.run_operator().await;
+    let (servers, properties) = told();
+    assert!(servers.contains(":9096") && properties.contains("SASL_PLAINTEXT"));
+    assert_eq!(world.user_reason("alice", "Ready"), "UserReady");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_external_user_gets_acls_and_quotas_and_keeps_a_password_from_elsewhere() {
     let world = World::new(protected()).await;
     world.put_account("by-hand");

@@ -346,7 +346,7 @@ impl<B: Brokers> Pass<'_, B> {
                     status::after_patience(error.progress(), user, (self.context.now)())
                 }
                 Some(error) => error.progress(),
-                None => status::applied(user, cluster, has_authorizer),
+                None => status::applied(user, cluster, self.access),
             };
             result.pause = result.pause.min(work.pause(&progress));
             let mut warnings = status::warnings(user, &cluster.spec);
@@ -357,7 +357,7 @@ impl<B: Brokers> Pass<'_, B> {
                 self.access.has_open_listener,
             ));
             findings.push(warnings::finding(&warnings));
-            writes.push((user, work.into_status(cluster), findings));
+            writes.push((user, work.into_status(cluster, self.access), findings));
         }
         let writes = stream::iter(writes)
             .map(|(user, facts, findings)| status::write(self.context, user, facts, findings));
@@ -417,9 +417,9 @@ impl Work<'_> {
     }
 
     /// The status without its new conditions.
-    fn into_status(self, cluster: &KafkaCluster) -> KafkaUserStatus {
+    fn into_status(self, cluster: &KafkaCluster, access: &Access) -> KafkaUserStatus {
         let mut facts = self.user.status.clone().unwrap_or_default();
-        facts.bootstrap_servers = status::bootstrap_servers(self.user, cluster);
+        facts.bootstrap_servers = status::bootstrap_servers(self.user, cluster, access);
         if let Some(stored) = self.stored {
             facts.secret_name = stored.name;
             if self.is_applied {
