@@ -30,8 +30,7 @@ pub async fn warn(recorder: &Recorder, resource: &ObjectReference, reason: &str,
     publish(recorder, resource, &said(EventType::Warning, reason, note)).await;
 }
 
-/// Publishes a warning about one object of the resource. The recorder merges events of the same
-/// reason and keeps only the first note, unless their objects differ.
+/// Publishes a warning about one object of the resource.
 pub async fn warn_about(
     recorder: &Recorder,
     resource: &ObjectReference,
@@ -46,8 +45,8 @@ pub async fn warn_about(
     publish(recorder, resource, &event).await;
 }
 
-/// Publishes a warning that the recorder merges only with those of the same note. It is logged too,
-/// because Kubernetes keeps events for an hour.
+/// Publishes a warning that must not get lost. It is logged too, because Kubernetes keeps events
+/// for an hour.
 pub async fn warn_distinctly(
     recorder: &Recorder,
     resource: &ObjectReference,
@@ -57,11 +56,7 @@ pub async fn warn_distinctly(
     let cluster = resource.name.as_deref();
     let namespace = resource.namespace.as_deref();
     tracing::info!(cluster, namespace, reason, "{note}");
-    let digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(note);
-    let mut event = Event {
-        action: format!("{ACTION}-{digest:016x}"),
-        ..said(EventType::Warning, reason, note)
-    };
+    let mut event = said(EventType::Warning, reason, note);
     if recorder.publish(&event, resource).await.is_err() {
         // The recorder cannot merge into an event that somebody has deleted.
         event.action = format!("{ACTION}-{:016x}", RandomState::new().hash_one(note));
@@ -92,12 +87,15 @@ pub async fn tell(recorder: &Recorder, resource: &ObjectReference, reason: &str,
     publish(recorder, resource, &said(EventType::Normal, reason, note)).await;
 }
 
+/// The recorder merges events of the same reason and action, and keeps only the first note. So the
+/// action depends on the note.
 fn said(type_: EventType, reason: &str, note: &str) -> Event {
+    let digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(note);
     Event {
         type_,
         reason: reason.to_owned(),
         note: Some(shortened(note, NOTE_BYTES_MAX)),
-        action: ACTION.to_owned(),
+        action: format!("{ACTION}-{digest:016x}"),
         secondary: None,
     }
 }
@@ -165,6 +163,13 @@ mod tests {
         assert_eq!(new(&["A"], &["A", "B"]), ["B odd: two lines"]);
         assert!(new(&["A", "B"], &["B"]).is_empty());
         assert!(new(&["B"], &[]).is_empty());
+    }
+
+    #[test]
+    fn only_events_with_the_same_note_are_merged() {
+        let action = |note| said(EventType::Normal, "RestartingBroker", note).action;
+        assert_eq!(action("restarting a"), action("restarting a"));
+        assert_ne!(action("restarting a"), action("restarting b"));
     }
 
     #[test]
