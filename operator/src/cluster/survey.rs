@@ -102,6 +102,7 @@ fn check<B>(
     cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
     cluster.startup.set_network(security.network.clone());
     old_services::check(&cluster, observed)?;
+    old_services::check_exposure(&cluster, observed)?;
     Ok(cluster)
 }
 

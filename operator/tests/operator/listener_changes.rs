@@ -378,3 +378,30 @@ async fn a_canary_that_returns_without_its_login_is_not_exposed() {
     ports.sort();
     assert_eq!(ports.concat(), r#""scram-tls-9094""tls-9094""tls-9094""#);
 }
+
+#[tokio::test]
+async fn no_new_client_reaches_a_broker_before_it_enforces_acls() {
+    let with_acls = |listener: Value| {
+        let mut spec = spec(&[listener]);
+        spec["authorization"] = json!({ "enabled": true });
+        spec
+    };
+    let world = World::new(spec(&[out("internal")])).await;
+    world.change(with_acls(out("nodePort")));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "UnsafeListenerChange", "no ACLs yet");
+    assert_eq!(entrance(&world, "-0")["service"], false);
+
+    let world = World::new(spec(&[out("loadBalancer")])).await;
+    let mut listener = out("loadBalancer");
+    listener["sourceRanges"] = json!(["0.0.0.0/0"]);
+    world.change(with_acls(listener));
+    let ranges = |suffix| entrance(&world, suffix)["ranges"][0].take();
+    roll(&world, |old| {
+        for id in old {
+            assert_eq!(ranges(SUFFIXES[id + 1]), "10.0.0.0/8");
+        }
+    })
+    .await;
+    assert_eq!(SUFFIXES.map(ranges), ["0.0.0.0/0"; 4]);
+}

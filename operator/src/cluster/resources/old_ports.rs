@@ -50,6 +50,7 @@ pub(super) fn keep(
     for network in networks {
         let old_objects = build::entrances(cluster, network);
         let services = Versions::all(&old_objects, &specified, observed);
+        let gets_acls = target.authorization.enabled && !network.authorization.enabled;
         for old in &old_objects {
             let is_same = |it: &Manifest| it.kind == old.kind && it.name == old.name;
             let Some(at) = wanted.iter().position(is_same) else {
@@ -74,7 +75,9 @@ pub(super) fn keep(
             let Some(service) = services.get(old.name.as_str()).filter(|_| is_old) else {
                 continue;
             };
-            if service.may_keep_port(&services) {
+            // One edit may both let more clients in and protect the listener. They must not reach
+            // a port that still lacks this protection.
+            if !gets_acls && service.has_same_protection() || service.has_same_clients(&services) {
                 // Brokers have served with the stable settings, so Kubernetes accepts their ports.
                 let is_accepted = stable.is_some_and(|it| is_like(it, network));
                 keep_port(spec, old_spec, service.present.filter(|_| !is_accepted));
@@ -136,21 +139,22 @@ impl<'a> Versions<'a> {
         services.filter_map(versions).collect()
     }
 
-    /// A port with other protection must not get more clients than it had: one edit may both expose
-    /// a listener and give it a login.
-    fn may_keep_port(&self, all: &BTreeMap<&str, Versions<'_>>) -> bool {
-        if protection(self.old) == protection(self.new) && reach(self.old) <= reach(self.new) {
-            return true;
-        }
+    /// Whether the port keeps its protection, and the Service its kinds of addresses.
+    fn has_same_protection(&self) -> bool {
+        protection(self.old) == protection(self.new) && reach(self.old) <= reach(self.new)
+    }
+
+    /// Whether the change leaves it as it was who can reach the Service.
+    fn has_same_clients(&self, all: &BTreeMap<&str, Versions<'_>>) -> bool {
         // A Service that has left the old port may have got its new clients with that write. The
         // Services that are still at that port show whether the edit has changed the clients.
         let witness = |it: &Versions<'_>| {
             let present = it.at_old_port()?;
             let is_same_listener = target_port(it.old) == target_port(self.old);
-            is_same_listener.then(|| has_same_clients(it.new, present))
+            is_same_listener.then(|| admits_the_same(it.new, present))
         };
         let is_unchanged = witness(self).unwrap_or_else(|| {
-            has_same_clients(self.new, self.old)
+            admits_the_same(self.new, self.old)
                 && all
                     .values()
                     .find_map(witness)
@@ -182,7 +186,7 @@ impl<'a> Versions<'a> {
 }
 
 /// A cloud takes the scheme of a load balancer from an annotation, so annotations count.
-fn has_same_clients(new: &Value, other: &Value) -> bool {
+fn admits_the_same(new: &Value, other: &Value) -> bool {
     let annotations = json!({ "metadata": { "annotations": new["metadata"]["annotations"] } });
     let ranges = "loadBalancerSourceRanges";
     !differs(&annotations, &json!({ "metadata": other["metadata"] }))

@@ -17,7 +17,7 @@ use crate::{
         },
         observe::{objects::Observed, pods::BrokerPod},
     },
-    crd::security::{Listener, ListenerType},
+    crd::security::{Authentication, Listener, ListenerType},
     kubernetes::manifest::{Kind, Manifest},
 };
 
@@ -157,6 +157,33 @@ pub(crate) fn check_node_ports(
         }
     }
     Ok(())
+}
+
+/// Refuses to expose a port without a login on brokers that do not enforce the wanted ACLs yet. The
+/// port has the same name with and without them, so a new Service would lead to those brokers.
+pub(crate) fn check_exposure(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
+    let wanted = cluster.startup.network();
+    let pods = observed.pods.iter().filter(|it| !it.is_controller_only());
+    let running = pods.filter_map(|it| Some(it.startup.as_ref()?.network()));
+    let open = running.filter(|it| wanted.authorization.enabled && !it.authorization.enabled);
+    let old = open.flat_map(|it| &it.listeners);
+    let is_exposed = |new: &&Listener| {
+        let port = |it: &Listener| (it.port, it.tls, it.authentication);
+        let is_outside = !matches!(new.type_, ListenerType::Internal | ListenerType::ClusterIp);
+        let mut old = old.clone();
+        is_outside
+            && new.authentication == Authentication::None
+            && old.any(|it| port(it) == port(new) && it.type_ != new.type_)
+    };
+    let Some(listener) = wanted.listeners.iter().find(is_exposed) else {
+        return Ok(());
+    };
+    let message = format!(
+        "clients of the listener {} would reach brokers that enforce no ACLs yet: change its type \
+         after the roll for spec.authorization",
+        listener.name
+    );
+    Err(Obstacle::permanent("UnsafeListenerChange", message))
 }
 
 /// A new broker starts with the listeners of the running ones, but gets the Services of the
