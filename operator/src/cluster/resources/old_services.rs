@@ -126,8 +126,8 @@ pub(crate) fn check(cluster: &ValidCluster, observed: &Observed) -> Result<(), O
     Ok(())
 }
 
-/// Refuses to move a node port that is in use, except to a Service that replaces its own. Kubernetes
-/// gives a port to one Service at a time, and a broker advertises its port until it restarts.
+/// Refuses to move a node port that is in use, except to a Service that replaces its own. Only one
+/// Service at a time can have a port, and a broker advertises its port until it restarts.
 pub(crate) fn check_node_ports(
     cluster: &ValidCluster,
     observed: &Observed,
