@@ -3,7 +3,7 @@
 //! Open connections outlive an expired certificate, a renewal with the wrong name or key usage,
 //! and a changed password. Only a restarted broker would notice them.
 
-use std::{sync::Arc, thread, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use odradek_config::{Config, console::CONSOLE_LISTENER, security::ADMIN_LISTENER};
@@ -16,7 +16,7 @@ use odradek_protocol::{
     },
 };
 use odradek_security::tls::server::ClientAuth;
-use tokio::{runtime::Handle, sync::oneshot, time::timeout};
+use tokio::{runtime::Handle, time::timeout};
 
 use super::Observed;
 use crate::{
@@ -28,11 +28,11 @@ use crate::{
 };
 
 /// A node that does not answer in this time proves nothing. A login takes several round trips, and
-/// its refusal waits for `connection.failed.authentication.delay.ms`.
+/// its refusal waits for `connection.failed.authentication.delay.ms`. The files get as long.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The time limit for reading the files.
-const READ_TIME_MAX: Duration = Duration::from_secs(1);
+/// The time for a question to another broker, besides that of its own checks.
+const TRIP_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// One node may be stopping, so a second one is asked.
 const ASKED_MAX: usize = 2;
@@ -53,7 +53,7 @@ impl Observed {
                 ..Default::default()
             };
             let asking = self.ask_broker(id, request, runtime);
-            let answer = timeout(ANSWER_TIME_MAX + READ_TIME_MAX, asking).await;
+            let answer = timeout(ANSWER_TIME_MAX + TRIP_TIME_MAX, asking).await;
             let Some(response) = answer.ok()? else {
                 return Some((id, self.refusal_by(id).await?));
             };
@@ -74,24 +74,11 @@ impl Observed {
         of_crls.or(of_files).or(of_peers)
     }
 
-    /// A running listener keeps its last usable files. Their volume may hang, so one thread at a
-    /// time reads them, and no client depends on it.
+    /// A running listener keeps its last usable files, so they are read again.
     async fn unusable_files(&self) -> Option<String> {
         let services = Arc::clone(&self.services);
-        let reading = async {
-            let turn = Arc::clone(&self.file_check).lock_owned().await;
-            let (sender, receiver) = oneshot::channel();
-            let check = move || {
-                let _ = sender.send(check_files(&services));
-                drop(turn);
-            };
-            thread::Builder::new()
-                .name("file-check".to_owned())
-                .spawn(check)
-                .ok()?;
-            receiver.await.ok()
-        };
-        match timeout(READ_TIME_MAX, reading).await {
+        let reading = self.file_check.run(move || check_files(&services));
+        match timeout(ANSWER_TIME_MAX, reading).await {
             Ok(Some(checked)) => checked.err().map(|it| self.shown(&it)),
             Ok(None) | Err(_) => {
                 Some("the TLS files and secrets could not be read in time".to_owned())

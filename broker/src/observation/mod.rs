@@ -6,6 +6,7 @@
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`; [`fresh_login`]: its lockout.
+//! - [`shared_check`]: one check of the files for concurrent requests.
 //! - [`config_warnings`]: the settings that do not work as they are written.
 //! - [`losses`]: the document of `/v1/lost-records`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
@@ -25,6 +26,7 @@ pub(crate) mod losses;
 pub(crate) mod monitor;
 mod recovery;
 mod restart_safety;
+mod shared_check;
 pub(crate) mod traffic;
 mod transaction_names;
 mod transactions;
@@ -109,8 +111,8 @@ pub(crate) struct Observed {
     pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,
     /// The URL of the console, while one runs.
     pub(crate) console: Mutex<Option<String>>,
-    /// Held while a thread reads the files that a start needs.
-    pub(crate) file_check: Arc<tokio::sync::Mutex<()>>,
+    /// Reads the files that a start needs.
+    pub(crate) file_check: Arc<shared_check::SharedCheck>,
     pub(crate) earlier_totals: Arc<zones::EarlierTotals>,
     /// The start time of the process.
     pub(crate) began: Instant,
