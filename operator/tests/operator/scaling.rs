@@ -1,11 +1,11 @@
 //! Brokers that are added and removed. Each reconciliation uses a newly started operator, which
 //! shows that the operator needs no state in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_client::{Uuid, cluster::image::Topic};
 use odradek_operator::{
-    brokers::{Brokers, Order, Quorum, Voter},
+    brokers::{Brokers, Order, Quorum, Voter, topics::Existing},
     cluster::reconcile,
 };
 use serde_json::{Value, json};
@@ -289,28 +289,76 @@ async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
     (world, killed)
 }
 
+const OFFSETS: &str = "__consumer_offsets";
+
+/// A cluster of three brokers that began with one, and had consumer groups then.
+async fn grown_from_one(config: &Value) -> World {
+    let world = World::new(json!({ "replicas": 1, "config": config })).await;
+    let topic = Topic {
+        name: OFFSETS.into(),
+        id: Uuid::from_u128(2),
+        internal: true,
+        partitions: partitions(vec![vec![0]; 50], 0),
+    };
+    let existing = &world.brokers.existing;
+    existing.lock().topics.insert(OFFSETS.to_owned(), topic);
+    existing.lock().brokers = (0..3).map(|id| (id, None)).collect();
+    set_voters(&world, &[0]);
+    world.change(json!({ "replicas": 3, "config": config }));
+    settle(&world.server, &world.brokers).await;
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
+    world
+}
+
+/// The numbers of replicas that the partitions of `__consumer_offsets` have.
+fn offsets_factors(world: &World) -> BTreeSet<usize> {
+    let existing = world.brokers.existing.lock();
+    let partitions = existing.topics[OFFSETS].partitions.values();
+    partitions.map(|it| it.replicas.len()).collect()
+}
+
 #[tokio::test]
 async fn consumer_offsets_grow_with_the_cluster_unless_the_config_has_a_factor() {
-    const TOPIC: &str = "__consumer_offsets";
     let chosen = json!({ "offsets.topic.replication.factor": "1" });
     for (config, expected) in [(json!({}), 3), (chosen, 1)] {
-        let world = World::new(json!({ "replicas": 1, "config": config })).await;
-        let topic = Topic {
-            name: TOPIC.into(),
-            id: Uuid::from_u128(2),
-            internal: true,
-            partitions: partitions(vec![vec![0]; 50], 0),
-        };
-        let existing = &world.brokers.existing;
-        existing.lock().topics.insert(TOPIC.to_owned(), topic);
-        existing.lock().brokers = (0..3).map(|id| (id, None)).collect();
-        set_voters(&world, &[0]);
-        world.change(json!({ "replicas": 3, "config": config }));
+        let world = grown_from_one(&config).await;
+        assert_eq!(offsets_factors(&world), [expected].into(), "{config}");
+    }
+}
+
+#[tokio::test]
+async fn consumer_offsets_shrink_with_a_cluster_that_has_grown() {
+    let world = grown_from_one(&json!({})).await;
+    for replicas in [2, 1] {
+        world.change(json!({ "replicas": replicas }));
         settle(&world.server, &world.brokers).await;
         assert_eq!(world.reason("Ready"), "AllBrokersReady");
-        for partition in existing.lock().topics[TOPIC].partitions.values() {
-            assert_eq!(partition.replicas.len(), expected, "{config}");
-        }
+        assert_eq!(offsets_factors(&world), [replicas].into());
+    }
+}
+
+#[tokio::test]
+async fn consumer_offsets_keep_their_replicas_if_the_scale_down_cannot_end() {
+    let needs_two: fn(&mut Existing) = |existing| {
+        let config = [("min.insync.replicas".to_owned(), "2".to_owned())];
+        existing.configs.insert(OFFSETS.to_owned(), config.into());
+    };
+    let has_a_wide_topic: fn(&mut Existing) = |existing| {
+        let topic = Topic {
+            name: "orders".into(),
+            id: Uuid::from_u128(3),
+            internal: false,
+            partitions: partitions(vec![vec![0, 1]], 0),
+        };
+        existing.topics.insert("orders".to_owned(), topic);
+    };
+    for prevent in [needs_two, has_a_wide_topic] {
+        let world = grown_from_one(&json!({})).await;
+        prevent(&mut world.brokers.existing.lock());
+        world.change(json!({ "replicas": 1 }));
+        settle(&world.server, &world.brokers).await;
+        assert_eq!(world.reason("Ready"), "RemovingBrokers");
+        assert_eq!(offsets_factors(&world), [3].into());
     }
 }
 

@@ -19,7 +19,8 @@ use serde_json::json;
 use super::{
     leader_balance::BALANCE_LEADERS,
     reassignments::{
-        UNANSWERED, offsets_replicas, outlook, refusal, removal_moves, throttle, unanswered,
+        OFFSETS_TOPIC, UNANSWERED, fewer_offsets_replicas, offsets_replicas, outlook, refusal,
+        removal_moves, throttle, unanswered,
     },
     rebuild, succession,
 };
@@ -347,12 +348,16 @@ impl<B: Brokers> Scaling<'_, B> {
             );
             self.tell("RemovingBroker", &note).await;
         }
-        let pending_moves = match self.survey().await {
-            Ok((existing, sizes)) => removal_moves(&existing, &sizes, staying),
+        let (existing, sizes) = match self.survey(&[OFFSETS_TOPIC.to_owned()]).await {
+            Ok(surveyed) => surveyed,
             Err(error) => return Ok(unanswered(activity(&error.to_string()))),
         };
+        let pending_moves = removal_moves(&existing, &sizes, staying);
         if let Err(error) = self.throttle(0 < pending_moves.partitions).await {
             return Ok(unanswered(activity(&error.to_string())));
+        }
+        if let Some(report) = self.lower_offsets(&existing).await {
+            return Ok(report);
         }
         let mut awaited = Vec::new();
         for member in leaving {
@@ -386,6 +391,38 @@ impl<B: Brokers> Scaling<'_, B> {
             }
         }
         Ok(activity("stopping the empty brokers").into())
+    }
+
+    /// Lowers the replication factor of `__consumer_offsets`, if the scale-down depends on that.
+    async fn lower_offsets(&self, existing: &Existing) -> Option<Report> {
+        let staying = self.cluster.roster.staying_brokers();
+        let startup = plan::startup(self.cluster, self.observed);
+        let moves = fewer_offsets_replicas(existing, &staying, &startup);
+        if moves.is_empty() {
+            return None;
+        }
+        let bootstrap = self.cluster.names.bootstrap_host();
+        let mut refused = match self
+            .context
+            .brokers
+            .move_partitions(&bootstrap, moves)
+            .await
+        {
+            Ok(refused) => refused,
+            Err(error) => return Some(unanswered(self.removal(&error.to_string()))),
+        };
+        let factor = staying.len();
+        let state = format!("the replication factor of {OFFSETS_TOPIC} becomes {factor}");
+        let obstacle = refused
+            .pop_first()
+            .map(|(at, reason)| refusal(&at, &reason));
+        if obstacle.is_none() {
+            self.tell("RemovingBroker", &state).await;
+        }
+        Some(Report {
+            activity: Some(self.removal(&state)),
+            obstacles: obstacle.into_iter().collect(),
+        })
     }
 
     /// Orders a broker to leave. `Ok` if all brokers confirm that it has no replica and no vote;
@@ -452,7 +489,7 @@ impl<B: Brokers> Scaling<'_, B> {
 
     /// Begins the next moves. There is no activity if the partitions are spread evenly.
     async fn spread(&self) -> Result<Report, Error> {
-        let (existing, sizes) = self.survey().await?;
+        let (existing, sizes) = self.survey(&[]).await?;
         if existing.brokers.len() < self.cluster.roster.brokers().count() {
             let message = "waiting until every broker is known to the others";
             return Ok(Activity::silent(MOVING, message).into());
@@ -496,10 +533,13 @@ impl<B: Brokers> Scaling<'_, B> {
         })
     }
 
-    /// The partitions with their sizes in bytes, and the brokers that stay.
-    async fn survey(&self) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
+    /// The partitions with their sizes in bytes, the staying brokers, and the configs of `topics`.
+    async fn survey(
+        &self,
+        topics: &[String],
+    ) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
         let bootstrap = self.cluster.names.bootstrap_host();
-        let existing = self.context.brokers.read(&bootstrap, &[]).await?;
+        let existing = self.context.brokers.read(&bootstrap, topics).await?;
         let sizes = self.context.brokers.sizes(&bootstrap).await?;
         Ok((
             existing.with_brokers(&self.cluster.roster.staying_brokers()),
