@@ -18,6 +18,12 @@ use crate::{
     },
 };
 
+#[path = "log_flush_tests.rs"]
+mod flush_tests;
+
+#[path = "log_roll_tests.rs"]
+mod roll_tests;
+
 fn place() -> LogFixture {
     LogFixture::new(LogConfig::default())
 }
@@ -308,174 +314,6 @@ fn a_follower_keeps_the_leaders_offsets_and_epochs() {
         .map(|(offset, _)| *offset)
         .collect();
     assert_eq!(offsets, [4, 5, 10, 11]);
-}
-
-#[test]
-fn a_segment_is_rolled_before_it_would_become_too_large() {
-    let place = LogFixture::new(small_segments());
-    let mut log = place.open();
-    fill_to(&mut log, 100, 1000);
-    let names = place.file_names(".log");
-    assert!(names.len() >= 10, "{names:?}");
-    for name in &names {
-        assert!(std::fs::metadata(place.file(name)).unwrap().len() <= 10_000);
-    }
-    assert_filled(log.view(), 0, 100);
-    assert_filled(log.view(), 57, 100);
-}
-
-#[test]
-fn one_group_may_fill_several_segments() {
-    let place = LogFixture::new(small_segments());
-    let mut log = place.open();
-    let requests: Vec<_> = (0..40).map(|n| request(batch(n, 1, 1000))).collect();
-    let outcome = log.append_group(&requests, from_client());
-    for (offset, result) in outcome.results.iter().enumerate() {
-        assert_eq!(result.as_ref().unwrap().base_offset, offset as i64);
-    }
-    assert!(place.file_names(".log").len() >= 4);
-    assert_filled(log.view(), 0, 40);
-}
-
-#[test]
-fn a_segment_is_rolled_when_a_batch_is_much_newer_than_its_first() {
-    let mut place = place();
-    place.config.segment_ms = 60_000;
-    place.config.timestamp_after_max_ms = i64::MAX;
-    let mut log = place.open();
-    let at = |age_ms| BatchBuilder::new().record(NOW_MS + age_ms, None, Some(b"v"));
-    append(&mut log, at(0));
-    append(&mut log, at(60_000));
-    assert_eq!(place.file_names(".log").len(), 1);
-    append(&mut log, at(60_001));
-    assert_eq!(place.file_names(".log").len(), 2);
-    // The rule is the same for a log that was opened again.
-    log.close_clean(NOW_MS).unwrap();
-    let mut log = place.open();
-    append(&mut log, at(120_001));
-    assert_eq!(place.file_names(".log").len(), 2);
-    append(&mut log, at(120_002));
-    assert_eq!(place.file_names(".log").len(), 3);
-}
-
-#[test]
-fn a_segment_is_rolled_when_its_index_is_full() {
-    let mut place = LogFixture::new(small_segments());
-    place.config.segment_index_bytes = 80;
-    place.config.segment_bytes = 1 << 30;
-    let mut log = place.open();
-    fill_to(&mut log, 100, 600);
-    assert!(place.file_names(".log").len() > 10);
-    assert_filled(log.view(), 0, 100);
-}
-
-#[test]
-fn jitter_shortens_the_age_of_segments_differently() {
-    let mut place = LogFixture::new(small_segments());
-    place.config.segment_jitter_ms = 1000;
-    let mut log = place.open();
-    let mut seen = std::collections::BTreeSet::new();
-    for end in [20, 40, 60, 80] {
-        fill_to(&mut log, end, 1000);
-        assert!(log.roll_jitter_ms() < 1000);
-        seen.insert(log.roll_jitter_ms());
-    }
-    assert!(1 < seen.len());
-}
-
-#[test]
-fn a_flush_is_required_after_so_many_records_or_so_much_time() {
-    let mut place = place();
-    place.config.flush_messages = 3;
-    place.config.flush_ms = 1000;
-    let mut log = place.open();
-    let mut required = |count, now_ms| {
-        let context = AppendContext {
-            now_ms,
-            ..from_client()
-        };
-        log.append_group(&[request(batch(0, count, 10))], context)
-            .flush_required
-    };
-    assert!(!required(2, NOW_MS));
-    assert!(required(1, NOW_MS));
-    log.flush(NOW_MS).unwrap();
-    let mut required = |count, now_ms| {
-        let context = AppendContext {
-            now_ms,
-            ..from_client()
-        };
-        log.append_group(&[request(batch(0, count, 10))], context)
-            .flush_required
-    };
-    assert!(!required(1, NOW_MS + 999));
-    assert!(required(1, NOW_MS + 1000));
-}
-
-#[test]
-fn what_was_refused_requires_no_flush() {
-    let mut place = place();
-    place.config.flush_messages = 1;
-    let mut log = place.open();
-    let outcome = log.append_group(&[AppendRequest::new(Bytes::new())], from_client());
-    assert!(!outcome.flush_required);
-}
-
-#[test]
-fn a_retry_after_a_crash_requires_the_flush_that_the_original_missed() {
-    let mut place = place();
-    place.config.flush_messages = 1;
-    let sent = || request(batch(0, 1, 10).producer(1, 0, 0));
-    assert!(
-        place
-            .open()
-            .append_group(&[sent()], from_client())
-            .flush_required
-    );
-    let (mut log, _) = place.try_open(PreviousStop::ProcessDied, 0).unwrap();
-    let outcome = log.append_group(&[sent()], from_client());
-    assert!(outcome.results[0].as_ref().unwrap().duplicate);
-    assert!(outcome.flush_required);
-}
-
-#[test]
-fn a_flush_moves_the_recovery_point_to_the_end() {
-    let place = LogFixture::new(small_segments());
-    let mut log = place.open();
-    fill_to(&mut log, 30, 1000);
-    assert_eq!(log.view().recovery_point(), 0);
-    assert!(0 < log.view().unflushed_bytes());
-    assert_eq!(log.flush(NOW_MS).unwrap(), 30);
-    assert_eq!(log.view().unflushed_bytes(), 0);
-    fill_to(&mut log, 40, 1000);
-    assert_eq!(log.flusher().flush(NOW_MS).unwrap(), 40);
-}
-
-#[test]
-fn a_background_flush_keeps_one_producer_snapshot_besides_those_of_segments() {
-    let place = LogFixture::new(small_segments());
-    let mut log = place.open();
-    for end in [5, 6, 7] {
-        fill_to(&mut log, end, 100);
-        log.flusher().flush(NOW_MS).unwrap();
-    }
-    assert_eq!(
-        place.file_names(".snapshot"),
-        ["00000000000000000007.snapshot"]
-    );
-    fill_to(&mut log, 40, 1000);
-    log.flusher().flush(NOW_MS).unwrap();
-    let snapshots = place.file_names(".snapshot");
-    let segments = place.file_names(".log");
-    assert_eq!(snapshots.last().unwrap(), "00000000000000000040.snapshot");
-    for segment in &segments[1..] {
-        let base_offset = segment.trim_end_matches(".log");
-        assert!(
-            snapshots.contains(&format!("{base_offset}.snapshot")),
-            "{snapshots:?}"
-        );
-    }
-    assert_eq!(snapshots.len(), segments.len());
 }
 
 #[test]
