@@ -299,9 +299,13 @@ fn clear_own_fields(value: &mut dyn Any) {
         beat.time_ms = -1;
         beat.unreachable_brokers.clear();
         beat.is_responsive = false;
+        beat.sync_ms = -1;
+        beat.has_slow_disk = false;
     }
     if let Some(beat) = value.downcast_mut::<BrokerHeartbeatResponse>() {
         beat.times.clear();
+        beat.disks.clear();
+        beat.relieved_at_offset = 0;
     }
     if let Some(request) = value.downcast_mut::<BrokerRegistrationRequest>() {
         request.is_controller_only = false;

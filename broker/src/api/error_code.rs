@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// The disk is full: nothing was appended, and a retry may succeed. Several codes have that
-/// meaning. Every client retries this one automatically (docs/adr/0006-full-disk.md).
+/// meaning. Every client retries this one automatically (docs/design/disk-failures.md#a-full-disk).
 const DISK_FULL: ErrorCode = ErrorCode::NotEnoughReplicas;
 
 /// Why a partition cannot be served.

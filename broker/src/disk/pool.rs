@@ -51,8 +51,12 @@ use crate::{
 pub(crate) enum Work {
     /// Appends of followers, and reads for followers and coordinators.
     Replication,
-    /// Appends of new replicas, which flush before they join the ISR.
-    Joining,
+    /// The syncs of the journal, one at a time.
+    Journal,
+    /// Syncs of segments that acknowledgements wait for.
+    Sync,
+    /// A small sync that measures the disk, and so must wait for no other job.
+    Probe,
     /// Role changes, transaction markers, and the writes of coordinators.
     Priority,
     /// Checkpoint files, and other short work on the log directory.
@@ -68,9 +72,11 @@ pub(crate) enum Work {
 }
 
 impl Work {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 10] = [
         Self::Replication,
-        Self::Joining,
+        Self::Journal,
+        Self::Sync,
+        Self::Probe,
         Self::Priority,
         Self::Checkpoint,
         Self::Flush,
@@ -82,7 +88,9 @@ impl Work {
     const fn thread_name(self) -> &'static str {
         match self {
             Self::Replication => "disk-replica",
-            Self::Joining => "disk-joining",
+            Self::Journal => "disk-journal",
+            Self::Sync => "disk-sync",
+            Self::Probe => "disk-probe",
             Self::Priority => "disk-priority",
             Self::Checkpoint => "disk-checkpoint",
             Self::Flush => "disk-flush",
@@ -166,12 +174,11 @@ impl DiskPool {
         match work {
             // With three replicas, a broker copies twice as much as its clients write.
             Work::Replication => 2 * self.io_threads,
-            Work::Joining | Work::Priority => self.io_threads,
+            Work::Priority => self.io_threads,
             Work::Checkpoint => 4,
-            Work::Flush => flushes_max,
-            // This work needs more CPU for each sync than a flush does.
-            Work::Upkeep => self.io_threads.max(flushes_max / 4),
-            Work::Cached | Work::Credentials => 1,
+            Work::Flush | Work::Sync => flushes_max,
+            Work::Upkeep => self.io_threads.max(flushes_max),
+            Work::Journal | Work::Probe | Work::Cached | Work::Credentials => 1,
         }
     }
 

@@ -10,7 +10,7 @@ use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::{
-        broker_heartbeat::{BrokerHeartbeatRequest, BusyPartition},
+        broker_heartbeat::{BrokerDisk, BrokerHeartbeatRequest, BusyPartition},
         peer_hello,
     },
 };
@@ -23,6 +23,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    disks::{self, DiskNews},
     observer::{Heartbeat, Observer, Standing, Wish},
     reachability::{Reachability, Report},
     times,
@@ -93,6 +94,8 @@ pub(crate) struct Heartbeats {
     /// The rejection in the controller's responses, once it has lasted for a session timeout. The
     /// metadata says the same sooner, but it may no longer reach this broker.
     rejection: watch::Sender<Option<Rejection>>,
+    /// See [`DiskNews::relieved_at`].
+    pub(super) relieved_at: watch::Sender<u64>,
     session_timeout: Duration,
 }
 
@@ -128,6 +131,7 @@ impl Heartbeats {
                 may_stop: false,
             }),
             rejection: watch::Sender::new(None),
+            relieved_at: watch::Sender::new(0),
             session_timeout: config.session_timeout,
         }
     }
@@ -278,14 +282,18 @@ impl Heartbeats {
         // partition, and every ISR that its replica joins.
         let is_useless = self.replicas.hung_disk.is_hung()
             || self.health.offline().is_some() && !has_only_copies(&image, me.id);
-        let mut brokers = image.brokers.values();
-        let has_successor = brokers.any(|it| it.id != me.id && it.is_active());
+        let brokers = image.brokers.values();
+        let others = brokers.filter(|it| it.id != me.id && it.is_active());
+        let others: Vec<_> = others.map(|it| it.id).collect();
+        let has_successor = !others.is_empty();
+        let metadata_wait = self.metadata.health().disk_wait();
         let beat = Heartbeat {
             broker: me.id,
             broker_epoch: me.broker_epoch,
             acted_index,
             busy: self.replicas.busy(BUSY_PARTITIONS_MAX),
             reachability: self.reachability.report(),
+            disk: self.replicas.disk_report(metadata_wait, &others),
             wants: match wants {
                 Wish::Serve if is_useless && has_successor => Wish::BeFenced,
                 wants => wants,
@@ -293,12 +301,22 @@ impl Heartbeats {
         };
         if self.metadata.is_active_controller() {
             let answer = self.observer.heartbeat(beat).await;
-            return answer.map_err(|error| BeatError::other(&ErrorChain(&error)));
+            let (standing, news) = answer.map_err(|error| BeatError::other(&ErrorChain(&error)))?;
+            self.note_disks(news);
+            return Ok(standing);
         }
         let request = to_wire(beat, clock.reported_ms());
         let answer = self.controller.ask(&request).await;
         let answer = answer.map_err(|error| BeatError::other(&ErrorChain(&error)))?;
         times::note(clock, me.id, &self.metadata.image(), &answer.times);
+        let reports = answer.disks.iter();
+        let report = |it: &BrokerDisk| disks::from_wire(it.sync_ms, it.is_slow);
+        self.note_disks(DiskNews {
+            reports: reports
+                .map(|it| (BrokerId(it.broker_id), report(it)))
+                .collect(),
+            relieved_at: u64::try_from(answer.relieved_at_offset).unwrap_or(0),
+        });
         match answer.error_code {
             ErrorCode::None => Ok(Standing {
                 is_fenced: answer.is_fenced,
@@ -306,6 +324,13 @@ impl Heartbeats {
             }),
             ErrorCode::StaleBrokerEpoch => Err(BeatError::Superseded),
             code => Err(BeatError::other(&code)),
+        }
+    }
+
+    fn note_disks(&self, news: DiskNews) {
+        self.replicas.slow_disks.note(news.reports.into_iter());
+        if self.metadata.image().applied_index < news.relieved_at {
+            self.relieved_at.send_replace(news.relieved_at);
         }
     }
 }
@@ -330,7 +355,10 @@ fn to_wire(beat: Heartbeat, time_ms: i64) -> BrokerHeartbeatRequest {
         topic_id,
         partition,
     };
+    let disk = disks::to_wire((beat.broker, beat.disk));
     BrokerHeartbeatRequest {
+        sync_ms: disk.sync_ms,
+        has_slow_disk: disk.is_slow,
         busy_partitions: beat.busy.into_iter().map(busy).collect(),
         broker_id: beat.broker.0,
         broker_epoch: beat.broker_epoch.cast_signed(),
@@ -350,6 +378,7 @@ pub(crate) fn from_wire(request: &BrokerHeartbeatRequest) -> Heartbeat {
     Heartbeat {
         busy: busy.map(|it| (it.topic_id, it.partition)).collect(),
         broker: BrokerId(request.broker_id),
+        disk: disks::from_wire(request.sync_ms, request.has_slow_disk),
         reachability: Report {
             unreachable: request
                 .unreachable_brokers

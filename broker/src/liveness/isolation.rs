@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::{
+    disks::Disks,
     probe::{ProbeResult, probe},
     sessions::Sessions,
 };
@@ -147,25 +148,26 @@ impl Isolation {
         }
     }
 
-    /// Resigns when the metadata log has waited a session timeout for the disk, if the other voters
-    /// are a majority. Runs on the active controller until it is dropped.
-    pub(super) async fn resign_if_disk_hangs(&self) {
+    /// Resigns when this node's disk is slower than the others, or when the metadata log has waited
+    /// a session timeout for it, if the other voters are a majority. Runs on the active controller
+    /// until it is dropped.
+    pub(super) async fn resign_if_disk_hangs(&self, disks: &Disks) {
         loop {
-            sleep(self.session_timeout / 6).await;
+            sleep(self.session_timeout / 12).await;
+            let me = self.metadata.quorum().me();
             let waited = self.metadata.health().disk_wait();
             // If all controllers have slow disks, each would resign before its first commit.
-            if waited < self.session_timeout || self.has_just_resigned() {
+            let hangs = self.session_timeout <= waited && !self.has_just_resigned();
+            if !hangs && !disks.slow().contains(&BrokerId(me.node_id)) {
                 continue;
             }
             let voters = self.voters();
-            let me = self.metadata.quorum().me();
             let others = || voters.iter().filter(|it| it.key != me && self.answers(it));
             let successor = others().max_by_key(|it| it.log_end);
             if let Some((voter, successor)) = self.metadata.voter().zip(successor)
                 && voters.len() < 2 * others().count()
             {
-                let seconds = waited.as_secs();
-                tracing::warn!("the controller resigns: its disk has not answered for {seconds} s");
+                tracing::warn!("the controller resigns: its disk is slow, or does not answer");
                 *self.resigned_at.lock() = Some(Instant::now());
                 return voter.resign(successor.key).await;
             }

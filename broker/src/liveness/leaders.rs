@@ -3,7 +3,7 @@
 //!
 //! **Invariant:** no leader returns to a broker that any other broker reports as unreachable.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_config::Liveness;
 use odradek_metadata::decide::{elect_leaders::Restored, unreachable_leaders::Unreachable};
@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
+    disks::Disks,
     probation::{Health, Probation},
     reachability::Report,
 };
@@ -34,15 +35,17 @@ pub(super) struct Leaders {
     /// The last report of each broker, with the time of its arrival.
     reports: Mutex<BTreeMap<BrokerId, (Report, Instant)>>,
     probation: Mutex<Probation>,
+    disks: Arc<Disks>,
 }
 
 impl Leaders {
-    pub(super) fn new(metadata: MetadataHandle, config: Liveness) -> Self {
+    pub(super) fn new(metadata: MetadataHandle, config: Liveness, disks: Arc<Disks>) -> Self {
         Self {
             metadata,
             config,
             reports: Mutex::default(),
             probation: Mutex::default(),
+            disks,
         }
     }
 
@@ -72,10 +75,11 @@ impl Leaders {
                 unreachable.entry(*to).or_default().insert(*from);
             }
         }
+        let slow = self.disks.slow();
         let brokers = image.brokers.values().map(|it| {
             let health = if it.in_controlled_shutdown {
                 Health::Stopping
-            } else if it.fenced || unreachable.contains_key(&it.id) {
+            } else if it.fenced || unreachable.contains_key(&it.id) || slow.contains(&it.id) {
                 Health::Failed
             } else {
                 Health::Serving {

@@ -3,11 +3,13 @@
 //! - [`heartbeats`]: on every broker: sends heartbeats to the active controller.
 //! - [`observer`]: on the active controller: unfences live brokers, and fences dead ones.
 //! - [`sessions`]: each broker's last heartbeat, and the session timeouts.
+//! - [`life_lines`]: the connections on which heartbeats arrive.
 //! - [`probe`]: checks whether a broker is still alive after its connection broke.
 //! - [`isolation`]: finds out whether brokers are silent because they cannot reach the controller.
 //! - [`reachability`]: on every broker: finds the leaders that this broker cannot reach.
 //! - [`staleness`]: on every broker: notices that it was fenced while it got no metadata.
 //! - [`leaders`]: on the active controller: replaces such leaders, and restores preferred ones.
+//! - [`disks`]: on the active controller: passes on reports about disks, and relieves slow ones.
 //! - [`probation`]: how long a broker must serve before its leaders return.
 //! - [`predecessor`]: keeps the copy of a data folder from replacing a living broker.
 //! - [`times`]: lets the brokers compare their clocks.
@@ -21,9 +23,11 @@
 //! record is lost: other brokers refuse its requests because of the new leader epochs.
 
 pub(crate) mod controllers;
+pub(crate) mod disks;
 pub(crate) mod heartbeats;
 mod isolation;
 mod leaders;
+pub(crate) mod life_lines;
 pub(crate) mod observer;
 mod predecessor;
 mod probation;

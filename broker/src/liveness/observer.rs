@@ -29,7 +29,6 @@ use odradek_metadata::{
 use odradek_protocol::{BrokerId, messages::peer_hello};
 use parking_lot::Mutex;
 use tokio::{
-    sync::Notify,
     task::JoinSet,
     time::{Instant, MissedTickBehavior, interval, sleep, timeout},
 };
@@ -37,8 +36,10 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::{
+    disks::{DiskNews, Disks},
     isolation::Isolation,
     leaders::Leaders,
+    life_lines::{LifeLine, LifeLines},
     predecessor::{self, LastProcess},
     probe::{ProbeResult, probe},
     reachability::Report,
@@ -47,6 +48,7 @@ use super::{
 use crate::{
     metadata::{ChangeError, MetadataHandle, request::LifeChange},
     peer::{dial::Dialler, directory, identity::PeerIdentity},
+    replica::slow_disk::DiskReport,
 };
 
 /// The time between two checks for silent brokers.
@@ -72,6 +74,7 @@ pub(crate) struct Observer {
     life_lines: Arc<LifeLines>,
     isolation: Isolation,
     leaders: Leaders,
+    disks: Arc<Disks>,
 }
 
 /// Tells the active controller that a broker is alive, and which state it requests.
@@ -86,6 +89,7 @@ pub(crate) struct Heartbeat {
     /// Partitions that recently received records on that broker, by topic id and index.
     pub(crate) busy: Vec<(Uuid, i32)>,
     pub(crate) reachability: Report,
+    pub(crate) disk: DiskReport,
 }
 
 /// The state that a broker asks for in its heartbeat.
@@ -134,42 +138,6 @@ pub(crate) struct Heard {
     pub(crate) ago: Duration,
 }
 
-/// The connections on which brokers send their heartbeats.
-#[derive(Debug, Default)]
-struct LifeLines {
-    /// The incarnation id of the broker, for each open connection.
-    open: Mutex<Vec<Uuid>>,
-    /// Brokers whose connection broke, and that must be probed.
-    lost: Mutex<Vec<PeerIdentity>>,
-    any_lost: Notify,
-}
-
-impl LifeLines {
-    fn holds(&self, incarnation_id: Uuid) -> bool {
-        self.open.lock().contains(&incarnation_id)
-    }
-}
-
-/// Represents one connection on which a broker sends its heartbeats. Drop it when the connection
-/// ends.
-#[derive(Debug)]
-pub(crate) struct LifeLine {
-    broker: PeerIdentity,
-    all: Arc<LifeLines>,
-}
-
-impl Drop for LifeLine {
-    fn drop(&mut self) {
-        let mut open = self.all.open.lock();
-        if let Some(place) = open.iter().position(|id| *id == self.broker.incarnation_id) {
-            open.swap_remove(place);
-        }
-        drop(open);
-        self.all.lost.lock().push(self.broker.clone());
-        self.all.any_lost.notify_one();
-    }
-}
-
 impl Observer {
     pub(crate) fn new(
         dialler: Dialler,
@@ -178,11 +146,13 @@ impl Observer {
         config: Liveness,
     ) -> Self {
         let now = Instant::now();
+        let disks = Arc::new(Disks::new(metadata.clone(), config.session_timeout));
         Self {
             dialler,
             isolation: Isolation::new(metadata.clone(), &config, !listener.is_empty()),
             listener,
-            leaders: Leaders::new(metadata.clone(), config.clone()),
+            leaders: Leaders::new(metadata.clone(), config.clone(), Arc::clone(&disks)),
+            disks,
             metadata,
             sessions: Mutex::new(Sessions::new(config.session_timeout, LOOK_INTERVAL, 0, now)),
             config,
@@ -194,16 +164,15 @@ impl Observer {
 
     /// Registers a connection on which `broker` sends its heartbeats.
     pub(crate) fn life_line(&self, broker: PeerIdentity) -> LifeLine {
-        self.life_lines.open.lock().push(broker.incarnation_id);
-        LifeLine {
-            broker,
-            all: Arc::clone(&self.life_lines),
-        }
+        self.life_lines.open(broker)
     }
 
     /// Notes a heartbeat and makes the change that it asks for, if this broker is the active
     /// controller.
-    pub(crate) async fn heartbeat(&self, beat: Heartbeat) -> Result<Standing, HeartbeatError> {
+    pub(crate) async fn heartbeat(
+        &self,
+        beat: Heartbeat,
+    ) -> Result<(Standing, DiskNews), HeartbeatError> {
         let Heartbeat {
             broker: id,
             broker_epoch: epoch,
@@ -217,7 +186,9 @@ impl Observer {
         if broker.broker_epoch != epoch {
             return Err(HeartbeatError::Superseded);
         }
-        let is_reached = self.is_reached(id);
+        let news = self.disks.exchange(id, beat.disk);
+        // A voter answers Raft only after its sync. Its slow disk has cost it its leaders already.
+        let is_reached = self.is_reached(id) || beat.disk.is_slow && !broker.fenced;
         if is_reached {
             // Noted before any decision, which may take long.
             self.sessions
@@ -245,10 +216,11 @@ impl Observer {
         }
         let image = self.metadata.image();
         let broker = image.brokers.get(&id).ok_or(HeartbeatError::Unregistered)?;
-        Ok(Standing {
+        let standing = Standing {
             is_fenced: broker.fenced,
             may_stop: beat.wants == Wish::Stop && self.may_stop(id),
-        })
+        };
+        Ok((standing, news))
     }
 
     /// Whether a broker still receives the metadata from this controller. If the network works only
@@ -459,7 +431,8 @@ impl Observer {
             self.fence_the_dead(probes),
             self.isolation
                 .probe_overdue(&self.sessions, &self.dialler, &self.listener),
-            self.isolation.resign_if_disk_hangs(),
+            self.isolation.resign_if_disk_hangs(&self.disks),
+            self.disks.relieve_slow(),
             self.leaders.replace_unreachable(),
             self.leaders.restore_preferred(is_applied),
         );

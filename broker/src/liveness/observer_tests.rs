@@ -176,7 +176,11 @@ async fn all_preferred_leaders_return_in_one_check() {
         pinned_leaders_interval: hour,
         ..controller.observer.config
     };
-    let leaders = Leaders::new(handle.clone(), config);
+    let leaders = Leaders::new(
+        handle.clone(),
+        config,
+        Arc::clone(&controller.observer.disks),
+    );
     let mut restoring = Box::pin(async move { leaders.restore_preferred(|_| true).await });
     timeout(Duration::ZERO, &mut restoring).await.unwrap_err();
     tokio::time::pause();

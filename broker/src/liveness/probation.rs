@@ -22,7 +22,7 @@ pub(super) enum Health {
         broker_epoch: u64,
     },
     Stopping,
-    /// Fenced or unreachable.
+    /// Fenced, unreachable, or with a slow disk.
     Failed,
 }
 

@@ -4,7 +4,7 @@
 //! while no controller accepts its heartbeats, it asks the other brokers. If one of them has newer
 //! metadata in which it is fenced, it disconnects and refuses clients until it has that metadata.
 //! It does the same while the other brokers refuse its certificate or its login, because they then
-//! cannot tell it more.
+//! cannot tell it more, and while its slow disk hides from it that it has lost its leaders.
 //!
 //! **Invariant:** silence alone refuses no client. Without a controller, all brokers go on serving.
 
@@ -23,7 +23,7 @@ use odradek_metadata::BrokerImage;
 use odradek_protocol::messages::peer_hello::PROBE;
 use tokio::{
     sync::{Notify, futures::Notified, watch},
-    time::{sleep, timeout},
+    time::timeout,
 };
 
 use super::heartbeats::Heartbeats;
@@ -34,6 +34,13 @@ use crate::{
 
 /// The pause between two questions, and the time that the metadata gets to arrive by itself.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// The time that the metadata gets on a slow disk. Clients have waited for that disk already.
+const SLOW_DISK_GRACE: Duration = Duration::from_millis(100);
+
+const FENCED: &str = "is fenced, and its metadata is stale";
+const DISTRUSTED: &str = "is fenced, and the other brokers refuse its certificate or its login";
+const SLOW_DISK: &str = "has lost its leaders, and its metadata waits for its slow disk";
 
 /// The time limit for one question.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
@@ -62,7 +69,7 @@ impl Staleness {
         })
     }
 
-    /// Whether this broker is fenced, and its metadata does not show that.
+    /// Whether this broker is fenced or has lost its leaders, and its metadata does not show that.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_stale.load(Relaxed)
     }
@@ -104,8 +111,12 @@ impl Staleness {
         is_revoked: impl Fn(&str) -> bool,
     ) {
         let mut answers = BTreeMap::new();
+        let mut relieved_at = heartbeats.relieved_at.subscribe();
         for turn in 0.. {
-            sleep(PAUSE).await;
+            if timeout(PAUSE, relieved_at.changed()).await.is_ok() {
+                let index = *relieved_at.borrow_and_update();
+                self.refuse_below(index, SLOW_DISK_GRACE, SLOW_DISK).await;
+            }
             let is_unanswered =
                 heartbeats.has_session_expired() && heartbeats.exclusion().is_none();
             self.is_unanswered.store(is_unanswered, Relaxed);
@@ -121,7 +132,7 @@ impl Staleness {
                     let answer = ask(other, &dialler, &listener, is_revoked(&listener)).await;
                     answers.insert(other.id, answer);
                     if let Answer::FencedAt(index) = answer {
-                        self.refuse_below(index).await;
+                        self.refuse_below(index, PAUSE, FENCED).await;
                     }
                 }
                 None => answers.clear(),
@@ -137,7 +148,7 @@ impl Staleness {
             };
             // If this broker refuses itself too, then probably all brokers refuse each other.
             if is_void(&last) || is_distrusted(&last) && admits_itself().await == Some(true) {
-                self.refuse("the other brokers refuse its certificate or its login");
+                self.refuse(DISTRUSTED);
             } else {
                 self.is_stale.store(false, Relaxed);
                 self.refuses_connections.send_if_modified(std::mem::take);
@@ -149,12 +160,12 @@ impl Staleness {
         self.refuses_connections.send_replace(true);
         if !self.is_stale.swap(true, Relaxed) {
             self.became_stale.notify_waiters();
-            tracing::warn!("this broker is fenced, and {cause}: it refuses clients");
+            tracing::warn!("this broker {cause}: it refuses clients");
         }
     }
 
-    /// Returns when this broker has the metadata with that index.
-    async fn refuse_below(&self, index: u64) {
+    /// Returns when this broker has the metadata with that index, which gets `grace` to arrive.
+    async fn refuse_below(&self, index: u64, grace: Duration, cause: &str) {
         let mut images = self.metadata.watch();
         let mut arrived = pin!(async {
             // A voter whose metadata log has failed gets no more images.
@@ -166,13 +177,13 @@ impl Staleness {
                 pending::<()>().await;
             }
         });
-        if timeout(PAUSE, &mut arrived).await.is_ok() {
+        if timeout(grace, &mut arrived).await.is_ok() {
             return;
         }
         self.refuses_connections.send_replace(true);
         // A connection that has just been accepted still gets its first answer.
-        if timeout(PAUSE, &mut arrived).await.is_err() {
-            self.refuse("its metadata is stale");
+        if timeout(grace, &mut arrived).await.is_err() {
+            self.refuse(cause);
             arrived.await;
         }
     }

@@ -41,10 +41,10 @@ pub(crate) fn files_max(limit: u64) -> usize {
     usize::try_from(files).unwrap_or(usize::MAX).max(FILES_MIN)
 }
 
-/// How many logs are flushed at a time. A flush waits for the disk and needs little CPU, but it
-/// takes a descriptor from the reserve.
+/// How many logs are flushed at a time, and as many are synced for acknowledgements. Each takes a
+/// descriptor from the reserve, and its writes delay the syncs of the journal.
 pub(crate) fn flushes_max(files_max: usize) -> usize {
-    (files_max / 16).clamp(2, 64)
+    (files_max / 48).clamp(2, 8)
 }
 
 /// How many replica fetchers all leaders together may have. Each takes two descriptors from the
@@ -70,9 +70,9 @@ mod tests {
     #[test]
     fn connections_leave_descriptors_for_log_files_and_the_rest() {
         for (limit, expected) in [
-            (256, (64, 64, 4)),
-            (1024, (341, 555, 21)),
-            (4096, (1365, 2219, 64)),
+            (256, (64, 64, 2)),
+            (1024, (341, 555, 7)),
+            (4096, (1365, 2219, 8)),
         ] {
             let files = files_max(limit);
             assert_eq!(

@@ -16,11 +16,9 @@ use odradek_metadata::{
         election::ElectionRules,
         election_configs, fencing,
         internal_topics::InternalTopic,
-        producer_ids, quotas, registration, removal, scram,
+        producer_ids, quotas, registration, removal, scram, slow_leaders,
         tier::{claim, pointers, restore},
-        topic_restore,
-        unreachable_leaders::{self, Unreachable},
-        unregistration,
+        topic_restore, unreachable_leaders, unregistration,
         update_features::{FeatureUpdate, update_features},
     },
     records::Record,
@@ -157,7 +155,13 @@ pub(super) fn decide(
             leader,
             unreachable,
             reply,
-        } => replace_leader(image, leader, &unreachable, rules, reply),
+        } => new_leaders(
+            unreachable_leaders::replace(image, leader, &unreachable, rules),
+            reply,
+        ),
+        Request::ReplaceSlowLeaders(slow, reply) => {
+            new_leaders(slow_leaders::replace(image, &slow, rules), reply)
+        }
         Request::ReviewPartitions { reply } => {
             Decided::new(election_configs::review_all(image, rules), (), reply)
         }
@@ -178,6 +182,13 @@ pub(super) fn decide(
             let records = removal::carry_on(image, &members, survey.as_deref(), rules);
             Decided::new(records, (), reply)
         }
+        request => decide_on_users(image, request),
+    }
+}
+
+/// The part of [`decide`] for passwords, ACLs and quotas.
+fn decide_on_users(image: &MetadataImage, request: Request) -> Decided {
+    match request {
         Request::AlterScramCredentials {
             changes,
             drawn,
@@ -232,14 +243,7 @@ fn restore_leaders(
     Decided::new(records, has_more, reply)
 }
 
-fn replace_leader(
-    image: &MetadataImage,
-    leader: BrokerId,
-    unreachable: &Unreachable,
-    rules: ElectionRules,
-    reply: Reply<usize>,
-) -> Decided {
-    let records = unreachable_leaders::replace(image, leader, unreachable, rules);
+fn new_leaders(records: Vec<Record>, reply: Reply<usize>) -> Decided {
     let partitions = records.len();
     Decided::new(records, partitions, reply)
 }

@@ -33,6 +33,16 @@ impl MetadataHandle {
         Ok(())
     }
 
+    /// Takes the partitions from the `slow` brokers that another broker can lead. Returns their
+    /// number, and the index of the change.
+    pub(crate) async fn replace_slow_leaders(
+        &self,
+        slow: BTreeSet<BrokerId>,
+    ) -> Result<(usize, u64), ChangeError> {
+        self.ask_with_notice(|reply| Request::ReplaceSlowLeaders(slow.clone(), reply))
+            .await
+    }
+
     /// Takes the partitions from `leader` in which no follower reaches it. Returns their number.
     pub(crate) async fn replace_unreachable_leader(
         &self,

@@ -484,7 +484,7 @@ impl MetadataHandle {
 
     /// Like [`ask`](Self::ask), for a request that can replace working leaders. It is decided again
     /// after they have been told. Each round tells all of them, because a notice expires.
-    async fn ask_with_notice<T>(
+    pub(super) async fn ask_with_notice<T>(
         &self,
         request: impl Fn(oneshot::Sender<Committed<T>>) -> Request,
     ) -> Committed<T> {

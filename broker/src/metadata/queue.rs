@@ -61,6 +61,7 @@ fn is_urgent(request: &Request) -> bool {
             | Request::Fence { .. }
             | Request::AlterPartitions { .. }
             | Request::ReplaceUnreachableLeader { .. }
+            | Request::ReplaceSlowLeaders(..)
             | Request::ReviewPartitions { .. }
     )
 }

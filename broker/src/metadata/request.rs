@@ -110,6 +110,8 @@ pub(super) enum Request {
         /// The number of partitions with a new leader.
         reply: Reply<usize>,
     },
+    /// Has the brokers with a slow disk. The reply is the number of partitions with a new leader.
+    ReplaceSlowLeaders(BTreeSet<BrokerId>, Reply<usize>),
     /// The first request to a new controller.
     ReviewPartitions {
         reply: Reply<()>,

@@ -276,7 +276,12 @@ impl Observed {
         }
         if !config.is_controller_only() {
             let is_stale = self.services.staleness.is_stale();
-            let stale = "fenced: waiting for new metadata, in which a controller unfences it";
+            let stale = match self.services.replicas.slow_disks.slow_for() {
+                Some(_) => {
+                    "the disk is slow: waiting for new metadata, in which other brokers lead"
+                }
+                None => "fenced: waiting for new metadata, in which a controller unfences it",
+            };
             return self
                 .heartbeats
                 .exclusion()

@@ -19,7 +19,10 @@ use std::{
 
 use futures_util::{FutureExt, future::join_all};
 use odradek_config::{Config, quorum::QuorumRole};
-use odradek_storage::log_dir::LogDir;
+use odradek_storage::{
+    disk::RealDisk,
+    log_dir::{self, LogDir},
+};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use tokio::{
@@ -179,8 +182,8 @@ impl Broker {
     }
 
     /// Waits for SIGTERM or SIGINT, or until a restart can repair a failed data folder. The restart
-    /// comes `pause` after the failure. It happens only in a cluster, where other brokers lead the
-    /// partitions meanwhile. A broker that another process has displaced restarts at once.
+    /// comes at least `pause` after the failure. A broker that another process has displaced
+    /// restarts at once.
     pub fn wait_for_end(&mut self, pause: Duration) -> End {
         let Self {
             runtime,
@@ -343,14 +346,26 @@ fn start_runtime(name: &str, threads: usize) -> Result<Runtime, StartError> {
         .map_err(StartError::system("start the network threads"))
 }
 
-/// Returns when a restart may repair this broker. A restart cannot repair a failed metadata log,
-/// because other nodes rely on the data that this node has promised to keep.
+/// Returns when a restart may repair this node: `pause` after a failed write or sync of its logs or
+/// of its metadata log. A broker without others waits until its disk works, because it can still
+/// serve its records, and a start that fails would end that.
 async fn cure(node: &Node, pause: Duration) {
-    node.dir.health().failed().await;
+    let metadata = node.services.metadata.health();
+    tokio::select! {
+        () = node.dir.health().failed() => {}
+        () = metadata.disk_failed() => {}
+    }
     sleep(pause).await;
-    let is_alone = node.services.config.quorum == QuorumRole::Alone;
-    if is_alone || node.services.metadata.health().failure().is_some() {
+    if metadata.is_outdated() {
         std::future::pending::<()>().await;
+    }
+    while node.services.config.quorum == QuorumRole::Alone {
+        let path = node.dir.path().to_owned();
+        let probe = move || log_dir::probe(&RealDisk, &path);
+        if matches!(tokio::task::spawn_blocking(probe).await, Ok(Ok(()))) {
+            return;
+        }
+        sleep(pause).await;
     }
 }
 

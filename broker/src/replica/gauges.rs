@@ -128,7 +128,8 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 9] {
         },
         Gauge {
             name: "odradek_storage_disk_slow",
-            help: "1 while producers keep waiting for this broker's disk, as leader or as follower",
+            help: "1 while producers keep waiting for this broker's disk, or it is much slower \
+                   than those of the other brokers",
             value: u64::from(speed.slow_for_ms.is_some()),
         },
         Gauge {

@@ -84,8 +84,8 @@ fn epoch_at(partition: &Partition, offset: i64) -> i32 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn records_of_an_ended_epoch_are_neither_written_later_nor_acknowledged() {
-    let (mut broker, partition) = broker(&[("flush.messages", "1")]).await;
-    broker.disk.hold_syncs(true);
+    let (mut broker, partition) = broker(&[]).await;
+    broker.disk.hold_writes(true);
     let being_written = enqueue(&partition, records(&["a"]));
     until(|| broker.disk.waiting_syncs() == 1).await;
     let queued = enqueue(&partition, records(&["b"]));
@@ -109,7 +109,7 @@ async fn records_of_an_ended_epoch_are_neither_written_later_nor_acknowledged() 
     );
 
     broker.elect("t", 0, ME, &[ME]);
-    broker.disk.hold_syncs(false);
+    broker.disk.hold_writes(false);
     let refused = being_written.await.unwrap();
     assert!(
         matches!(refused, Err(AppendError::NotLeader)),
@@ -257,14 +257,14 @@ async fn copied_records_do_not_get_an_epoch_that_this_replica_led_without_record
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_follows_a_leader_whose_log_still_changes_for_an_earlier_epoch() {
-    let (mut broker, partition) = broker(&[("flush.messages", "1")]).await;
-    broker.disk.hold_syncs(true);
+    let (mut broker, partition) = broker(&[]).await;
+    broker.disk.hold_writes(true);
     let being_written = enqueue(&partition, records(&["a"]));
     until(|| broker.disk.waiting_syncs() == 1).await;
     broker.elect("t", 0, OTHER, &[ME, OTHER]);
     broker.elect("t", 0, ME, &[ME, OTHER]);
     assert!(partition.is_leader() && partition.serves(Purpose::Replication).is_err());
-    broker.disk.hold_syncs(false);
+    broker.disk.hold_writes(false);
     until(|| partition.serves(Purpose::Replication).is_ok()).await;
     assert!(being_written.await.unwrap().is_err());
 }
@@ -415,7 +415,8 @@ async fn a_replica_that_comes_twice_before_its_log_is_created_is_opened_once() {
 #[tokio::test]
 async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
     logged_errors::allow("partition is offline");
-    let (mut broker, partition) = broker(&[]).await;
+    // A synced log would first renew its mark, and meet the failure there.
+    let (mut broker, partition) = broker(&[("write.caching", "true")]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);
     broker.disk.memory.fail(0, ErrorKind::StorageFull);
@@ -468,7 +469,7 @@ async fn a_follower_syncs_the_batches_that_a_failed_append_has_left_in_its_log()
     };
     let mut partial_appends = 0;
     for operations in 0..40 {
-        let configs = [("flush.messages", "1"), ("segment.bytes", "1048576")];
+        let configs = [("segment.bytes", "1048576")];
         let (mut broker, partition) = broker(&configs).await;
         broker.elect("t", 0, OTHER, &[ME, OTHER]);
         // The second batch needs a new segment.
@@ -478,7 +479,8 @@ async fn a_follower_syncs_the_batches_that_a_failed_append_has_left_in_its_log()
         let is_online = broker.replicas().log_dir().health().offline().is_none();
         if is_online && partition.failure().is_none() && partition.sound_end() == 1 {
             partial_appends += 1;
-            assert_eq!(partition.view().recovery_point(), 1, "{operations}");
+            partition.start_syncs();
+            until(|| partition.view().unflushed_bytes() == 0).await;
         }
     }
     assert!(0 < partial_appends);

@@ -141,6 +141,7 @@ impl Manager {
             self.follow(images, &shutdown),
             self.settle_logs(&shutdown),
             self.watch_logs(&shutdown),
+            shutdown.run_until_cancelled(self.applier.flush_recovered()),
             strays::run(&self.replicas, latest.clone(), &shutdown),
             background::run(
                 &self.replicas,
@@ -214,11 +215,17 @@ impl Manager {
     ) {
         // The metadata may have changed since `load`.
         images.mark_changed();
+        let mut slow_disks = self.replicas.slow_disks.changes();
         loop {
             tokio::select! {
                 biased; // Shutdown first.
                 () = shutdown.cancelled() => return,
                 changed = images.changed() => if changed.is_err() { return },
+                // Never fails: the replicas have the sender.
+                _ = slow_disks.changed() => {
+                    self.applier.note_slow_disks();
+                    continue;
+                }
             }
             let image = Arc::clone(&images.borrow_and_update());
             self.applier.take_over(&image);

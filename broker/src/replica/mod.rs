@@ -19,7 +19,7 @@
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
 //! - [`hand_over`]: waits for the followers before a planned election.
-//! - [`hung_disk`]: whether the disk answers.
+//! - [`hung_disk`]: whether the disk answers; [`slow_disk`]: whether it is as fast as the others.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //! - [`loss_reports`]: tells the controller which committed records are gone.
 //!
@@ -55,6 +55,7 @@ mod replicas;
 mod replication;
 #[cfg(test)]
 pub(crate) mod retention_race;
+pub(crate) mod slow_disk;
 #[cfg(test)]
 mod stray_tests;
 #[cfg(test)]

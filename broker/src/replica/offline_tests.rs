@@ -309,7 +309,7 @@ async fn a_late_end_of_the_recovery_does_not_hide_a_failed_sync() {
 /// A broker with one synced record, and one whose sync has failed.
 async fn with_a_failed_sync() -> TestBroker {
     let mut broker = TestBroker::new().await;
-    broker.create("t", 1, &[]).await;
+    broker.create("t", 1, &[("write.caching", "true")]).await;
     append(&broker, "t", 0, "synced").await;
     broker.partition("t", 0).flush_in_background().unwrap();
     assert!(

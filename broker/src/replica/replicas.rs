@@ -15,7 +15,7 @@ use std::{
 use odradek_admin_api::broker::DiskSpeed;
 use odradek_config::{Config, dynamic::LiveConfig};
 use odradek_metadata::{MetadataImage, topic_name::is_internal};
-use odradek_protocol::TopicPartition;
+use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_replication::{ReplicaState, health::LogHealth, resignation::ResigningLog};
 use odradek_storage::{
     checkpoint::Checkpoint,
@@ -42,11 +42,12 @@ use super::{
         Partition, PartitionServices,
         cleaning::CleaningFailure,
         copy_limit::CopyLimits,
-        journal_syncs::JournalSyncs,
         outbox::Outbox,
         record_deletion::{DeleteBelow, DeleteRecordsError},
         space::DiskSpace,
+        syncs::Syncs,
     },
+    slow_disk::{DiskReport, SlowDisks},
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -79,6 +80,7 @@ pub(crate) struct Replicas {
     pub(super) compaction_debt: CompactionDebt,
     pub(crate) lost_leaders: LostLeaders,
     pub(crate) hung_disk: Arc<HungDisk>,
+    pub(crate) slow_disks: SlowDisks,
     /// The number of registered brokers.
     pub(super) brokers: Mutex<usize>,
     /// The epoch of this broker's registration; -1 before the first one.
@@ -100,6 +102,7 @@ impl Drop for Replicas {
     /// stayed in a list would never be freed.
     fn drop(&mut self) {
         drop(self.services.to_follow.take());
+        drop(self.services.to_mark.take());
         drop(self.services.isr_due.take());
         drop(self.services.isr_due_of_leaving.take());
         drop(self.services.outbox.due.take());
@@ -133,7 +136,11 @@ impl Replicas {
                 hands_over_until_ms: Arc::new(i64::MIN.into()),
                 wakeups: Arc::default(),
                 flush_deadlines: Arc::default(),
-                journal: Arc::new(JournalSyncs::new(Arc::clone(&logs.context.journal))),
+                syncs: Arc::new(Syncs::new(
+                    Arc::clone(&logs.context.journal),
+                    Arc::clone(logs.dir.health()),
+                )),
+                to_mark: Arc::default(),
                 space,
                 copy_limits: Arc::new(CopyLimits::new(&config.replication)),
                 busy: Arc::default(),
@@ -160,6 +167,7 @@ impl Replicas {
             compaction_debt: CompactionDebt::default(),
             lost_leaders: LostLeaders::default(),
             hung_disk: Arc::default(),
+            slow_disks: SlowDisks::default(),
             brokers: Mutex::new(1),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),
@@ -324,10 +332,21 @@ impl Replicas {
     /// Whether the disk keeps up with the writes.
     pub(crate) fn disk_speed(&self) -> DiskSpeed {
         let flow = &self.services.flow;
+        let slow_for = flow.slow_for().max(self.slow_disks.slow_for());
         DiskSpeed {
             bytes_per_second: flow.rate(),
-            slow_for_ms: flow.slow_for().map(|it| it.as_millis() as u64),
+            slow_for_ms: slow_for.map(|it| it.as_millis() as u64),
         }
+    }
+
+    /// The report about the disk for the next heartbeat. A write of the metadata log has waited for
+    /// `metadata_wait`. `others` are the other brokers that serve.
+    pub(crate) fn disk_report(&self, metadata_wait: Duration, others: &[BrokerId]) -> DiskReport {
+        let syncs = &self.services.syncs;
+        let since = [syncs.busy_since(), self.hung_disk.stuck_since()];
+        let waits = since.into_iter().flatten().map(|it| it.elapsed());
+        let waited = waits.fold(metadata_wait, Duration::max);
+        self.slow_disks.report(waited, syncs.round_since(), others)
     }
 
     /// How much there is to compact.

@@ -460,6 +460,7 @@ pub(crate) fn copy_as_committed(follower: &Arc<Partition>, batches: Bytes) {
     };
     let epoch = follower.leader_epoch();
     follower.append_fetched(epoch, batches, told).unwrap();
+    follower.start_syncs();
 }
 
 /// Truncates a follower's log, as if it had diverged from that of its leader.
@@ -467,6 +468,13 @@ pub(crate) fn cut_from(follower: &Arc<Partition>, offset: i64) {
     follower
         .truncate(permit(follower, Cut::From(offset)), None)
         .unwrap();
+}
+
+impl Replicas {
+    /// The images of tests have a `metadata.version` without the journal.
+    pub(crate) fn enable_journal(&self) {
+        self.logs.context.journal.enable();
+    }
 }
 
 impl Partition {

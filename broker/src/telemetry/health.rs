@@ -4,7 +4,7 @@
 //! partitions and its listeners. It stays true during temporary problems, such as a full disk, and
 //! becomes false when the broker stops. It is also false when the log directory or the metadata log
 //! has failed, because only a restart can end this. Consumers can still read then;
-//! docs/adr/0007-failed-disk.md has the reasons. And it is false while the broker is fenced, but
+//! docs/design/disk-failures.md has the reasons. And it is false while the broker is fenced, but
 //! not while the cluster only lacks a controller.
 
 use std::fmt;

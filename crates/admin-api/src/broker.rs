@@ -107,7 +107,8 @@ pub struct StorageStatus {
 pub struct DiskSpeed {
     /// The rate at which the disk last wrote records while it had work. `None` until it is known.
     pub bytes_per_second: Option<u64>,
-    /// How long producers have kept waiting for this disk, in ms. `None` while it keeps up.
+    /// How long producers have kept waiting for this disk, or it has been much slower than those of
+    /// the other brokers, in ms. `None` while it keeps up.
     pub slow_for_ms: Option<u64>,
 }
 

@@ -13,6 +13,7 @@ use odradek_metadata::{
         election::ElectionRules,
         zone_configs::{BUCKET, DEFAULT_REPLICATION_PATH, LEADER_RACKS, REPLICATION_PATH},
     },
+    topic_name::is_internal,
 };
 use odradek_protocol::records::{Compression, TimestampType, recompress::TargetCompression};
 use odradek_storage::config::{LogConfig, Retention, Tiering};
@@ -24,6 +25,9 @@ use crate::{
 
 /// The key that moves the old segments of a topic to the bucket.
 pub const IS_TIERED: &str = "remote.storage.enable";
+
+/// The key with which a topic acknowledges records before they are synced.
+pub const WRITE_CACHING: &str = "write.caching";
 
 /// The key that stops all uploads of a topic.
 pub const IS_COPY_DISABLED: &str = "remote.log.copy.disable";
@@ -104,7 +108,7 @@ const fn own(name: &'static str, kind: Kind, default: &'static str) -> TopicKey 
     }
 }
 
-/// Every topic key of Kafka 4.3, and those for dead letters, late uploads and zones, by name.
+/// Every topic key of Kafka 4.3, and those for dead letters, late uploads, zones and syncs.
 pub const TOPIC_KEYS: &[TopicKey] = &[
     key("cleanup.policy", "log.cleanup.policy"),
     key("compression.gzip.level", "compression.gzip.level"),
@@ -156,6 +160,7 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
         "unclean.leader.election.enable",
         "unclean.leader.election.enable",
     ),
+    key(WRITE_CACHING, "log.write.caching"),
 ];
 
 impl TopicKey {
@@ -432,6 +437,19 @@ impl TopicDefaults {
         own.or_else(|| self.get(REPLICATION_PATH)) == Some(BUCKET)
     }
 
+    /// Like [`log_config`](Self::log_config), for the topic with this name. The state of
+    /// transactions and groups gives the records of other topics their meaning, and a share group
+    /// forgets a record once it is in a dead-letter topic. So those topics always sync.
+    pub fn log_config_of(&self, name: &str, overrides: &ConfigMap) -> LogConfig {
+        let topic = Merged {
+            defaults: self,
+            overrides,
+        };
+        let mut config = self.log_config(overrides);
+        config.write_caching &= !is_internal(name) && topic.text(TAKES_DEAD_LETTERS) != "true";
+        config
+    }
+
     /// The log settings of a topic with these overrides. An invalid override, which [`check`] would
     /// have refused, is ignored, because a log must open with any stored values.
     pub fn log_config(&self, overrides: &ConfigMap) -> LogConfig {
@@ -466,6 +484,7 @@ impl TopicDefaults {
             max_compaction_lag_ms: topic.number("max.compaction.lag.ms"),
             delete_retention_ms: topic.number("delete.retention.ms"),
             file_delete_delay_ms: topic.number("file.delete.delay.ms"),
+            write_caching: topic.text(WRITE_CACHING) == "true",
             flush_messages: topic.number("flush.messages"),
             flush_ms: topic.number("flush.ms"),
             tiering,

@@ -14,6 +14,7 @@ use tokio::{sync::watch, time::Instant};
 pub struct QuorumHealth {
     failure: Arc<OnceLock<String>>,
     is_superseded: watch::Sender<bool>,
+    has_disk_failed: watch::Sender<bool>,
     is_outdated: Arc<OnceLock<()>>,
     writing_since: Arc<Mutex<Option<Instant>>>,
 }
@@ -34,6 +35,20 @@ impl QuorumHealth {
     pub(crate) fn outdate(&self, reason: String) {
         let _ = self.is_outdated.set(());
         self.fail(reason);
+    }
+
+    /// Notes that a write or a sync of the log has failed.
+    pub(crate) fn fail_on_disk(&self, reason: &str) {
+        if self.failure.set(reason.to_owned()).is_ok() {
+            self.has_disk_failed.send_replace(true);
+        }
+    }
+
+    /// Resolves if the [failure](Self::failure) is one of the disk. A restart then helps as soon as
+    /// the disk works: it writes again what may not have reached the disk, before it relies on it.
+    pub async fn disk_failed(&self) {
+        // Never fails: `self` has the sender.
+        let _ = self.has_disk_failed.subscribe().wait_for(|it| *it).await;
     }
 
     /// How long the current write of the log has been waiting for the disk.

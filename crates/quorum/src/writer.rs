@@ -269,7 +269,7 @@ impl Writer {
     /// failure in `health`.
     fn answer(&self, whom: impl IntoIterator<Item = Done>, result: Result<(), LogError>) {
         if let Some(reason) = self.log.failure() {
-            self.health.fail(reason);
+            self.health.fail_on_disk(reason);
         }
         let result = result.map_err(Arc::new);
         for done in whom {
@@ -292,7 +292,7 @@ impl Writer {
     fn note(&mut self, work: impl FnOnce(&mut QuorumLog) -> Result<(), LogError>) {
         let worked = work(&mut self.log);
         if let Some(reason) = self.log.failure() {
-            self.health.fail(reason);
+            self.health.fail_on_disk(reason);
         }
         if let Err(error) = worked {
             let error: &dyn std::error::Error = &error;

@@ -93,6 +93,7 @@ impl Assignment {
                 is_unverified: partition.recovery().unverified.contains(id),
                 is_arriving: is_arriving(id),
                 is_given_up: broker.is_none() || live.is_none() && image.duty(*id) == Duty::Leaving,
+                has_slow_disk: false,
                 live_epoch: live.map(|it| it.broker_epoch),
             }
         });

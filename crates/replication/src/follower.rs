@@ -36,6 +36,9 @@ pub struct OtherReplica {
     pub is_arriving: bool,
     /// Whether the broker is down, and a person is removing it from the cluster.
     pub is_given_up: bool,
+    /// Whether the broker has found its disk much slower than those of the others. The heartbeats
+    /// tell that, not the metadata.
+    pub has_slow_disk: bool,
     /// The epoch of the broker's registration; `None` while the broker is fenced or shuts down.
     /// Such a broker may not join the in-sync set.
     pub live_epoch: Option<u64>,
@@ -312,6 +315,7 @@ mod tests {
             broker: BrokerId(2),
             is_arriving: false,
             is_given_up: false,
+            has_slow_disk: false,
             is_electable: false,
             is_unverified: false,
             in_sync,
@@ -490,6 +494,7 @@ mod tests {
             is_unverified: false,
             is_arriving: false,
             is_given_up: false,
+            has_slow_disk: false,
             live_epoch: None,
         };
         let log = FollowerLog { start: 0, end: 9 };

@@ -14,6 +14,7 @@
 //! - A follower may join only if its log reaches the high watermark and the beginning of the leader
 //!   epoch. Then it has every committed record. A follower that has left the in-sync set must first
 //!   have all of the leader's records.
+//! - A follower with a slow disk is in the in-sync set only while `min.insync.replicas` needs it.
 //! - A new replica does not confirm a log that may be from an old snapshot.
 
 use std::{ops::Range, time::Duration};
@@ -381,10 +382,21 @@ impl Leader {
     fn is_awaited(&self, follower: &Follower) -> bool {
         follower.replica.in_sync
             || self.is_proposed(follower.replica.broker)
-            || self.proposal != Proposal::Refused
-                && follower.keeps_up
-                && !follower.has_left
-                && follower.is_eligible()
+            || self.proposal != Proposal::Refused && follower.keeps_up && self.is_welcome(follower)
+    }
+
+    /// Whether a follower outside the in-sync set may join once it has the records.
+    fn is_welcome(&self, follower: &Follower) -> bool {
+        let is_needed = self.in_sync() < self.min_in_sync;
+        !follower.has_left
+            && follower.is_eligible()
+            && (is_needed || !follower.replica.has_slow_disk)
+    }
+
+    /// Whether the in-sync set has a follower with a slow disk, and can do without one.
+    pub(crate) fn can_spare_slow_disk(&self) -> bool {
+        let mut replicas = self.followers.iter().map(|it| it.replica);
+        self.min_in_sync < self.in_sync() && replicas.any(|it| it.in_sync && it.has_slow_disk)
     }
 
     /// Checks which followers keep up, and returns the followers of the proposed in-sync set. An
@@ -406,8 +418,14 @@ impl Leader {
                     self.may_join(follower, uncommitted.start)
                 }
             };
-            let wanted = self.followers.iter().filter(belongs);
-            let wanted: Vec<_> = wanted.map(Follower::identity).collect();
+            let mut wanted: Vec<_> = self.followers.iter().filter(belongs).collect();
+            // The leader is a member too.
+            while self.min_in_sync <= wanted.len()
+                && let Some(slow) = wanted.iter().rposition(|it| it.replica.has_slow_disk)
+            {
+                wanted.remove(slow);
+            }
+            let wanted: Vec<_> = wanted.into_iter().map(Follower::identity).collect();
             let is_in_force = self
                 .followers
                 .iter()
@@ -479,10 +497,7 @@ impl Leader {
             log_end.is_some_and(|end| start.max(high_watermark) <= end)
         };
         let waits = follower.replica.is_new() && self.reassignment_waits_for().is_some();
-        !waits
-            && follower.is_eligible()
-            && !follower.has_left
-            && self.epoch_start.is_some_and(reaches)
+        !waits && self.is_welcome(follower) && self.epoch_start.is_some_and(reaches)
     }
 
     fn is_proposed(&self, broker: BrokerId) -> bool {

@@ -10,6 +10,7 @@ fn others(in_sync: &[(i32, bool)]) -> Vec<OtherReplica> {
         broker: BrokerId(*broker),
         is_arriving: false,
         is_given_up: false,
+        has_slow_disk: false,
         is_electable: false,
         is_unverified: false,
         in_sync: *in_sync,
@@ -345,6 +346,7 @@ fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() 
         in_sync,
         is_arriving: false,
         is_given_up: false,
+        has_slow_disk: false,
         is_electable: false,
         is_unverified: false,
         live_epoch: Some(1),
@@ -359,4 +361,26 @@ fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() 
     leader.update(&[replica(false)], 1, now);
     assert_eq!(leader.propose(5..5, now, Duration::from_secs(30)), None);
     assert_eq!(leader.high_watermark(5..6), 6);
+}
+
+#[test]
+fn a_slow_disk_is_in_sync_only_while_the_minimum_needs_it() {
+    let with_slow = |in_sync: &[(i32, bool)], min_in_sync| {
+        let mut case = Case::new(in_sync, min_in_sync);
+        let mut replicas = others(in_sync);
+        replicas[0].has_slow_disk = true;
+        case.leader.update(&replicas, min_in_sync, case.now);
+        case.fetches(2, 9);
+        case
+    };
+    let [both, other_only, slow_only, none] =
+        [(true, true), (false, true), (true, false), (false, false)]
+            .map(|(slow, other)| [(2, slow), (3, other)]);
+    assert_eq!(with_slow(&both, 2).proposes(0), Some(vec![3]));
+    assert_eq!(with_slow(&both, 3).proposes(0), None);
+    assert_eq!(with_slow(&slow_only, 2).proposes(0), None);
+    assert_eq!(with_slow(&none, 2).proposes(0), Some(vec![2]));
+    let mut spared = with_slow(&other_only, 2);
+    assert_eq!(spared.proposes(0), None);
+    assert!(!spared.leader.waits_for(BrokerId(2)));
 }

@@ -29,6 +29,11 @@ pub trait LogFacts {
     /// The producers with an open transaction.
     fn open_transactions(&self) -> Vec<ProducerSummary>;
 
+    /// The first offset that waits for a sync which its acknowledgement needs.
+    fn unsynced_from(&self) -> Option<i64> {
+        None
+    }
+
     /// The epoch of the last record below `end`, if there is one.
     fn epoch_below(&self, end: i64) -> Option<LeaderEpoch> {
         self.epoch_at(end - 1).filter(|_| self.start() < end)
@@ -67,6 +72,10 @@ impl LogFacts for LogView {
 
     fn open_transactions(&self) -> Vec<ProducerSummary> {
         Self::open_transactions(self)
+    }
+
+    fn unsynced_from(&self) -> Option<i64> {
+        Self::unsynced_from(self)
     }
 }
 

@@ -99,14 +99,12 @@ impl Admission {
     }
 }
 
-/// The result of appending a group.
+/// The result of appending a group. Its acknowledgement may have to
+/// [wait for a sync](crate::read::LogView::unsynced_from).
 #[derive(Debug)]
 pub struct AppendOutcome {
     /// One result for each request, in the same order.
     pub results: AppendResults,
-    /// `flush.messages` or `flush.ms` asks for a flush before any of these is acknowledged.
-    /// Otherwise the log may still [await the journal](crate::read::LogView::awaited_ticket).
-    pub flush_required: bool,
     /// The parts of the log that are ready for writeback.
     pub dirty: Vec<DirtyRange>,
 }

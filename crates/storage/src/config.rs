@@ -1,6 +1,6 @@
 //! The topic settings that the log engine uses, parsed and typed.
 //!
-//! The names are Kafka's, with `.` written as `_`. Defaults are Kafka's defaults. Settings that
+//! The names are Kafka's, with `.` written as `_`. Defaults are the broker's. Settings that
 //! other modules use (`min.insync.replicas`, …) are not here.
 
 use odradek_protocol::records::{
@@ -58,6 +58,8 @@ pub struct LogConfig {
     pub delete_retention_ms: u64,
     /// `file.delete.delay.ms`: time between marking a file as deleted and removing it.
     pub file_delete_delay_ms: u64,
+    /// `write.caching`: records may be acknowledged while they are only in the page cache.
+    pub write_caching: bool,
     /// `flush.messages`: an append that leaves this many records unflushed is flushed before it is
     /// acknowledged.
     pub flush_messages: i64,
@@ -104,7 +106,7 @@ impl LogConfig {
 
     /// Whether every append is on the disk before it is acknowledged.
     pub const fn syncs_each_append(&self) -> bool {
-        self.flush_messages <= 1
+        !self.write_caching || self.flush_messages <= 1
     }
 
     /// A segment is rolled when its first record is older than this, in ms. The active segment is
@@ -144,6 +146,7 @@ impl Default for LogConfig {
             max_compaction_lag_ms: i64::MAX as u64,
             delete_retention_ms: 24 * HOUR_MS,
             file_delete_delay_ms: 60_000,
+            write_caching: false,
             flush_messages: i64::MAX,
             flush_ms: i64::MAX,
             tiering: Tiering::default(),

@@ -7,13 +7,7 @@
 //!
 //! **Invariant:** a failed sync takes the log directory offline and is not repeated.
 
-use std::{
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use odradek_protocol::Offset;
 
@@ -26,12 +20,12 @@ use crate::{
 
 /// A producer snapshot costs two syncs. It is worth them if it saves recovery from reading this
 /// many bytes.
-const SNAPSHOT_INTERVAL_BYTES: u64 = 1 << 20;
+const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 
 /// Flushes a log in the background. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct LogFlusher {
-    state: Arc<LogState>,
+    pub(crate) state: Arc<LogState>,
 }
 
 impl LogFlusher {
@@ -45,10 +39,19 @@ impl LogFlusher {
         self.flush_with(0, now_ms)
     }
 
-    /// Like [`flush`](Self::flush), but saves the producer state only once for each MiB of batches
-    /// and each new segment. So it usually costs one sync.
+    /// Like [`flush`](Self::flush), but saves the producer state only once for 16 MiB of batches
+    /// and for each new segment. So it usually costs one sync.
     pub fn flush_batches(&self, now_ms: i64) -> Result<i64, LogError> {
         self.flush_with(SNAPSHOT_INTERVAL_BYTES, now_ms)
+    }
+
+    /// Whether [`flush_batches`](Self::flush_batches) has any work. A log whose batches are synced
+    /// may still lack a producer snapshot, without which recovery reads them all. Does not block.
+    pub fn has_work(&self) -> bool {
+        let state = &self.state;
+        state.recovery_point() < state.log_end_offset()
+            || SNAPSHOT_INTERVAL_BYTES <= state.bytes_since_snapshot.load(Ordering::Relaxed)
+            || state.has_roll_snapshots()
     }
 
     fn flush_with(&self, snapshot_bytes_min: u64, now_ms: i64) -> Result<i64, LogError> {
@@ -126,6 +129,16 @@ pub(crate) fn sync_to_unpin(state: &LogState, segment: &Segment) {
 /// [`LogState::flushing`]. Returns whether the recovery point could be moved.
 fn sync_up_to(state: &LogState, end: Offset, now_ms: i64) -> Result<bool, LogError> {
     let Offset(end) = end;
+    sync_segments(state, end, now_ms)?;
+    let saved = save_epochs(state)?;
+    if saved {
+        state.advance_recovery_point(end);
+    }
+    Ok(saved)
+}
+
+/// Makes the batches below `end` durable. The caller must hold [`LogState::flushing`].
+pub(crate) fn sync_segments(state: &LogState, end: i64, now_ms: i64) -> Result<(), LogError> {
     state.check_online()?;
     let segments = state.segments();
     let has_new_batches = state.recovery_point() < end;
@@ -140,22 +153,22 @@ fn sync_up_to(state: &LogState, end: Offset, now_ms: i64) -> Result<bool, LogErr
     // Sync the oldest segment first, so that the durable part has no gaps. Sync directories before
     // files.
     unsynced.reverse();
-    if !unsynced.is_empty() && state.dir_unsynced.swap(false, Ordering::AcqRel) {
-        sync_names(state, state.parent_dir(), &state.dir_unsynced)?;
+    if !unsynced.is_empty() && state.dir_unsynced.load(Ordering::Acquire) {
+        state.sync_own_name()?;
+        state.dir_unsynced.store(false, Ordering::Release);
         state.names_unsynced.store(true, Ordering::Release);
     }
     if state.names_unsynced.swap(false, Ordering::AcqRel) {
-        sync_names(state, state.dir(), &state.names_unsynced)?;
+        state
+            .sync_names()
+            .inspect_err(|_| state.names_unsynced.store(true, Ordering::Release))?;
     }
     for segment in unsynced {
         segment.sync().map_err(|error| state.poison(error))?;
     }
+    state.durable.synced_to(end);
     state.last_flush_ms.store(now_ms, Ordering::Relaxed);
-    let saved = save_epochs(state)?;
-    if saved {
-        state.advance_recovery_point(end);
-    }
-    Ok(saved)
+    Ok(())
 }
 
 /// Saves the epochs that began since the last flush. They must be on disk before the recovery point
@@ -175,14 +188,6 @@ fn save_epochs(state: &LogState) -> Result<bool, LogError> {
         return Ok(false);
     }
     Err(error.into())
-}
-
-/// Makes the names in a directory durable, or sets `unsynced` again.
-fn sync_names(state: &LogState, dir: &Path, unsynced: &AtomicBool) -> Result<(), LogError> {
-    state.disk().sync_dir(dir).map_err(|source| {
-        unsynced.store(true, Ordering::Release);
-        state.poison(IoError::on("sync", dir)(source))
-    })
 }
 
 /// Saves a producer snapshot as of `offset`, and removes the previous one unless it is at a

@@ -19,6 +19,7 @@ use crate::{
     },
     error::{AppendError, IoError, LogError},
     flush::sync_to_unpin,
+    journal::of_log::Uncopied,
     leader_epoch::LeaderEpochCache,
     log::Log,
     producer_state::{
@@ -40,25 +41,12 @@ impl Log {
     ) -> AppendOutcome {
         let end_before = self.state.log_end_offset();
         let (results, dirty) = append_group(self, requests, context);
-        let unflushed = self.state.log_end_offset() - self.state.covered_end();
-        let since_flush_ms = context.now_ms - self.state.last_flush_ms.load(Ordering::Relaxed);
-        // A duplicate counts too: the original may have been appended by a process that died before
-        // it could flush.
-        let has_succeeded = results.iter().any(Result::is_ok);
         // A failed request of a follower may have left its first batches in the log.
-        let has_grown = end_before < self.state.log_end_offset();
-        if has_grown {
+        if end_before < self.state.log_end_offset() {
             self.append_times.note(end_before, context.now_ms);
         }
         self.evict_excess_producers();
-        let flush_required = (has_succeeded || has_grown)
-            && 0 < unflushed
-            && (self.config.flush_messages <= unflushed || self.config.flush_ms <= since_flush_ms);
-        AppendOutcome {
-            results,
-            flush_required,
-            dirty,
-        }
+        AppendOutcome { results, dirty }
     }
 }
 
@@ -379,7 +367,8 @@ impl Group<'_> {
             return Err(error);
         }
         let has_gap = run.has_gap_after(log.state.log_end_offset());
-        log.journal(&run.batches, has_gap);
+        log.state
+            .apply_flush_limits(&log.config, run.next_offset, context.now_ms);
         if has_gap {
             let gaps_end = &log.state.copied_gaps_end;
             gaps_end.store(run.next_offset, Ordering::Release);
@@ -392,7 +381,8 @@ impl Group<'_> {
             log.state.note_ended(&producers, &ended);
             log.writer
                 .publish(&run.batches, &log.state.context.positions);
-            log.state.set_log_end_offset(run.next_offset);
+            let written = Uncopied::new(log.writer.segment(), position, has_gap);
+            log.state.publish_end(run.next_offset, written);
         }
         log.writer.index(&run.batches, position, &log.config);
         let segment = log.writer.segment();

@@ -1,9 +1,8 @@
 //! Connects a partition's log to the [journal](crate::journal), the write-ahead log that lets all
-//! partitions with `flush.messages=1` share one fsync.
+//! partitions share one fsync.
 //!
-//! After an append, the log copies the batches into the journal as an *entry*, in place of an fsync
-//! of its segment. The append may be acknowledged once the journal has fsynced that entry, which a
-//! [`Ticket`] tells. After a crash, the log replays the entries that its segments lack.
+//! The journal has copies of the log's last batches, as *entries*, until the log is flushed. After
+//! a crash, the log replays the entries that its segments lack.
 
 use std::{
     io,
@@ -18,12 +17,11 @@ use crate::{
     error::{AppendError, IoError, LogError, OpenError},
     flush::flush_for_writer,
     journal::{
-        Mark, Ticket,
+        Mark,
         of_log::{Journaled, JournaledLog},
     },
     log::Log,
-    read::LogView,
-    segment_writer::PlacedBatch,
+    log_dir::PreviousStop,
     state::LogState,
 };
 
@@ -36,37 +34,16 @@ pub(crate) struct Replayed {
     pub(crate) is_complete: bool,
 }
 
-impl LogView {
-    /// The ticket of the entries that must be fsynced before an acknowledgement; `None` if all are.
-    pub fn awaited_ticket(&self) -> Option<Ticket> {
-        self.state
-            .journaled
-            .awaited_ticket(&self.state.context.journal)
-    }
-
-    /// The first offset that waits for an fsync of the journal.
-    pub fn awaits_journal_from(&self) -> Option<i64> {
-        self.state
-            .journaled
-            .unsynced_from(&self.state.context.journal)
-    }
-
-    /// Whether the next append will probably go to the journal.
-    pub fn uses_journal(&self) -> bool {
-        self.state.journaled.is_used.load(Ordering::Relaxed)
-    }
-}
-
 impl LogState {
     /// The end offset of the records that are fsynced, or that the journal has accepted. The latter
     /// may still be only in memory.
     pub(crate) fn covered_end(&self) -> i64 {
-        self.recovery_point().max(self.journaled.end())
+        self.durable.in_segments().max(self.journaled.end())
     }
 
     /// Whether only the journal may have durable copies of some records below `offset`.
     pub(crate) fn needs_journal_below(&self, offset: i64) -> bool {
-        self.recovery_point() < offset.min(self.journaled.end())
+        self.durable.in_segments() < offset.min(self.journaled.end())
     }
 }
 
@@ -89,23 +66,12 @@ impl JournaledLog for LogState {
 }
 
 impl Log {
-    /// Copies the batches that were just written into the journal, if it accepts them. Call this
-    /// before readers can see them. `has_gap` says whether their offsets have a gap.
-    pub(crate) fn journal(&self, batches: &[PlacedBatch], has_gap: bool) {
-        let state = &self.state;
-        if self.config.syncs_each_append() && state.journaled.has_mark.load(Ordering::Relaxed) {
-            // A replay could not restore the epoch and the index entries of a gap.
-            let continues = !has_gap && state.log_end_offset() <= state.covered_end();
-            let is_used = continues && state.context.journal.add_entry(state, batches).is_some();
-            state.journaled.is_used.store(is_used, Ordering::Relaxed);
-        }
-    }
-
-    /// Appends the records that only the journal has, and flushes. `mark` names the first frame
-    /// that is valid for this log. A replay never removes a record, so it can be repeated.
+    /// Appends the records that only the journal has. `mark` names the first frame that is valid
+    /// for this log. A replay never removes a record, so it can be repeated.
     pub(crate) fn replay_journal(
         &mut self,
         mark: Mark,
+        previous_stop: PreviousStop,
         now_ms: i64,
     ) -> Result<Replayed, OpenError> {
         let journal = Arc::clone(&self.state.context.journal);
@@ -123,7 +89,14 @@ impl Log {
                 break;
             }
         }
-        if !inherited.entries.is_empty() {
+        let Some(last) = inherited.entries.last() else {
+            return Ok(replayed);
+        };
+        // After a failed sync, the page cache may show entries that the disk lacks.
+        if replayed.is_complete && previous_stop != PreviousStop::SyncFailed {
+            journal.keep_entries_of(&self.state);
+            self.state.journaled.inherit(last.end_offset);
+        } else {
             self.flush_replayed(now_ms)?;
         }
         Ok(replayed)

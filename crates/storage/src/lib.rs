@@ -12,6 +12,7 @@
 //! - `segments`, `segment`, `segment_writer`, `preallocation`, `index`: the files of a log
 //! - `aborted`: the transactions whose records consumers skip
 //! - `state`: the state that writer, readers and flusher share
+//! - `durable`, `sync_offsets`: which records are on the disk, and which must get there
 //! - [`flush`]: from the page cache to the disk; `synced`: whether each append went there
 //! - [`writeback`]: leaves a flush little to do; [`journal`]: one sync for the appends of many logs
 //! - `journaling`: a log's entries there, and their replay; `stray`: those of a log set aside
@@ -68,6 +69,7 @@ mod append_times;
 mod context;
 mod copy;
 mod deleted_batches;
+mod durable;
 mod evicted;
 mod eviction;
 mod expired;
@@ -85,6 +87,7 @@ mod segments;
 mod state;
 mod stray;
 mod swap;
+mod sync_offsets;
 mod synced;
 mod truncate;
 mod verify;

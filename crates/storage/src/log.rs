@@ -18,7 +18,6 @@ use crate::{
     config::LogConfig,
     error::{IoError, LogError, OpenError},
     flush::{LogFlusher, flush_for_writer, sync_to_unpin},
-    journal::of_log::JournaledLog,
     log_dir::{self, PartitionDir},
     pending_deletion::PendingDeletion,
     purge_point::PurgePoint,
@@ -125,6 +124,7 @@ impl Log {
             writer,
             append_times: AppendTimes::new(context.producers.expiration_ms, options.now_ms),
         };
+        log.sync_all_records(false);
         log.find_synced_mark(options.previous_stop, options.now_ms, &mut recovery)?;
         let state = &log.state;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
@@ -162,6 +162,7 @@ impl Log {
         // After a failure the directory is offline, so no append follows.
         if config.syncs_each_append() || self.unmark_synced().is_ok() {
             self.config = config;
+            self.sync_all_records(false);
         }
     }
 
@@ -235,7 +236,12 @@ impl Log {
             return Ok(false);
         }
         // After a crash, a replay could not begin at a log start that is inside a batch.
-        self.state.flush_if_journaled_below(offset)?;
+        if self.view.is_marked_synced() && self.state.durable.in_segments() < offset {
+            flush_for_writer(
+                &self.state,
+                self.state.last_flush_ms.load(Ordering::Relaxed),
+            )?;
+        }
         self.state.set_local_start(offset);
         Ok(true)
     }

@@ -87,6 +87,14 @@ impl fmt::Display for PreviousStop {
     }
 }
 
+/// Writes one byte to the lock file of the log directory `path`, whose content means nothing, and
+/// syncs it. That shows whether the disk works, and how fast.
+pub fn probe(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    let file = disk.open(&path.join(LOCK_FILE), crate::disk::OpenMode::Write)?;
+    file.write_all_at(&mut [io::IoSlice::new(b"\n")], 0)?;
+    file.sync_data()
+}
+
 /// The ids expected in an existing directory, and the ids to write into a new one.
 #[derive(Debug, Clone)]
 pub struct DirExpectation {

@@ -3,58 +3,49 @@
 use super::*;
 
 #[test]
-fn a_flush_is_required_after_so_many_records_or_so_much_time() {
+fn with_write_caching_a_sync_is_due_only_after_so_many_records_or_so_much_time() {
     let mut place = place();
+    place.config.write_caching = true;
     place.config.flush_messages = 3;
     place.config.flush_ms = 1000;
     let mut log = place.open();
-    let mut required = |count, now_ms| {
+    let flusher = log.flusher();
+    let mut unsynced_after = |count, now_ms| {
         let context = AppendContext {
             now_ms,
             ..from_client()
         };
-        log.append_group(&[request(batch(0, count, 10))], context)
-            .flush_required
+        log.append_group(&[request(batch(0, count, 10))], context);
+        log.view().unsynced_from()
     };
-    assert!(!required(2, NOW_MS));
-    assert!(required(1, NOW_MS));
-    log.flush(NOW_MS).unwrap();
-    let mut required = |count, now_ms| {
-        let context = AppendContext {
-            now_ms,
-            ..from_client()
-        };
-        log.append_group(&[request(batch(0, count, 10))], context)
-            .flush_required
-    };
-    assert!(!required(1, NOW_MS + 999));
-    assert!(required(1, NOW_MS + 1000));
+    assert_eq!(unsynced_after(2, NOW_MS), None);
+    assert_eq!(unsynced_after(1, NOW_MS), Some(0));
+    flusher.sync(NOW_MS).unwrap();
+    assert_eq!(unsynced_after(1, NOW_MS + 999), None);
+    assert_eq!(unsynced_after(1, NOW_MS + 1000), Some(3));
 }
 
 #[test]
-fn what_was_refused_requires_no_flush() {
+fn by_default_each_record_needs_a_sync_whatever_the_flush_limits_are() {
     let mut place = place();
-    place.config.flush_messages = 1;
+    place.config.flush_messages = 1000;
     let mut log = place.open();
-    let outcome = log.append_group(&[AppendRequest::new(Bytes::new())], from_client());
-    assert!(!outcome.flush_required);
+    log.append_group(&[AppendRequest::new(Bytes::new())], from_client());
+    assert_eq!(log.view().unsynced_from(), None, "it was refused");
+    log.append_group(&[request(batch(0, 1, 10))], from_client());
+    assert_eq!(log.view().unsynced_from(), Some(0));
+    log.flusher().sync(NOW_MS).unwrap();
+    assert_eq!(log.view().unsynced_from(), None);
 }
 
 #[test]
-fn a_retry_after_a_crash_requires_the_flush_that_the_original_missed() {
-    let mut place = place();
-    place.config.flush_messages = 1;
-    let sent = || request(batch(0, 1, 10).producer(1, 0, 0));
-    assert!(
-        place
-            .open()
-            .append_group(&[sent()], from_client())
-            .flush_required
-    );
-    let (mut log, _) = place.try_open(PreviousStop::ProcessDied, 0).unwrap();
-    let outcome = log.append_group(&[sent()], from_client());
-    assert!(outcome.results[0].as_ref().unwrap().duplicate);
-    assert!(outcome.flush_required);
+fn a_sync_that_a_crash_has_prevented_is_due_after_the_restart() {
+    let place = place();
+    place
+        .open()
+        .append_group(&[request(batch(0, 1, 10))], from_client());
+    let (log, _) = place.try_open(PreviousStop::ProcessDied, 0).unwrap();
+    assert_eq!(log.view().unsynced_from(), Some(0));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! The purge point of a log: up to where compaction has removed tombstones and transaction markers
-//! because of their age (ADR 25).
+//! because of their age (docs/design/log-storage.md#the-purge-point).
 //!
 //! A replica that has an old value or an open transaction needs the tombstone or the marker that
 //! follows it. So a copy that ends below the purge point of its leader may continue only if it was

@@ -80,7 +80,7 @@ pub struct Recovery {
     pub missing_from: Option<i64>,
     /// The last process synced each append before it was acknowledged.
     pub was_synced: bool,
-    /// The power has failed before the first record of a log that syncs each append.
+    /// The page cache was lost or doubtful before the first record of a log that syncs each append.
     pub was_unused: bool,
     /// The last stop does not explain the bytes that were cut off, so they may be acknowledged.
     pub has_cut_records: bool,
@@ -326,7 +326,7 @@ impl Opening<'_> {
                 if !is_torn && self.options.previous_stop == PreviousStop::ProcessDied {
                     self.suspect(end.next_offset);
                     self.recovery.has_cut_records = true;
-                } else if self.options.config.flush_messages == 1
+                } else if self.options.config.syncs_each_append()
                     || self.options.previous_stop == PreviousStop::ProcessDied
                 {
                     self.recovery.has_cut_records =

@@ -25,7 +25,6 @@ fn a_full_disk_fails_the_write_and_nothing_else() {
     for result in &outcome.results {
         assert!(matches!(result, Err(AppendError::NoSpace)), "{result:?}");
     }
-    assert!(!outcome.flush_required);
     assert_filled(log.view(), 0, 1);
     // When there is space again, the same requests succeed.
     let outcome = log.append_group(&[sent(0), sent(1)], from_client());

@@ -35,6 +35,7 @@ use crate::{
     segment::Segment,
     segments::Segments,
     swap::Swap,
+    sync_offsets::SyncOffsets,
 };
 
 /// The maximum number of snapshots that wait for the background flush. If one is dropped, a rebuild
@@ -59,8 +60,9 @@ pub(crate) struct LogState {
     pub(crate) copied_gaps_end: AtomicI64,
     /// The end in memory: records below it may not be durable yet.
     log_end_offset: AtomicI64,
-    /// Durable: everything below is synced.
+    /// SyncOffsets: everything below is synced.
     recovery_point: AtomicI64,
+    pub(crate) durable: SyncOffsets,
     pub(crate) last_flush_ms: AtomicI64,
     /// About how many bytes recovery would read to rebuild the producer state.
     pub(crate) bytes_since_snapshot: AtomicU64,
@@ -94,6 +96,8 @@ pub(crate) struct LogState {
     /// The log's directory and its initial files may not be durable yet. This matters once the log
     /// has a record.
     pub(crate) dir_unsynced: AtomicBool,
+    /// The name of the log's directory may not be durable yet.
+    own_name_unsynced: AtomicBool,
     /// See [`synced`](crate::synced).
     pub(crate) is_marked_synced: AtomicBool,
     pub(crate) journaled: Journaled,
@@ -171,6 +175,7 @@ impl LogState {
             history_start: AtomicI64::new(opened.history_start.unwrap_or(i64::MAX)),
             log_end_offset: AtomicI64::new(opened.log_end_offset),
             recovery_point: AtomicI64::new(opened.recovery_point),
+            durable: SyncOffsets::new(opened.recovery_point),
             last_flush_ms: AtomicI64::new(now_ms),
             bytes_since_snapshot: AtomicU64::new(0),
             epochs: RwLock::new(opened.epochs),
@@ -192,6 +197,7 @@ impl LogState {
             broken: AtomicBool::new(false),
             names_unsynced: AtomicBool::new(opened.names_unsynced),
             dir_unsynced: AtomicBool::new(opened.recovery_point == 0),
+            own_name_unsynced: AtomicBool::new(opened.recovery_point == 0),
             is_marked_synced: AtomicBool::new(false),
             journaled: Journaled::default(),
         })
@@ -305,6 +311,7 @@ impl LogState {
 
     /// The log is cut at `offset`. Only while flushes are excluded.
     pub(crate) fn lower_recovery_point(&self, offset: i64) {
+        self.durable.cut_at(offset);
         self.recovery_point.fetch_min(offset, Ordering::AcqRel);
     }
 
@@ -312,7 +319,7 @@ impl LogState {
     pub(crate) fn restart_at(&self, offset: i64) {
         // In this order, the local start is never above the log end offset.
         self.local_start.fetch_min(offset, Ordering::AcqRel);
-        self.recovery_point.fetch_min(offset, Ordering::AcqRel);
+        self.lower_recovery_point(offset);
         self.log_end_offset.store(offset, Ordering::Release);
         self.local_start.store(offset, Ordering::Release);
     }
@@ -399,6 +406,10 @@ impl LogState {
         snapshots.push((offset, producers));
     }
 
+    pub(crate) fn has_roll_snapshots(&self) -> bool {
+        !self.roll_snapshots.lock().is_empty()
+    }
+
     /// Takes those up to `end`.
     pub(crate) fn take_roll_snapshots(&self, end: i64) -> Vec<(i64, ProducerState)> {
         let mut snapshots = self.roll_snapshots.lock();
@@ -407,12 +418,14 @@ impl LogState {
 
     /// Makes the name of the log's directory durable, if it may not be yet.
     pub(crate) fn sync_own_name(&self) -> Result<(), LogError> {
-        if !self.dir_unsynced.load(Ordering::Acquire) {
+        if !self.own_name_unsynced.load(Ordering::Acquire) {
             return Ok(());
         }
         let parent = self.parent_dir();
         let synced = self.disk().sync_dir(parent);
-        synced.map_err(|source| self.poison(IoError::on("sync", parent)(source)))
+        synced.map_err(|source| self.poison(IoError::on("sync", parent)(source)))?;
+        self.own_name_unsynced.store(false, Ordering::Release);
+        Ok(())
     }
 
     /// Makes the names in the log's directory durable.

@@ -25,6 +25,11 @@ impl LogView {
     pub fn is_marked_synced(&self) -> bool {
         self.state.is_marked_synced.load(Ordering::Acquire)
     }
+
+    /// Whether the file is known to be durable, so that the log may use the journal.
+    pub fn has_durable_mark(&self) -> bool {
+        self.state.journaled.has_mark.load(Ordering::Relaxed)
+    }
 }
 
 impl Log {
@@ -39,13 +44,14 @@ impl Log {
         let mark = match read_file(self.state.disk(), &path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 recovery.was_unused = self.config.syncs_each_append()
-                    && previous_stop == PreviousStop::PageCacheLost
+                    && PreviousStop::PageCacheLost <= previous_stop
                     && !self.may_have_had_records()?;
                 return Ok(());
             }
             read => Mark::decode(&read.map_err(IoError::on("read", &path))?),
         };
-        let replayed = mark.map(|it| self.replay_journal(it, now_ms)).transpose()?;
+        let replayed = mark.map(|it| self.replay_journal(it, previous_stop, now_ms));
+        let replayed = replayed.transpose()?;
         let is_complete = replayed.is_some_and(|it| it.is_complete);
         recovery.bytes_from_journal = replayed.map_or(0, |it| it.bytes);
         // The disk may have written unflushed batches in any order.
@@ -63,21 +69,22 @@ impl Log {
             );
         }
         self.state.is_marked_synced.store(true, Ordering::Release);
-        let stays = is_complete && self.config.syncs_each_append();
-        self.state
-            .journaled
-            .has_mark
-            .store(stays, Ordering::Relaxed);
-        let settled = match previous_stop {
-            _ if !stays => self.unmark_synced(),
-            PreviousStop::Clean | PreviousStop::PageCacheLost => Ok(()),
-            // The last process may have died before it synced the file's name.
-            _ => self.state.sync_names(),
-        };
-        match settled {
-            Err(LogError::Io(error)) => Err(error.into()),
-            _ => Ok(()),
+        if !is_complete || !self.config.syncs_each_append() {
+            return match self.unmark_synced() {
+                Err(LogError::Io(error)) => Err(error.into()),
+                _ => Ok(()),
+            };
         }
+        // The last process may have died before it synced the file's name, unless it went on to
+        // add entries.
+        let journaled = &self.state.journaled;
+        let is_durable = 0 < journaled.end()
+            || matches!(
+                previous_stop,
+                PreviousStop::Clean | PreviousStop::PageCacheLost
+            );
+        journaled.has_mark.store(is_durable, Ordering::Relaxed);
+        Ok(())
     }
 
     /// The directory and the file with the leader epochs are durable before the first record.
@@ -91,10 +98,13 @@ impl Log {
     /// Creates the file, if the config syncs each append. Call this only for a replica that has all
     /// committed records: the file must not hide an earlier loss.
     pub fn mark_synced(&mut self, now_ms: i64) -> Result<(), LogError> {
-        if !self.config.syncs_each_append() || self.view().is_marked_synced() {
+        if !self.config.syncs_each_append() || self.view().has_durable_mark() {
             return Ok(());
         }
         self.check_writable()?;
+        if self.view().is_marked_synced() {
+            return self.make_mark_durable();
+        }
         self.flush(now_ms)?;
         self.state.sync_own_name()?;
         self.write_mark()
@@ -103,18 +113,24 @@ impl Log {
     /// Makes the log's entries in the journal void, before a truncation. Otherwise a replay would
     /// bring the removed records back.
     pub(crate) fn renew_synced_mark(&mut self) -> Result<(), LogError> {
+        self.leave_journal()?;
         if !self.view().is_marked_synced() {
             return Ok(());
         }
-        if self.state.flush_if_journaled_below(i64::MAX)? {
-            self.state.journaled.forget();
-            match self.write_mark() {
-                // A full disk must not stop a truncation.
-                Err(error) if error.is_no_space() => {}
-                written => return written,
-            }
+        match self.write_mark() {
+            // A full disk must not stop a truncation.
+            Err(error) if error.is_no_space() => self.unmark_synced(),
+            written => written,
         }
-        self.unmark_synced()
+    }
+
+    /// Makes the log's entries redundant. It adds no more until it has a new mark.
+    fn leave_journal(&self) -> Result<(), LogError> {
+        let state = &self.state;
+        state.journaled.stop();
+        state.flush_if_journaled_below(i64::MAX)?;
+        state.journaled.forget();
+        Ok(())
     }
 
     /// Removes the file. A failure takes the log directory offline.
@@ -124,9 +140,7 @@ impl Log {
         }
         let state = &self.state;
         let path = self.mark_path();
-        // The batches are synced even if a full disk keeps the recovery point from moving.
-        state.flush_if_journaled_below(i64::MAX)?;
-        state.journaled.forget();
+        self.leave_journal()?;
         match state.disk().remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(state.poison(IoError::on("remove", &path)(error)));
@@ -144,6 +158,11 @@ impl Log {
         replace_file(state.disk(), &path, &mark.encode()).map_err(IoError::on("write", &path))?;
         // The file must be removed later even if its name cannot be synced now.
         state.is_marked_synced.store(true, Ordering::Release);
+        self.make_mark_durable()
+    }
+
+    fn make_mark_durable(&self) -> Result<(), LogError> {
+        let state = &self.state;
         state.sync_names()?;
         state.journaled.has_mark.store(true, Ordering::Relaxed);
         Ok(())
@@ -166,10 +185,7 @@ mod tests {
     #[test]
     fn a_bad_batch_before_a_valid_one_is_no_torn_tail() {
         for (from_end, has_cut_records) in [(1, false), (100, true)] {
-            let place = LogFixture::new(LogConfig {
-                flush_messages: 1,
-                ..LogConfig::default()
-            });
+            let place = LogFixture::new(LogConfig::default());
             fill_to(&mut place.open(), 5, 10);
             let path = place.file(&place.file_names(".log")[0]);
             let mut bytes = std::fs::read(&path).unwrap();
@@ -184,27 +200,23 @@ mod tests {
 
     #[test]
     fn a_log_that_has_lost_all_records_is_not_taken_for_a_new_one() {
-        let place = LogFixture::new(LogConfig {
-            flush_messages: 1,
-            ..LogConfig::default()
-        });
-        let was_unused = || {
-            let opened = place.try_open(PreviousStop::PageCacheLost, 0);
-            opened.unwrap().1.was_unused
-        };
-        assert!(was_unused() && was_unused());
+        let place = LogFixture::new(LogConfig::default());
+        let stops = [PreviousStop::PageCacheLost, PreviousStop::SyncFailed];
+        let was_unused = || stops.map(|it| place.try_open(it, 0).unwrap().1.was_unused);
+        assert_eq!([was_unused(), was_unused()], [[true; 2]; 2]);
         fill_to(&mut place.open(), 3, 10);
         std::fs::write(place.file(&place.file_names(".log")[0]), []).unwrap();
-        assert!(!was_unused() && !was_unused());
+        assert_eq!([was_unused(), was_unused()], [[false; 2]; 2]);
     }
 
     #[test]
     fn only_a_log_that_was_synced_up_to_the_power_loss_says_so() {
-        let synced = LogConfig {
-            flush_messages: 1,
+        let synced = LogConfig::default();
+        let cached = LogConfig {
+            write_caching: true,
             ..LogConfig::default()
         };
-        let mut place = LogFixture::new(LogConfig::default());
+        let mut place = LogFixture::new(cached.clone());
         let was_synced = |place: &LogFixture| {
             let opened = place.try_open(PreviousStop::PageCacheLost, 0);
             opened.unwrap().1.was_synced
@@ -221,7 +233,7 @@ mod tests {
         log.mark_synced(NOW_MS).unwrap();
         assert!(!log.view().has_unflushed());
         assert!(was_synced(&place));
-        log.update_config(LogConfig::default());
+        log.update_config(cached);
         assert!(!was_synced(&place));
     }
 }

@@ -258,10 +258,10 @@ case $case in
     says "$found" "retention.ms=3600000 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=3600000"
     says "$found" "cleanup.policy=delete sensitive=false synonyms={DEFAULT_CONFIG:log.cleanup.policy=delete"
     # The names of all settings of a topic, which are those of this version of Kafka. Odradek also
-    # has the keys for dead letters, delayed uploads and zones.
+    # has the keys for dead letters, delayed uploads, zones and syncs.
     names=$(sed -n 's/^  \([a-z0-9.]*\)=.*/\1/p' <<<"$found" |
       grep -v -e '^errors\.deadletterqueue\.' -e '^remote\.copy\.lag\.' |
-      grep -vxF -e leader.racks -e replication.path | sort | xargs)
+      grep -vxF -e leader.racks -e replication.path -e write.caching | sort | xargs)
     same "$(sort <topic-configs | xargs)" "$names" "the settings"
     ;;
   incremental-alter-configs)

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::{
     NODES,
-    power_loss::Site,
+    power_loss::{CACHED, Site},
     transactions::{committed, transactional},
 };
 use crate::{
@@ -27,8 +27,6 @@ use crate::{
     },
     raw::wire::Wire,
 };
-
-const SYNCED: &[(&str, &str)] = &[("flush.messages", "1")];
 
 /// Runs a tool, and returns its output.
 fn run(broker: &Broker, command: &str, input: &str) -> String {
@@ -55,7 +53,7 @@ async fn log_start(site: &Site) -> i64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_records_stay_deleted_on_a_replica_that_was_away() {
     for loses_power in [false, true] {
-        let mut site = Site::start(SYNCED).await;
+        let mut site = Site::start(&[]).await;
         site.write("old", 100).await;
         site.cluster.broker_mut(2).kill();
         site.cluster.wait_for("t", |it| it.isr.len() == 2).await;
@@ -72,7 +70,7 @@ async fn deleted_records_stay_deleted_on_a_replica_that_was_away() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_records_stay_expired() {
-    let mut site = Site::start(SYNCED).await;
+    let mut site = Site::start(&[]).await;
     site.write("old", 10).await;
     for broker in &mut site.cluster.brokers {
         broker.set("log.retention.check.interval.ms", "100");
@@ -91,7 +89,7 @@ async fn expired_records_stay_expired() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_changes_and_group_offsets_survive_a_power_loss() {
-    let mut site = Site::start(SYNCED).await;
+    let mut site = Site::start(&[]).await;
     site.write("v", 10).await;
     site.cluster.admin().group_offsets("g").await.unwrap();
     site.cluster.create_topic("other").await;
@@ -125,7 +123,7 @@ async fn metadata_changes_and_group_offsets_survive_a_power_loss() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_share_group_of_a_synced_topic_neither_skips_nor_repeats_records() {
-    let mut site = Site::start(SYNCED).await;
+    let mut site = Site::start(&[]).await;
     let id = topic_id(&mut Wire::connect(site.cluster.broker(1)), "t");
     let keeper = coordinator(site.cluster.broker(1), id);
     site.cluster
@@ -148,7 +146,7 @@ async fn a_share_group_of_a_synced_topic_neither_skips_nor_repeats_records() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_letter_survives_a_power_loss_without_a_config_of_its_own() {
-    let mut site = Site::start(SYNCED).await;
+    let mut site = Site::start(&[]).await;
     site.cluster.create_topic("dlq.jobs").await;
     allow_dead_letters(site.cluster.broker(1), "dlq.jobs");
     let of_group = [
@@ -193,7 +191,7 @@ async fn an_acl_survives_a_power_loss() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_whose_marker_is_lost_keeps_its_outcome() {
     for is_committed in [true, false] {
-        let mut site = Site::start(&[]).await;
+        let mut site = Site::start(CACHED).await;
         let producer = transactional(&site.cluster, "shop");
         let segment = |broker: &Broker| broker.log_dir().join(format!("t-0/{:020}.log", 0));
         let mut len = 0;
@@ -269,7 +267,7 @@ async fn an_offline_log_makes_no_other_log_doubtful() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_syncs_on_all_brokers_cost_a_synced_topic_no_report_and_no_commit() {
-    let mut site = Site::start(SYNCED).await;
+    let mut site = Site::start(&[]).await;
     let producer = transactional(&site.cluster, "shop");
     producer.begin_transaction().unwrap();
     send_all(&producer, "t", Some(0), &values("v", 1)).await;

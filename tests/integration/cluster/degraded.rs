@@ -136,8 +136,6 @@ async fn a_record_that_too_few_replicas_have_is_neither_acknowledged_nor_counted
 async fn a_leader_whose_sync_fails_is_replaced_and_comes_back_without_help() {
     let mut cluster = Cluster::start();
     create(&cluster, "synced", &NODES).await;
-    let flush = "configs --alter --topic synced --add-config flush.messages=1";
-    assert_eq!(said_by(&cluster.bootstrap(), flush, "").0, 0);
     let load = Load::start(cluster.producer(), "synced");
     load.wait_for_more(20);
     let logs = NODES.map(|node| log_file(cluster.broker(node), "synced"));
@@ -173,7 +171,7 @@ async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica
     create(&cluster, "synced", &[1]).await;
     create(&cluster, "unsynced", &NODES).await;
     // This syncs the partition's own file, and not the journal.
-    let flush = "configs --alter --topic synced --add-config flush.ms=0";
+    let flush = "configs --alter --topic synced --add-config write.caching=true,flush.ms=0";
     assert_eq!(said_by(&cluster.broker(1).bootstrap(), flush, "").0, 0);
     let id = cluster.topic("synced").await.id;
     let produce = |broker: &Broker| {
@@ -255,7 +253,7 @@ fn a_broker_without_a_controller_reports_no_zero_and_passes_a_health_check() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_whose_metadata_log_has_failed_sends_its_clients_away() {
+async fn a_broker_whose_metadata_log_has_failed_sends_its_clients_away_and_restarts() {
     let mut cluster = Cluster::start();
     create(&cluster, "before", &NODES).await;
     let folder = fs::read_dir(cluster.broker(1).log_dir().join("__quorum")).unwrap();
@@ -275,4 +273,34 @@ async fn a_broker_whose_metadata_log_has_failed_sends_its_clients_away() {
     cluster.broker(1).wait_for_line("its metadata is stale");
     failing.end();
     assert!(Wire::try_connect(cluster.broker(1)).is_err());
+    cluster
+        .broker(1)
+        .wait_for_line("restarting because the data folder has failed");
+    cluster.broker_mut(1).wait_until_ready();
+    cluster.wait_for("before", |it| it.isr.len() == 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_slow_syncs_leaves_each_isr_that_can_spare_it_and_returns() {
+    let cluster = Cluster::start();
+    create(&cluster, "spared", &NODES).await;
+    create(&cluster, "needed", &[1, 2]).await;
+    let two = "configs --alter --topic needed --add-config min.insync.replicas=2";
+    assert_eq!(said_by(&cluster.bootstrap(), two, "").0, 0);
+    let load = Load::start(cluster.producer(), "spared");
+    load.wait_for_more(20);
+    let Some(slow) = Trace::delay_syncs(cluster.broker(1)) else {
+        return;
+    };
+    wait_for_metric(cluster.broker(1), "odradek_storage_disk_slow", 1);
+    // With the slow disk in the ISR, these would take minutes.
+    load.wait_for_more(200);
+    let isr = async |topic| cluster.topic_on(2, topic).await.partitions[&0].isr.clone();
+    assert_eq!(isr("spared").await, [2, 3]);
+    assert_eq!(isr("needed").await, [1, 2]);
+    slow.end();
+    cluster.wait_for("spared", |it| it.isr.len() == 3).await;
+    wait_for_metric(cluster.broker(1), "odradek_storage_disk_slow", 0);
+    let (count, _) = load.end().await;
+    check_all_are_there(cluster.broker(2), "spared", count);
 }

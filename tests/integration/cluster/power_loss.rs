@@ -29,6 +29,9 @@ use crate::{
     raw::{self, offsets::Position, wire::Wire},
 };
 
+/// The configs of a topic that may lose records in a power loss.
+pub(super) const CACHED: &[(&str, &str)] = &[("write.caching", "true")];
+
 /// A cluster with the topic `t`, whose syncs are noted.
 pub(super) struct Site {
     pub(super) cluster: Cluster,
@@ -164,7 +167,7 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_loss_is_reported_until_it_is_dismissed_and_no_group_skips_the_new_records() {
-    let mut site = Site::start(&[]).await;
+    let mut site = Site::start(CACHED).await;
     site.write("synced", 100).await;
     site.cluster.admin().group_offsets("g").await.unwrap();
     site.restart().await;
@@ -213,7 +216,7 @@ async fn a_loss_is_reported_until_it_is_dismissed_and_no_group_skips_the_new_rec
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_processes_report_no_loss() {
-    let mut site = Site::start(&[]).await;
+    let mut site = Site::start(CACHED).await;
     site.write("kept", 100).await;
     site.cluster.brokers.iter_mut().for_each(Broker::kill);
     site.boot(&NODES);
@@ -232,7 +235,14 @@ async fn transactions_around_a_cut(site: &mut Site, kept: Option<&str>) -> Vec<S
             producer.commit_transaction(wait::PATIENCE).unwrap();
         }
     }
-    site.cut(&NODES, kept).await;
+    site.switch_off(&NODES, kept);
+    if kept == Some("t-") {
+        // The coordinator's log is synced, so only a second accident can cost it records.
+        for broker in &site.cluster.brokers {
+            fs::remove_file(broker.log_dir().join("journal")).unwrap();
+        }
+    }
+    site.switch_on(&NODES).await;
     let producer = transactional(&site.cluster, "shop");
     producer.begin_transaction().unwrap();
     send_all(&producer, "t", Some(0), &values("after", 1)).await;
@@ -245,7 +255,7 @@ async fn transactions_around_a_cut(site: &mut Site, kept: Option<&str>) -> Vec<S
 
 #[tokio::test(flavor = "multi_thread")]
 async fn transactions_on_a_synced_topic_are_durable_as_a_whole() {
-    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let mut site = Site::start(&[]).await;
     let seen = transactions_around_a_cut(&mut site, None).await;
     assert_eq!(seen, ["committed-0", "after-0"]);
     assert!(site.reports_of_t().is_empty());
@@ -253,14 +263,14 @@ async fn transactions_on_a_synced_topic_are_durable_as_a_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_that_its_coordinator_has_lost_is_aborted() {
-    let mut site = Site::start(&[]).await;
+    let mut site = Site::start(CACHED).await;
     let seen = transactions_around_a_cut(&mut site, Some("t-")).await;
     assert_eq!(seen, ["committed-0", "after-0"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_that_its_partition_has_lost_does_not_hang() {
-    let mut site = Site::start(&[]).await;
+    let mut site = Site::start(CACHED).await;
     let seen = transactions_around_a_cut(&mut site, Some("__transaction_state")).await;
     assert_eq!(seen, ["after-0"]);
     assert_eq!(site.settled_report()["first_offset"], 0);
@@ -268,7 +278,7 @@ async fn a_transaction_that_its_partition_has_lost_does_not_hang() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sound_journals_cover_a_missing_one_and_the_loss_of_all_is_reported() {
-    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let mut site = Site::start(&[]).await;
     let journal = |site: &Site, node| site.cluster.broker(node).log_dir().join("journal");
     let count = site.write_to_journals().await;
     site.switch_off(&NODES, None);
@@ -289,7 +299,7 @@ async fn sound_journals_cover_a_missing_one_and_the_loss_of_all_is_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn journals_that_are_deleted_under_running_brokers_cost_no_record() {
-    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let mut site = Site::start(&[]).await;
     let before = site.write_to_journals().await;
     for broker in &site.cluster.brokers {
         fs::remove_file(broker.log_dir().join("journal")).unwrap();
@@ -305,7 +315,7 @@ async fn journals_that_are_deleted_under_running_brokers_cost_no_record() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn synced_replicas_elect_a_leader_without_the_replica_that_is_away() {
-    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let mut site = Site::start(&[]).await;
     site.write("three", 10).await;
     site.cluster.broker_mut(3).kill();
     site.cluster.wait_for("t", |it| it.isr.len() == 2).await;
@@ -317,7 +327,7 @@ async fn synced_replicas_elect_a_leader_without_the_replica_that_is_away() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_offset_of_an_offline_partition_has_an_epoch_that_shows_a_truncation() {
-    let mut site = Site::start(&[]).await;
+    let mut site = Site::start(CACHED).await;
     let topic = NewTopic {
         assignments: vec![vec![3]],
         ..NewTopic::new("alone")

@@ -187,7 +187,7 @@ async fn timestamps_are_the_brokers_as_soon_as_that_is_asked_for() {
 /// The background flusher has nothing to do for half a minute, so only `flush.ms` can flush.
 #[tokio::test(flavor = "multi_thread")]
 async fn flush_ms_flushes_a_quiet_partition_also_what_it_held_before() {
-    let broker = Broker::start();
+    let broker = Broker::start_with(&[("log.write.caching", "true")]);
     let (mut wire, default) = topic(&broker, "default", &[]).await;
     let (_, careful) = topic(&broker, "careful", &[("flush.ms", "50")]).await;
     produce(&mut wire, default, 0, batch_of(1, 1000)).unwrap();
@@ -213,7 +213,7 @@ async fn flush_ms_flushes_a_quiet_partition_also_what_it_held_before() {
 /// With `flush.ms=0` every append is on the disk before it is acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn flush_ms_zero_flushes_each_append_from_the_change_on() {
-    let broker = Broker::start();
+    let broker = Broker::start_with(&[("log.write.caching", "true")]);
     let (mut wire, id) = topic(&broker, "t", &[]).await;
     let mut flushes_of_ten = || {
         let before = metric(&broker, FLUSHES);

@@ -1,5 +1,4 @@
-//! Flushing before the acknowledgement, where it is configured. Producers that wait together share
-//! one flush.
+//! Syncs before the acknowledgement. Producers that wait together share one sync.
 
 use std::{
     sync::atomic::{AtomicU32, Ordering},
@@ -41,18 +40,19 @@ async fn topic(broker: &Broker, name: &str, entries: &[(&str, &str)]) -> Uuid {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn flush_messages_syncs_before_each_acknowledgement_and_the_default_never() {
+async fn the_default_syncs_before_each_acknowledgement_and_write_caching_only_on_request() {
     let broker = Broker::start();
-    let default = topic(&broker, "default", &[]).await;
-    let careful = topic(&broker, "careful", &[("flush.messages", "1")]).await;
-    let third = topic(&broker, "third", &[("flush.messages", "3")]).await;
+    let caching = ("write.caching", "true");
+    let cached = topic(&broker, "cached", &[caching]).await;
+    let careful = topic(&broker, "careful", &[]).await;
+    let third = topic(&broker, "third", &[caching, ("flush.messages", "3")]).await;
     let mut wire = Wire::connect(&broker);
     let mut send = |id| {
         for _ in 0..30 {
             produce(&mut wire, id, 0, batch_of(1, 100)).unwrap();
         }
     };
-    let Some(syncs) = syncs_during(&broker, || send(default)) else {
+    let Some(syncs) = syncs_during(&broker, || send(cached)) else {
         return;
     };
     assert_eq!(syncs, 0);
@@ -71,7 +71,7 @@ async fn producers_that_wait_together_share_syncs() {
     const PRODUCERS: u32 = 8;
     const EACH: u32 = 100;
     let broker = Broker::start();
-    let id = topic(&broker, "together", &[("flush.messages", "1")]).await;
+    let id = topic(&broker, "together", &[]).await;
     let request = raw::produce::request(id, 0, batch_of(1, 100));
     let acknowledged = AtomicU32::new(0);
     let syncs = syncs_during(&broker, || {
@@ -117,7 +117,12 @@ fn readiness(broker: &Broker) -> (u16, String) {
 async fn after_a_failed_sync_reads_go_on_and_the_next_start_does_not_trust_the_page_cache() {
     let mut broker = Broker::start();
     // This syncs the partition's own file, and not the journal.
-    let id = topic(&broker, "careful", &[("flush.ms", "0")]).await;
+    let id = topic(
+        &broker,
+        "careful",
+        &[("write.caching", "true"), ("flush.ms", "0")],
+    )
+    .await;
     let mut wire = Wire::connect(&broker);
     produce(&mut wire, id, 0, batch_of(1, 100)).unwrap();
     let Some(failing) = Trace::fail(&broker, "fdatasync") else {
@@ -156,7 +161,7 @@ async fn after_a_failed_sync_reads_go_on_and_the_next_start_does_not_trust_the_p
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_metadata_log_fails_topics_are_served_on_and_the_reason_is_shown() {
+async fn when_the_metadata_log_fails_topics_are_served_on_until_the_broker_restarts_itself() {
     let mut broker = Broker::start();
     let id = topic(&broker, "before", &[]).await;
     let Some(failing) = Trace::fail(&broker, "fdatasync") else {
@@ -178,8 +183,7 @@ async fn when_the_metadata_log_fails_topics_are_served_on_and_the_reason_is_show
     produce(&mut Wire::connect(&broker), id, 0, batch_of(1, 100)).unwrap();
     assert_eq!(read(&broker, "before", 0, 0, 1).len(), 1);
 
-    assert!(broker.stop().success());
-    broker.start_again();
-    assert_eq!(readiness(&broker).0, 200);
+    broker.wait_for_line("restarting because the data folder has failed");
+    broker.wait_until_ready();
     create_topic(&broker, "after", 1, &[]).await;
 }

@@ -7,3 +7,4 @@ mod full_disk;
 pub(crate) mod recovery;
 pub(crate) mod retention;
 pub(crate) mod trace;
+mod xfs;

@@ -34,6 +34,11 @@ impl Trace {
         Self::attach(broker, "inject=fdatasync:error=EIO", Some(file))
     }
 
+    /// Makes each sync take two seconds longer. Returns `None` like [`begin`](Self::begin).
+    pub(crate) fn delay_syncs(broker: &Broker) -> Option<Self> {
+        Self::attach(broker, "inject=fdatasync,fsync:delay_enter=2000000", None)
+    }
+
     fn attach(broker: &Broker, expression: &str, file: Option<&Path>) -> Option<Self> {
         let directory = TempDir::new().unwrap();
         let spawned = Command::new("strace")

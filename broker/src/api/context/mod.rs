@@ -44,10 +44,7 @@ use crate::{
     },
     disk::DiskPool,
     fetch::SessionCache,
-    liveness::{
-        observer::{LifeLine, Observer},
-        staleness::Staleness,
-    },
+    liveness::{life_lines::LifeLine, observer::Observer, staleness::Staleness},
     machine::{clock::Clock, random::Random},
     metadata::MetadataHandle,
     mirror::service::Mirrors,

@@ -6,7 +6,7 @@ use odradek_protocol::messages::broker_heartbeat::{
 
 use crate::{
     api::{context::RequestContext, error_code},
-    liveness::{heartbeats, times},
+    liveness::{disks, heartbeats, times},
 };
 
 /// Records the heartbeat, if this broker is the active controller.
@@ -17,7 +17,9 @@ pub(in crate::api) async fn handle(
     let beat = heartbeats::from_wire(&request);
     let services = &ctx.services;
     match services.observer.heartbeat(beat).await {
-        Ok(standing) => BrokerHeartbeatResponse {
+        Ok((standing, news)) => BrokerHeartbeatResponse {
+            disks: news.reports.into_iter().map(disks::to_wire).collect(),
+            relieved_at_offset: news.relieved_at.cast_signed(),
             is_caught_up: !standing.is_fenced,
             is_fenced: standing.is_fenced,
             should_shut_down: standing.may_stop,

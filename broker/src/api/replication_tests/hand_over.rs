@@ -28,6 +28,7 @@ async fn a_follower_without_acknowledged_records_leaves_the_isr_before_an_electi
         .await
         .unwrap();
     assert_eq!(in_sync(&cluster), [1, 3]);
+    cluster.network.isolate(3, true);
     let later = append("c").await.unwrap().unwrap();
     assert!(!leader.acknowledge_early(&later));
 }
@@ -47,7 +48,9 @@ async fn an_election_drops_no_follower_for_records_that_are_not_acknowledged() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_replica_has_the_old_records_on_its_disk_before_it_joins_the_isr() {
     let cluster = Cluster::start("log.recovery.flush.interval.ms=3600000").await;
-    cluster.create("t", &[1], &[]).await;
+    cluster
+        .create("t", &[1], &[("write.caching", "true")])
+        .await;
     for value in ["a", "b", "c"] {
         produce_soon(&cluster.replica(1, "t"), value).await;
     }

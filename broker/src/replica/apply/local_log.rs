@@ -193,11 +193,6 @@ pub(super) fn open(
         // The next start would find nothing missing, and take the log for complete.
         opened.unmark_synced()?;
     }
-    if log.config.flush_messages == 1 && opened.view().has_unflushed() {
-        // The last process may have died between a write and its sync. If the topic asks for a sync
-        // before each acknowledgement, readers must not see records that a power loss could remove.
-        opened.flush(now_ms)?;
-    }
     tracing::debug!(%partition, ?recovery, "log opened");
     if known.is_none() {
         metadata.write(&**disk, &path)?;

@@ -13,7 +13,6 @@
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory; [`opening`]: makes it a replica.
-//! - [`synced`]: whether the internal topics sync each append.
 //! - [`path`]: whether a replica uses the relay.
 //! - [`pointers`]: tells partitions about their records in the bucket.
 //! - [`repair`]: opens offline logs again, and takes unusable logs offline.
@@ -33,7 +32,6 @@ mod path;
 mod pointers;
 mod repair;
 pub(super) mod strays;
-mod synced;
 pub(super) mod tiered_strays;
 mod turns;
 
@@ -64,7 +62,6 @@ use crate::{diagnostics::error_chain::ErrorChain, metadata::publisher::ActedInde
 use changes::{Changes, PartitionOfTopic};
 use local_log::{DeleteLogError, LogToOpen};
 use opening::open_log;
-use synced::SyncedTopics;
 
 /// The offsets in the checkpoint files, by partition.
 pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
@@ -74,7 +71,6 @@ pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
 pub(super) struct Applier {
     replicas: Arc<Replicas>,
     state: Mutex<State>,
-    synced: Mutex<SyncedTopics>,
     /// Notified when [`Applier::settle_logs`] has work.
     work: Notify,
     acted: ActedIndex,
@@ -93,6 +89,8 @@ struct State {
     kept: Vec<(PartitionOfTopic, String)>,
     /// Whether the operator knows that the journal waits for an offline log.
     has_warned_of_journal: bool,
+    /// See [`Applier::flush_recovered`].
+    has_flushed_recovered: bool,
 }
 
 /// Work that is left to do on the disk.
@@ -111,7 +109,6 @@ impl Applier {
         Self {
             replicas,
             state: Mutex::default(),
-            synced: Mutex::default(),
             work: Notify::new(),
             acted,
         }
@@ -125,7 +122,6 @@ impl Applier {
         let depends = |resource| replicas.config.depends_on(resource);
         let resources = image.configs.changed_since(&before.configs);
         let reconfigured = resources.iter().any(depends);
-        let internal = self.synced.lock().update(image, &resources);
         replicas.logs.choose_formats(image);
         *replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
@@ -182,10 +178,7 @@ impl Applier {
             self.tell_leaders(image);
         }
         state.logs.arriving.extend(arriving);
-        state
-            .logs
-            .reconfigured
-            .extend(internal.into_iter().chain(reconfigured));
+        state.logs.reconfigured.extend(reconfigured);
         self.work.notify_one();
     }
 
@@ -301,6 +294,11 @@ impl Applier {
         }
     }
 
+    /// Tells the leaders here which followers have a slow disk now.
+    pub(super) fn note_slow_disks(&self) {
+        self.tell_leaders(&self.state.lock().image);
+    }
+
     /// Runs after the brokers have changed. Updates the partitions that this broker leads, and the
     /// offline partitions. Another broker may now join an in-sync set, or take over a partition
     /// that is offline here.
@@ -372,14 +370,16 @@ impl Applier {
         };
         let defaults = &self.replicas.live_config.now().topic_defaults;
         let min_in_sync = defaults.min_insync_replicas(&image.configs.of_topic(&topic.name));
-        Assignment::of(image, (topic.id, place.index), me, min_in_sync)
+        let mut assignment = Assignment::of(image, (topic.id, place.index), me, min_in_sync)?;
+        for other in &mut assignment.others {
+            other.has_slow_disk = self.replicas.slow_disks.has(other.broker);
+        }
+        Some(assignment)
     }
 
     fn log_config(&self, image: &MetadataImage, topic: &TopicImage) -> LogConfig {
         let defaults = &self.replicas.live_config.now().topic_defaults;
-        let mut configs = image.configs.of_topic(&topic.name);
-        self.synced.lock().extend_to(&topic.name, &mut configs);
-        defaults.log_config(&configs)
+        defaults.log_config_of(&topic.name, &image.configs.of_topic(&topic.name))
     }
 
     /// Deletes the logs of ended partitions: renames their directories, and removes their entries
@@ -444,15 +444,21 @@ impl Applier {
             let applier = Arc::clone(self);
             let open = move || {
                 let (slot, recovery) = open_log(&applier.replicas, &to_open);
+                let partition = match &slot {
+                    Slot::Online(partition) => Some(Arc::clone(partition)),
+                    Slot::Offline(_) | Slot::NotHere => None,
+                };
                 applier.put_into_catalog(&place, slot);
-                recovery
+                (partition, recovery)
             };
             opening.push(turns.submit(open).await);
         }
         let mut total = Recovery::default();
+        let mut partitions = Vec::new();
         for opened in opening {
             // Fails only when the broker is stopping.
-            if let Ok(recovery) = opened.await {
+            if let Ok((partition, recovery)) = opened.await {
+                partitions.extend(partition);
                 total.bytes_scanned += recovery.bytes_scanned;
                 total.bytes_replayed += recovery.bytes_replayed;
                 total.bytes_from_journal += recovery.bytes_from_journal;
@@ -460,6 +466,7 @@ impl Applier {
                 total.indexes_rebuilt += recovery.indexes_rebuilt;
             }
         }
+        self.replicas.services.sync_recovered(partitions).await;
         total
     }
 

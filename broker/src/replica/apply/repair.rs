@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
+use futures_util::{StreamExt, stream};
 use odradek_metadata::{
     MetadataImage, TopicImage, decide::leaderless::is_irreplaceable, loss::Cause,
 };
@@ -20,16 +21,38 @@ use super::{
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
+    disk::Work,
     replica::{
+        background::flusher,
         catalog::{Leniency, OfflinePartition, Slot},
         partition::{Partition, append_queue::AppendError},
     },
 };
 
 impl Applier {
-    /// Lets the journal take entries, unless an offline log still has to replay its old ones.
+    /// Flushes the logs that the start has recovered from the journal, while they serve already.
+    pub(in crate::replica) async fn flush_recovered(&self) {
+        let replicas = &self.replicas;
+        let has_heirs = replicas.logs.context.journal.has_heirs();
+        if has_heirs {
+            let unflushed = replicas.online().into_iter().filter(|it| it.needs_flush());
+            let threads = replicas.services.pool.threads_max(Work::Flush);
+            let flush = |partition| flusher::flush(replicas, partition);
+            stream::iter(unflushed)
+                .for_each_concurrent(threads, flush)
+                .await;
+        }
+        self.state.lock().has_flushed_recovered = true;
+        if has_heirs {
+            self.work.notify_one();
+        }
+    }
+
+    /// Lets the journal take entries, unless a log still needs its old ones.
     pub(super) async fn resume_journal(&self) {
-        if self.replicas.logs.context.journal.has_resumed() {
+        let journal = &self.replicas.logs.context.journal;
+        if journal.has_resumed() || journal.has_heirs() && !self.state.lock().has_flushed_recovered
+        {
             return;
         }
         let resumed = self.replicas.blocking(|replicas| {
@@ -43,10 +66,7 @@ impl Applier {
             Some(Err(error)) => ErrorChain(&error).to_string(),
         };
         if !mem::replace(&mut self.state.lock().has_warned_of_journal, true) {
-            tracing::warn!(
-                reason,
-                "the journal is not in use, so topics with flush.messages=1 are slower"
-            );
+            tracing::warn!(reason, "the journal is not in use, so writes are slower");
         }
     }
 

@@ -93,7 +93,7 @@ async fn flush_all(replicas: &Replicas, shutdown: &CancellationToken) {
         // The failure of the log directory was logged when it happened.
         Ok(Ok(_) | Err(LogError::Offline)) | Err(_) => {}
         // The next sync writes the header.
-        Ok(Err(error)) if error.is_no_space() => replicas.services.sync_journal(),
+        Ok(Err(error)) if error.is_no_space() => replicas.services.start_syncs(),
         Ok(Err(error)) => tracing::error!(error = %ErrorChain(&error), "cannot free the journal"),
     }
 }

@@ -8,11 +8,12 @@ use odradek_storage::disk::read_file;
 use super::*;
 use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, records, until};
 
+/// The appends to `t` end in the page cache, so only the flusher syncs them.
 async fn started(config: &str) -> TestBroker {
     let empty = TestBroker::new().await;
     let image = Arc::clone(&empty.image);
     let mut broker = TestBroker::start(ProbedDisk::default(), image, config).await;
-    broker.create("t", 2, &[]).await;
+    broker.create("t", 2, &[("write.caching", "true")]).await;
     broker
 }
 

@@ -1,6 +1,6 @@
-//! A background task that *seals* the [journal](odradek_storage::journal), the write-ahead log for
-//! `flush.messages=1`, once a second while it gets appends. A seal records in the journal's header
-//! how far the file is fsynced.
+//! A background task that *seals* the [journal](odradek_storage::journal), the shared write-ahead
+//! log, once a second while it gets appends. A seal records in the journal's header how far the
+//! file is fsynced.
 //!
 //! Without it, recovery would take a bad checksum at the end of the journal for a torn write, which
 //! was never acknowledged. With it, recovery detects data that was fsynced and later corrupted.
@@ -20,7 +20,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped.
 pub(super) async fn run(replicas: &Arc<Replicas>) {
-    let mut activity = replicas.services.journal.activity();
+    let mut activity = replicas.services.syncs.activity();
     let mut has_warned = false;
     loop {
         let is_active = timeout(IDLE_INTERVAL, activity.changed()).await.is_ok();
@@ -36,7 +36,7 @@ pub(super) async fn run(replicas: &Arc<Replicas>) {
         has_warned = error.is_some();
         if is_active {
             replicas.logs.context.journal.seal();
-            replicas.services.sync_journal();
+            replicas.services.start_syncs();
         }
     }
 }

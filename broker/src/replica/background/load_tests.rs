@@ -22,8 +22,9 @@ use crate::replica::{
 
 const MANY: i32 = 3 * FILES_MAX as i32;
 
+/// Appends end in the page cache, so only the background work syncs them.
 async fn started(config: &str, partitions: i32) -> TestBroker {
-    let mut broker = TestBroker::with_config(config).await;
+    let mut broker = TestBroker::with_config(&format!("log.write.caching=true\n{config}")).await;
     broker.create("t", partitions, &[]).await;
     broker
 }
@@ -50,19 +51,35 @@ fn slice(broker: &TestBroker, index: i32) -> LogSlice {
 async fn a_flush_costs_one_sync_until_a_producer_snapshot_is_due() {
     let broker = started("", 1).await;
     let mut syncs = Vec::new();
-    for bytes in [1, 1, 600_000, 600_000, 1] {
-        append(&broker, 0, &"x".repeat(bytes)).await;
-        let before = broker.disk.syncs();
+    for (count, bytes) in [(1, 1), (1, 1), (9, 1_000_000), (9, 1_000_000), (1, 1)] {
+        for _ in 0..count {
+            append(&broker, 0, &"x".repeat(bytes)).await;
+        }
+        let count = || broker.disk.syncs() - broker.disk.cache_flushes();
+        let before = count();
         broker.partition("t", 0).flush_in_background().unwrap();
-        syncs.push(broker.disk.syncs() - before);
+        syncs.push(count() - before);
     }
     assert_eq!(syncs[1..], [1, 1, 3, 1]);
 }
 
 #[tokio::test]
+async fn a_log_that_syncs_its_own_file_still_gets_producer_snapshots() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    let partition = broker.partition("t", 0);
+    for _ in 0..17 {
+        append(&broker, 0, &"x".repeat(1_000_000)).await;
+    }
+    assert!(!partition.view().has_unflushed() && partition.needs_flush());
+    partition.flush_in_background().unwrap();
+    assert!(!partition.needs_flush());
+}
+
+#[tokio::test]
 async fn logs_are_created_and_closed_in_parallel() {
     let mut broker = started("", 20).await;
-    broker.pool.allow_flushes(64);
+    broker.pool.allow_flushes(16);
     for index in 0..20 {
         append(&broker, index, "x").await;
     }
@@ -75,7 +92,7 @@ async fn logs_are_created_and_closed_in_parallel() {
     tokio::join!(broker.create("u", 20, &[]), release_at(16));
     broker.delete("u").await;
     disk.hold_directories(true);
-    tokio::join!(broker.manager.stop(), release_at(20));
+    tokio::join!(broker.manager.stop(), release_at(16));
 }
 
 #[tokio::test]

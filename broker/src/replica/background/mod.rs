@@ -3,6 +3,7 @@
 //! - [`flusher`]: limits how much a start after a crash has to read.
 //! - [`checkpointer`]: writes the checkpoint files.
 //! - [`journal_seals`]: notes in the journal which of its frames are synced.
+//! - [`synced_marks`]: notes in idle logs that they sync each append.
 //! - [`producer_eviction`]: limits the memory of the producer state.
 //! - [`housekeeping`]: applies [`retention`], and removes the files that wait for their deletion.
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
@@ -21,6 +22,7 @@ mod retention;
 mod slow_disk_watch;
 mod space_watch;
 mod stall_watch;
+mod synced_marks;
 
 use std::sync::Arc;
 
@@ -46,11 +48,13 @@ pub(super) async fn run(
     tokio::join!(
         shutdown.run_until_cancelled(services.parked.run(&services.flow)),
         shutdown.run_until_cancelled(slow_disk_watch::run(replicas)),
+        shutdown.run_until_cancelled(replicas.slow_disks.probe(&replicas.logs, &services.pool)),
         flusher::run(replicas, shutdown),
         checkpointer::run(replicas, shutdown),
         shutdown.run_until_cancelled(producer_eviction::run(replicas)),
         shutdown.run_until_cancelled(journal_seals::run(replicas)),
-        shutdown.run_until_cancelled(services.retry_journal()),
+        shutdown.run_until_cancelled(services.retry_syncs()),
+        shutdown.run_until_cancelled(synced_marks::run(replicas)),
         shutdown.run_until_cancelled(metering::run(replicas)),
         housekeeping::run(&retention, shutdown),
         space_watch::run(replicas, shutdown),

@@ -10,18 +10,18 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped. It has no timer while the disk keeps up.
 pub(super) async fn run(replicas: &Replicas) {
+    let flow = &replicas.services.flow;
     let mut was_slow = false;
     loop {
         if !was_slow {
-            replicas.services.flow.until_pacing().await;
+            flow.until_pacing().await;
         }
         sleep(INTERVAL).await;
-        let speed = replicas.disk_speed();
-        let is_slow = speed.slow_for_ms.is_some();
+        let is_slow = flow.slow_for().is_some();
         if is_slow && !was_slow {
             tracing::warn!(
                 broker = %replicas.config.node_id,
-                bytes_per_second = speed.bytes_per_second,
+                bytes_per_second = flow.rate(),
                 "the disk is too slow: producers of the busiest topics wait for it, also on other \
                  brokers"
             );

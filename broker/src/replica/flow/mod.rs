@@ -55,6 +55,14 @@ pub(super) struct Syncing {
     bytes: u64,
 }
 
+impl Syncing {
+    /// The answers for these bytes wait for a sync too: of their own file, or of the journal.
+    pub(super) fn add(&mut self, bytes: u64) {
+        self.flow.update(|it, now| it.sync_began(bytes, now));
+        self.bytes += bytes;
+    }
+}
+
 impl Drop for Syncing {
     fn drop(&mut self) {
         self.flow.update(|it, now| it.sync_ended(self.bytes, now));
@@ -145,11 +153,10 @@ impl Flow {
         self.update(|it, _| it.flushed_round(bytes, partitions, took));
     }
 
-    /// The answers for these bytes wait for a sync: of their own file, or of the journal.
-    pub(super) fn syncing(self: &Arc<Self>, bytes: u64) -> Syncing {
-        self.update(|it, now| it.sync_began(bytes, now));
+    /// A count that begins at no bytes.
+    pub(super) fn syncing(self: &Arc<Self>) -> Syncing {
         let flow = Arc::clone(self);
-        Syncing { flow, bytes }
+        Syncing { flow, bytes: 0 }
     }
 
     /// The disk has synced entries of the journal.

@@ -49,6 +49,9 @@ impl Writeback {
 
     /// Adds ranges to the list, and schedules a job if they fill a step.
     pub(in crate::replica) fn add(self: &Arc<Self>, ranges: Vec<DirtyRange>) {
+        if ranges.is_empty() {
+            return;
+        }
         let bytes = ranges.iter().map(DirtyRange::bytes).sum();
         let step_bytes = self.flow.update(|it, now| {
             it.queued(bytes, now);

@@ -89,6 +89,9 @@ pub(super) struct PendingAppend {
     pub(super) needs_answer: bool,
 }
 
+/// The `reply` and `needs_answer` of each append of a group.
+type Replies = Group<(oneshot::Sender<AppendResult>, bool)>;
+
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(super) struct AppendQueue {
@@ -98,6 +101,8 @@ pub(super) struct AppendQueue {
 #[derive(Debug, Default)]
 struct State {
     pending: Vec<PendingAppend>,
+    /// The group that is being written. Its replies stay here, because the write may hang.
+    writing: Option<(LeaderEpoch, Replies)>,
     /// The time of the drain's last progress; `None` if no drain is scheduled, running or parked. A
     /// drain sees every append that is pushed.
     draining: Option<Instant>,
@@ -139,16 +144,19 @@ impl AppendQueue {
         mem::take(&mut self.state.lock().called)
     }
 
-    /// Refuses the appends that were accepted before `epoch` began.
+    /// Refuses the appends that were accepted before `epoch` began, also those that are being
+    /// written.
     pub(super) fn refuse_before(&self, epoch: LeaderEpoch) {
         let refused: Vec<_> = {
-            let pending = &mut self.state.lock().pending;
-            pending
-                .extract_if(.., |append| append.epoch < epoch)
-                .collect()
+            let state = &mut *self.state.lock();
+            let writing = state.writing.take_if(|it| it.0 < epoch);
+            let writing = writing.into_iter().flat_map(|it| it.1).map(|it| it.0);
+            let pending = state.pending.extract_if(.., |it| it.epoch < epoch);
+            writing.chain(pending.map(|it| it.reply)).collect()
         };
-        for append in refused {
-            append.answer(Err(AppendError::NotLeader));
+        for reply in refused {
+            // The client may be gone.
+            let _ = reply.send(Err(AppendError::NotLeader));
         }
     }
 
@@ -166,15 +174,28 @@ impl AppendQueue {
         group.map(|it| it.request.records.len()).sum()
     }
 
-    /// Takes the oldest appends of one leader epoch, until they have `bytes_max` record bytes.
-    pub(super) fn take_group(&self, bytes_max: usize) -> Vec<PendingAppend> {
+    /// Takes the oldest requests of one leader epoch, until they have `bytes_max` record bytes.
+    pub(super) fn take_group(
+        &self,
+        bytes_max: usize,
+    ) -> Option<(LeaderEpoch, Group<AppendRequest>)> {
         let mut state = self.state.lock();
+        let epoch = state.pending.first()?.epoch;
         let count = state.group(bytes_max).count();
-        let pending = &mut state.pending;
-        if count == pending.len() {
-            return mem::take(pending);
-        }
-        pending.drain(..count).collect()
+        // An idle partition keeps no memory for appends.
+        let rest = state.pending.split_off(count);
+        let group = mem::replace(&mut state.pending, rest).into_iter();
+        let (requests, replies) = group
+            .map(|it| (it.request, (it.reply, it.needs_answer)))
+            .unzip();
+        state.writing = Some((epoch, replies));
+        Some((epoch, requests))
+    }
+
+    /// The replies for the last group; none if it was refused meanwhile.
+    pub(super) fn take_replies(&self) -> Replies {
+        let writing = self.state.lock().writing.take();
+        writing.map(|it| it.1).unwrap_or_default()
     }
 
     /// Whether no append waits.
@@ -262,15 +283,21 @@ mod tests {
         )
     }
 
+    fn take_sizes(queue: &AppendQueue) -> Vec<usize> {
+        let group = queue.take_group(GROUP_BYTES_MAX).into_iter();
+        let requests = group.flat_map(|it| it.1);
+        requests.map(|it| it.records.len()).collect()
+    }
+
     #[test]
     fn the_first_push_schedules_a_drain_and_the_next_only_after_it_ended() {
         let queue = AppendQueue::default();
         assert!(queue.push(append(1).0));
         assert!(!queue.push(append(1).0));
-        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 2);
+        assert_eq!(take_sizes(&queue).len(), 2);
         assert!(!queue.push(append(1).0));
         assert!(!queue.is_done());
-        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 1);
+        assert_eq!(take_sizes(&queue).len(), 1);
         assert!(queue.is_done());
         assert!(queue.push(append(1).0));
     }
@@ -300,7 +327,7 @@ mod tests {
             Err(AppendError::NotLeader)
         ));
         assert!(new_reply.try_recv().is_err());
-        assert_eq!(queue.take_group(GROUP_BYTES_MAX).len(), 1);
+        assert_eq!(take_sizes(&queue).len(), 1);
     }
 
     #[test]
@@ -309,13 +336,7 @@ mod tests {
         for bytes in [GROUP_BYTES_MAX + 1, GROUP_BYTES_MAX - 1, 1, 1] {
             queue.push(append(bytes).0);
         }
-        let sizes = || -> Vec<_> {
-            queue
-                .take_group(GROUP_BYTES_MAX)
-                .iter()
-                .map(|append| append.request.records.len())
-                .collect()
-        };
+        let sizes = || take_sizes(&queue);
         assert_eq!(sizes(), [GROUP_BYTES_MAX + 1]);
         assert_eq!(sizes(), [GROUP_BYTES_MAX - 1, 1]);
         assert_eq!(sizes(), [1]);
@@ -336,6 +357,6 @@ mod tests {
                 Err(AppendError::Deleted)
             ));
         }
-        assert!(queue.take_group(GROUP_BYTES_MAX).is_empty());
+        assert!(take_sizes(&queue).is_empty());
     }
 }

@@ -28,6 +28,7 @@ impl Partition {
             Effect::BeginEpoch(epoch) => {
                 self.queue.refuse_before(epoch);
                 self.priority_queue.refuse_before(epoch);
+                self.send_decided_answers();
                 // A drain notes the beginning of the epoch in the log, even without an append.
                 if self.priority_queue.call() {
                     self.schedule_drain(Class::Priority);

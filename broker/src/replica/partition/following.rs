@@ -40,7 +40,6 @@ use super::{
     guarded_log::GuardedLog,
     space::{AppendFor, DiskNearlyFull},
     worklist::Worklist,
-    writer::Answers,
 };
 
 /// Why a follower's log was not changed.
@@ -150,8 +149,8 @@ impl Partition {
     }
 
     /// Appends the records of a fetch in `epoch`, if any, and takes over the leader's offsets.
-    /// Returns the log end for the next fetch. If the topic asks for a flush before
-    /// acknowledgements, everything below this offset is on the disk or waits for the journal.
+    /// Returns the log end for the next fetch. The caller must
+    /// [start the syncs](super::PartitionServices::start_syncs).
     pub(crate) fn append_fetched(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -159,6 +158,12 @@ impl Partition {
         told: LeaderOffsets,
     ) -> Result<i64, FollowError> {
         let log = &mut *self.lock_as_follower(epoch)?;
+        // The leader lets a follower join as soon as it reports the high watermark.
+        let is_joining = self.state(ReplicaState::flushes_to_join);
+        log.sync_all_records(is_joining);
+        if is_joining {
+            self.note_unsynced(0, Vec::new());
+        }
         let appended = if records.is_empty() {
             Ok(())
         } else {
@@ -180,13 +185,8 @@ impl Partition {
         }
         appended?;
         advanced?;
-        // The leader lets a follower join as soon as it reports the high watermark.
-        if told.high_watermark <= log_end && self.state(ReplicaState::flushes_to_join) {
-            if self.view.recovery_point() < told.high_watermark
-                && !self.flush_before_answering(log, &[], self.services.clock.now_ms())
-            {
-                return Err(LogAppendError::Offline.into());
-            }
+        if is_joining && told.high_watermark <= log_end {
+            log.sync_all_records(false);
             self.update(ReplicaState::flushed_to_join);
         }
         self.note_flush_ms(log);
@@ -231,18 +231,9 @@ impl Partition {
             now_ms,
         };
         let requests = [AppendRequest::new(records)];
-        self.mark_synced_in(log);
+        self.mark_new_log(log);
         let mut outcome = log.append_group(&requests, context);
         self.note_appended(&requests, &mut outcome);
-        if self.note_unsynced() {
-            self.wait_for_journal(Answers::new());
-            self.services.sync_journal();
-        }
-        // Flush even if a batch has failed, because the next fetch reports every batch that is in
-        // the log to the leader.
-        if outcome.flush_required && !self.flush_before_answering(log, &outcome.dirty, now_ms) {
-            return Err(LogAppendError::Offline.into());
-        }
         for result in outcome.results {
             result?;
         }

@@ -151,8 +151,8 @@ impl GuardedLog {
         self.0.leave_lost_file(now_ms)
     }
 
-    pub(super) fn flush(&mut self, now_ms: i64) -> Result<i64, LogError> {
-        self.0.flush(now_ms)
+    pub(super) fn sync_all_records(&mut self, is_demanded: bool) {
+        self.0.sync_all_records(is_demanded);
     }
 
     pub(super) fn mark_synced(&mut self, now_ms: i64) -> Result<(), LogError> {

@@ -14,11 +14,9 @@ impl Partition {
     /// The time of the writer's last progress; `None` while the writer has no work.
     pub(crate) fn stuck_since(&self) -> Option<Instant> {
         let queues = [&self.queue, &self.priority_queue];
-        let journal = self.view.awaited_ticket();
-        let journal = journal.and_then(|_| self.services.journal.busy_since());
         let appends = queues.iter().filter_map(|it| it.stuck_since());
         appends
-            .chain(journal)
+            .chain(self.syncing_since())
             .chain(*self.copying_since.lock())
             .min()
     }

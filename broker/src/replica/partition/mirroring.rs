@@ -115,6 +115,7 @@ impl PartitionMirror<'_> {
         let log_start = self
             .partition
             .update(|it| it.mirrored(source_start, log_end, Instant::now()));
+        self.partition.services.start_syncs();
         // This call frees the memory of ended transactions, also without a consumer.
         self.partition.last_stable();
         if let Some(partition) = self.partition.this.upgrade() {

@@ -18,7 +18,8 @@
 //! - [`tiering`]: the records in the bucket; [`meter`]: the recent traffic of clients.
 //! - [`watcher`]: notifies fetches when the partition changes.
 //! - [`parked`]: appends that wait for a slow disk; [`space`]: the free disk space.
-//! - [`wakeups`], [`flush_deadlines`]: tell the flusher of work; [`journal_syncs`]: shared syncs.
+//! - [`wakeups`], [`flush_deadlines`]: tell the flusher of work.
+//! - `unsynced`: the records that wait for a sync; [`syncs`]: the syncs of all partitions.
 //! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
 //! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
@@ -27,9 +28,8 @@
 //!   `log start <= local start <= high watermark`.
 //! - Requests are appended in the order in which they were enqueued. Only a marker may overtake the
 //!   records of clients.
-//! - A record is in the log before it is acknowledged and before a consumer sees it. If
-//!   `flush.messages` or `flush.ms` demands a flush at this append, the record is also on the disk
-//!   by then.
+//! - A record is in the log before it is acknowledged and before a consumer sees it. It is also
+//!   on the disk by then, unless the topic has `write.caching=true`.
 //! - An append belongs to the leader epoch that accepted it. In a later epoch it is neither written
 //!   nor acknowledged.
 
@@ -43,7 +43,6 @@ pub(super) mod examination;
 pub(super) mod flush_deadlines;
 pub(super) mod following;
 mod guarded_log;
-pub(super) mod journal_syncs;
 mod leading;
 pub(super) mod losses;
 mod meter;
@@ -60,7 +59,9 @@ mod rereads;
 mod shared_state;
 pub(super) mod space;
 pub(super) mod stored;
+pub(super) mod syncs;
 pub(super) mod tiering;
+mod unsynced;
 mod upkeep;
 pub(super) mod wakeups;
 pub(super) mod watcher;
@@ -95,7 +96,7 @@ use tokio::{sync::oneshot, time::Instant};
 use uuid::Uuid;
 
 use crate::{
-    disk::{DiskPool, Work},
+    disk::DiskPool,
     machine::clock::Clock,
     replica::{
         cold_cache::ColdCache,
@@ -159,8 +160,10 @@ pub(crate) struct PartitionServices {
     pub(crate) wakeups: Arc<wakeups::Wakeups>,
     /// The flushes that `flush.ms` demands.
     pub(crate) flush_deadlines: Arc<flush_deadlines::FlushDeadlines<Partition>>,
-    /// The partitions that wait for a sync of the journal.
-    pub(crate) journal: Arc<journal_syncs::JournalSyncs>,
+    /// Makes appends durable.
+    pub(crate) syncs: Arc<syncs::Syncs>,
+    /// Partitions whose log lacks the note that it syncs each append.
+    pub(crate) to_mark: Arc<Worklist<Partition>>,
     /// Refuses appends when the disk is nearly full.
     pub(crate) space: Arc<DiskSpace>,
     /// How fast replicas that are far behind are copied.
@@ -218,8 +221,7 @@ pub(crate) struct Partition {
     cleaning: PartitionCleaning,
     /// Bytes that [`Flow`] counts as unflushed, and that no flush has begun to write.
     unflushed_bytes: AtomicU64,
-    /// The bytes of the last append, until they are counted as waiting for a sync.
-    appended_bytes: AtomicU64,
+    unsynced: Mutex<unsynced::Unsynced>,
     /// The bytes for which the parked drain has a turn; 0 if it is not parked.
     reserved_bytes: AtomicUsize,
     /// The time of the last append, in milliseconds since 1970.
@@ -283,7 +285,7 @@ impl Partition {
             flusher: log.flusher(),
             cleaning: PartitionCleaning::new(log.cleaner(), config, stored.cleaned_to, end),
             unflushed_bytes: AtomicU64::new(0),
-            appended_bytes: AtomicU64::new(0),
+            unsynced: Mutex::default(),
             reserved_bytes: AtomicUsize::new(0),
             appended_ms: AtomicI64::new(i64::MIN),
             flush_is_due: AtomicBool::new(false),
@@ -306,6 +308,8 @@ impl Partition {
             partition.enter_epoch(&mut log)?;
         }
         partition.assert_offsets_in_order();
+        // The last process may have died between a write and its sync.
+        partition.sync_if_due();
         Ok(partition)
     }
 
@@ -435,7 +439,7 @@ impl Partition {
         let cut = self.state(ReplicaState::checkpoint_limit);
         // A follower may hear of a commit before its own copy is synced.
         let high_watermark = self.high_watermark();
-        let synced_end = self.view.awaits_journal_from().unwrap_or(i64::MAX);
+        let synced_end = self.view.unsynced_from().unwrap_or(i64::MAX);
         StoredOffsets {
             recovery_point: self.view.recovery_point().min(cut),
             high_watermark: high_watermark.min(synced_end).min(cut),
@@ -470,14 +474,11 @@ impl Partition {
     pub(super) fn assign(&self, assignment: &Assignment) {
         self.tier().set_in_bucket(assignment.in_bucket.clone());
         self.update(|it| it.assign(assignment, &self.view, Instant::now()));
-        if let Some(partition) = self.this.upgrade().filter(|_| self.lacks_synced_mark()) {
-            self.services
-                .pool
-                .spawn_as(Work::Flush, move || partition.mark_synced());
-        }
+        self.mark_synced_later();
     }
 
-    /// Puts records into the queue and returns at once; the reply comes when they are in the log.
+    /// Puts records into the queue and returns at once; the reply comes when they are in the log,
+    /// and on this disk if a sync is due.
     ///
     /// Appends enqueued by one caller one after the other keep their order. For `acks=all`, await
     /// [`committed`](Self::committed) as well once the reply is there.

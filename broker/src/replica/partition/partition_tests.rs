@@ -208,7 +208,7 @@ impl Watcher for Calls {
 #[tokio::test]
 async fn a_watcher_is_told_after_the_change_can_be_seen() {
     let mut broker = TestBroker::new().await;
-    broker.create("t", 1, &[]).await;
+    broker.create("t", 1, &[("write.caching", "true")]).await;
     let partition = broker.partition("t", 0);
     let calls = Arc::new(Calls::default());
     let key = partition.watch(Arc::clone(&calls) as Arc<dyn Watcher>, 0);

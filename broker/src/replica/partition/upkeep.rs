@@ -20,19 +20,16 @@ use odradek_storage::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{
-    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, guarded_log::GuardedLog,
-    wakeups::Wake,
-};
+use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, wakeups::Wake};
 use crate::{
     diagnostics::error_chain::ErrorChain,
-    replica::flow::{Syncing, Writer, WriterKind},
+    replica::flow::{Writer, WriterKind},
 };
 
 impl Partition {
     /// Whether [`flush_in_background`](Self::flush_in_background) has any work. Does not block.
     pub(crate) fn needs_flush(&self) -> bool {
-        self.view.has_unflushed() || 0 < self.unflushed_bytes.load(Ordering::Acquire)
+        self.flusher.has_work() || 0 < self.unflushed_bytes.load(Ordering::Acquire)
     }
 
     /// The bytes that a flush would subtract from the total of all partitions.
@@ -44,7 +41,7 @@ impl Partition {
     pub(crate) fn flush_in_background(&self) -> Result<(), LogError> {
         // Cleared first, because appends during the flush need another flush.
         self.flush_is_due.store(false, Ordering::Release);
-        if self.view.has_unflushed() {
+        if self.flusher.has_work() {
             self.counted_flush(|| self.flusher.flush_batches(self.services.clock.now_ms()))?;
         } else {
             // An earlier flush has written these bytes already, before they were counted.
@@ -53,9 +50,9 @@ impl Partition {
         Ok(())
     }
 
-    /// Whether an append may have to wait for a flush, or for other work on the log. Only a hint.
+    /// Whether an append may have to wait for other work on the log. Only a hint.
     pub(crate) fn append_may_wait(&self) -> bool {
-        self.may_sync_own_file() || self.log.is_locked()
+        self.log.is_locked()
     }
 
     /// Whether the next records are the first of a new log, which saves its leader epoch with them.
@@ -63,23 +60,9 @@ impl Partition {
         self.view.log_end_offset() == 0
     }
 
-    /// Whether the log end that was just read may include records whose sync is still running.
-    pub(crate) fn may_be_syncing(&self) -> bool {
-        self.log.is_locked() && self.may_sync_own_file()
-    }
-
-    fn may_sync_own_file(&self) -> bool {
-        let config = self.cleaning.config();
-        let may_flush = config.flush_messages < i64::MAX || config.flush_ms < i64::MAX;
-        may_flush && !self.view.uses_journal()
-            || !self.is_leader() && self.state(ReplicaState::flushes_to_join)
-    }
-
-    /// Counts the unflushed bytes, hands them to the writeback, and notes if the disk was full.
+    /// Counts the unflushed bytes, hands them to a sync or to the writeback, and notes if the disk
+    /// was full.
     pub(super) fn note_appended(&self, requests: &[AppendRequest], outcome: &mut AppendOutcome) {
-        if !outcome.dirty.is_empty() && !outcome.flush_required {
-            self.services.writeback.add(mem::take(&mut outcome.dirty));
-        }
         let results = &outcome.results;
         let mut bytes = 0;
         for (request, result) in requests.iter().zip(results) {
@@ -115,17 +98,11 @@ impl Partition {
         // The total comes first, so that no flush subtracts bytes which the total lacks.
         let needs_flush = self.services.flow.appended(bytes);
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
-        self.appended_bytes.store(bytes, Ordering::Relaxed);
+        self.note_unsynced(bytes, mem::take(&mut outcome.dirty));
         self.services.wakeups.note_change();
         if needs_flush || self.view.is_short_of_files() {
             self.services.wakeups.wake(Wake::FlushNow);
         }
-    }
-
-    /// Tells the scheduler that the answers of the last append wait for a sync.
-    pub(super) fn count_as_syncing(&self) -> Syncing {
-        let bytes = self.appended_bytes.swap(0, Ordering::Relaxed);
-        self.services.flow.syncing(bytes)
     }
 
     /// Runs `flush`, notes how long it took, and counts its bytes as flushed.
@@ -173,35 +150,8 @@ impl Partition {
             log.update_config(config);
             self.note_flush_ms(log);
         }
-        self.mark_synced();
-    }
-
-    /// Whether [`mark_synced`](Self::mark_synced) has any work. Does not block.
-    pub(super) fn lacks_synced_mark(&self) -> bool {
-        !self.view.is_marked_synced()
-            && self.config().syncs_each_append()
-            && self.state(|it| it.is_complete() && it.health().damaged_from().is_none())
-    }
-
-    /// Notes on the disk that a power loss costs this replica no committed record. Without that
-    /// note, an election waits for all replicas.
-    pub(super) fn mark_synced(&self) {
-        if let Some(mut log) = self.lock_log() {
-            self.mark_synced_in(&mut log);
-        }
-    }
-
-    /// Each append calls this first, because the work in the background may come too late.
-    pub(super) fn mark_synced_in(&self, log: &mut GuardedLog) {
-        if log.config().syncs_each_append()
-            && self.lacks_synced_mark()
-            && let Err(error) = log.mark_synced(self.services.clock.now_ms())
-            && let Some(left_out) = self.services.file_errors.permit()
-        {
-            let partition = &self.identity;
-            let error = ErrorChain(&error);
-            tracing::warn!(%partition, %error, "cannot note that each append is synced{left_out}");
-        }
+        self.sync_if_due();
+        self.mark_synced_later();
     }
 
     /// The end of the segments that retention would delete now. The first look at a segment may

@@ -27,6 +27,7 @@ async fn follower() -> (TestBroker, Arc<Partition>) {
         ("retention.ms", "1"),
         ("retention.bytes", "1"),
         ("segment.ms", "1"),
+        ("write.caching", "true"),
     ];
     broker.create("t", 1, &configs).await;
     let partition = broker.partition("t", 0);

@@ -1,14 +1,12 @@
 //! Writes the appends of a leader to its log. One thread at a time writes.
 //!
 //! The first append schedules a *drain* on the disk pool. The drain takes a group of appends from
-//! the queue (one leader epoch, up to about 8 MiB), writes the group to the log with one write and
-//! at most one flush, publishes the new log end and high watermark, notifies the watchers, and
-//! answers the requests. Appends that arrive meanwhile form the next group, so many appends share
-//! one flush (group commit).
+//! the queue (one leader epoch, up to about 8 MiB), writes the group to the log with one write,
+//! publishes the new log end, and notifies the watchers. Appends that arrive meanwhile form the
+//! next group. The drain never syncs: the answers wait as [unsynced](super::unsynced) records do.
 //!
 //! The partitions of one request share a job ([`Drains`]). It writes to all of them before it wakes
-//! any task, so a follower gets their records in one response. If the journal has taken a group,
-//! the drain goes on, and [`journal_syncs`](super::journal_syncs) answers.
+//! any task, so a follower gets their records in one response, and they share one sync.
 
 use std::{
     mem,
@@ -22,7 +20,6 @@ use odradek_storage::{
     append::{Admission, AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
     log::Log,
-    writeback::DirtyRange,
 };
 use smallvec::{SmallVec, smallvec};
 use tokio::{sync::oneshot, time::Instant};
@@ -30,8 +27,7 @@ use tokio::{sync::oneshot, time::Instant};
 use super::{
     Partition,
     append_queue::{
-        AppendError, AppendQueue, AppendResult, GROUP_BYTES_MAX, Group, InLog, PendingAppend,
-        refuse_all,
+        AppendError, AppendQueue, AppendResult, GROUP_BYTES_MAX, Group, InLog, refuse_all,
     },
     guarded_log::GuardedLog,
     space::AppendFor,
@@ -61,7 +57,7 @@ pub(super) enum Class {
 type Partitions = SmallVec<[Arc<Partition>; 4]>;
 
 /// The results of a group, which its requests have not got yet.
-pub(super) type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
+type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
 
 impl Drains {
     /// Takes over the duty to drain `partition`.
@@ -138,7 +134,7 @@ fn drain_round(mut partitions: Partitions, class: Class) -> Partitions {
     }
     let in_time = written.len().saturating_sub(1).max(1);
     schedule_in_parts(waiting.as_slice(), in_time, class);
-    let mut awaits_journal = None;
+    let last = written.last().map(|it| Arc::clone(&it.0));
     for (partition, high_watermark, answers) in written {
         // A fetch that follows the acknowledgement must find the records.
         if partition.high_watermark() == high_watermark {
@@ -146,21 +142,13 @@ fn drain_round(mut partitions: Partitions, class: Class) -> Partitions {
         } else {
             partition.watchers.notify();
         }
-        if partition.state(ReplicaState::awaits_sync) {
-            partition.wait_for_journal(answers);
-            awaits_journal = Some(Arc::clone(&partition));
-        } else {
-            for (reply, result) in answers {
-                // The client may be gone. Its records stay in the log.
-                let _ = reply.send(result);
-            }
-        }
+        partition.answer_when_synced(answers.into_iter());
         if !partition.queue_of(class).is_done() {
             partitions.push(partition);
         }
     }
-    if let Some(partition) = awaits_journal {
-        partition.services.sync_journal();
+    if let Some(partition) = last {
+        partition.services.start_syncs();
     }
     if is_late && in_time < partitions.len() {
         schedule_in_parts(&mem::take(&mut partitions), in_time, class);
@@ -193,11 +181,12 @@ impl Partition {
                 Class::Client => self.take_turn()?,
                 Class::Priority => GROUP_BYTES_MAX,
             };
-            Some(self.append(queue.take_group(bytes_max)))
+            Some(self.append(queue, bytes_max))
         };
         catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|_| {
             // This is a bug. The log may be half changed, so nothing more is appended or committed.
             // The requests of the group fail, because their reply channels are closed.
+            drop(queue.take_replies());
             tracing::error!(
                 partition = %self.identity,
                 "an append panicked (a bug): the partition is offline"
@@ -219,18 +208,23 @@ impl Partition {
         self.watchers.notify();
     }
 
-    /// Appends one group: writes, flushes if the topic asks for it, and publishes. The memory of
-    /// the request frames is free before the clients get their answers.
-    fn append(self: &Arc<Self>, group: Vec<PendingAppend>) -> Answers {
-        let Some(epoch) = group.first().map(|append| append.epoch) else {
-            return Group::new();
+    /// Appends one group: writes and publishes. The memory of the request frames is free before the
+    /// clients get their answers.
+    fn append(self: &Arc<Self>, queue: &AppendQueue, bytes_max: usize) -> Answers {
+        let mut answers = Answers::new();
+        let Some((epoch, requests)) = queue.take_group(bytes_max) else {
+            return answers;
         };
-        let (requests, replies): (Group<_>, Group<_>) = group
-            .into_iter()
-            .map(|append| (append.request, append.reply))
-            .unzip();
         let results = self.write(epoch, &requests);
-        replies.into_iter().zip(results).collect()
+        for ((reply, needs_answer), result) in queue.take_replies().into_iter().zip(results) {
+            if needs_answer {
+                answers.push((reply, result));
+            } else {
+                // With `acks=0`, the client only learns of errors.
+                let _ = reply.send(result);
+            }
+        }
+        answers
     }
 
     /// The part of [`append`](Self::append) that locks the log. All requests were accepted in
@@ -315,13 +309,9 @@ impl Partition {
             leader_epoch: epoch,
             now_ms,
         };
-        self.mark_synced_in(log);
+        self.mark_new_log(log);
         let mut outcome = log.append_group(requests, context);
         self.note_appended(requests, &mut outcome);
-        self.note_unsynced();
-        if outcome.flush_required && !self.flush_before_answering(log, &outcome.dirty, now_ms) {
-            return refuse_all(requests, &LogAppendError::Offline.into());
-        }
         let log_end = self.view.log_end_offset();
         self.update(|it| it.appended(log_end, Instant::now()));
         let is_over = self.leads_in() != Some(epoch);
@@ -332,29 +322,6 @@ impl Partition {
             Err(error) => Err(error.into()),
         });
         answers.collect()
-    }
-
-    /// Flushes the new records. After a failure the content of the disk is unknown: the directory
-    /// goes offline, and nothing more is committed.
-    pub(super) fn flush_before_answering(
-        &self,
-        log: &mut GuardedLog,
-        dirty: &[DirtyRange],
-        now_ms: i64,
-    ) -> bool {
-        // The journal may lack only the room for these records.
-        self.services.sync_journal();
-        let _syncing = self.count_as_syncing();
-        let bytes = dirty.iter().map(DirtyRange::bytes).sum();
-        let flush = || self.counted_flush(|| log.flush(now_ms));
-        let Err(error) = self.services.flow.sync(bytes, flush) else {
-            return true;
-        };
-        let partition = &self.identity;
-        let error = ErrorChain(&error);
-        tracing::error!(%partition, %error, "cannot flush before an acknowledgement");
-        self.update(|it| it.failed(Failure::Write));
-        false
     }
 
     /// Tells the background flusher the deadline that `flush.ms` sets.

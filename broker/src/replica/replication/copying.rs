@@ -12,12 +12,9 @@ use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchResponse, PartitionData},
 };
-use odradek_replication::{
-    ReplicaState,
-    state::{
-        follow::{Demand, Fetched, Unusable},
-        permits::TruncationPermit,
-    },
+use odradek_replication::state::{
+    follow::{Demand, Fetched, Unusable},
+    permits::TruncationPermit,
 };
 use odradek_storage::{error::LogError, history::HistoryState};
 use tokio::{
@@ -33,7 +30,7 @@ use crate::{
     diagnostics::error_chain::ErrorChain,
     disk::{
         FetcherThread, SERIAL_TIME_MAX,
-        pool::{JobLost, Work, catch_panic},
+        pool::{JobLost, catch_panic},
     },
     replica::{
         cuts::{end_after_truncation, prepare_cuts},
@@ -42,8 +39,8 @@ use crate::{
     },
 };
 
-/// The commits of other partitions wait at most this long for an append that needs a sync.
-const LONG_APPEND_WAIT: Duration = Duration::from_millis(20);
+/// The commits of other partitions wait at most this long for a long append, or for a sync.
+pub(super) const LONG_APPEND_WAIT: Duration = Duration::from_millis(20);
 
 /// The result for one partition of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,10 +113,7 @@ pub(super) async fn take_over(
                     let is_first = producers.is_some()
                         || has_records && followed.partition.awaits_first_records();
                     let job = append_job(replicas, followed, fetched, producers);
-                    if followed.partition.state(ReplicaState::flushes_to_join) {
-                        let pool = &replicas.services.pool;
-                        long.push((key, followed, pool.submit_as(Work::Joining, job)));
-                    } else if is_first || followed.partition.append_may_wait() {
+                    if is_first || followed.partition.append_may_wait() {
                         long.push((key, followed, replicas.services.pool.submit(job)));
                     } else if let Some(thread) = thread.filter(|_| !is_late) {
                         copied.push((key, outcome(followed, thread.run(job).await.ok())));
@@ -170,6 +164,7 @@ async fn await_long(
     tokio::spawn(async move {
         // After a failure, the next attempt fails too, and reports it.
         let _ = done.await;
+        partition.start_syncs();
         partition.follow();
     });
     Copied::Unfinished

@@ -6,6 +6,10 @@
 //! empty fetch on the other connection, and the leader answers the waiting fetch at once (see
 //! `fetch/session.rs`).
 //!
+//! The next fetch tells the leader that the records are on this disk, so it waits for their sync. A
+//! partition whose sync lasts stays out of the fetches until it has ended, and returns in the same
+//! way as a new one.
+//!
 //! A topic that is ahead of its [share of the disk](crate::replica::flow) stays out of the fetches
 //! until its turn. The leader's commits wait meanwhile, and so do the producers with `acks=all`.
 
@@ -18,7 +22,7 @@ use odradek_protocol::{
     messages::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, ReplicaState},
 };
 use odradek_replication::state::follow::Following;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::{
     copying::{self, Copied},
@@ -80,7 +84,9 @@ pub(super) async fn run(
     };
     loop {
         task.take_inbox();
+        task.await_syncs().await;
         let now = Instant::now();
+        task.session.sort_out_unsynced(now);
         let flow = &replicas.services.flow;
         task.session.release_due(now, |turn| flow.pause(turn));
         if task.session.is_empty() {
@@ -91,15 +97,6 @@ pub(super) async fn run(
             continue;
         }
         let request = task.request();
-        if let Some(ticket) = task.session.awaited_ticket()
-            && !replicas.services.journal.until_synced(ticket).await
-        {
-            // The log directory has failed.
-            task.session.restart();
-            task.session.give_up_outdated();
-            sleep(task.config().fetch_pause_max).await;
-            continue;
-        }
         match task.ask(request).await {
             Ok(response) => task.take_over(response).await,
             Err(error) => task.lost(&error).await,
@@ -130,11 +127,41 @@ impl ReplicaFetcher<'_> {
         }
     }
 
-    /// Waits until `until`, or until a new partition arrives.
+    /// Starts the syncs for the last response, and waits for them briefly.
+    async fn await_syncs(&self) {
+        let services = &self.replicas.services;
+        let unsynced = self.session.unsynced();
+        if !unsynced.is_empty() {
+            services.syncs.fetcher_arrives();
+        }
+        services.start_syncs();
+        if !unsynced.is_empty() {
+            let synced = services.syncs.until_synced(unsynced);
+            let _ = timeout(copying::LONG_APPEND_WAIT, synced).await;
+        }
+    }
+
+    /// Resolves when a partition arrives, or returns from its sync.
+    async fn has_news(&self) {
+        let synced = async {
+            let mut activity = self.replicas.services.syncs.activity();
+            while !self.session.has_synced() {
+                // Never fails: the replicas have the sender.
+                let _ = activity.changed().await;
+            }
+        };
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            () = self.inbox.has_work() => {}
+            () = synced, if self.session.is_syncing() => {}
+        }
+    }
+
+    /// Waits until `until`, or until there is news.
     async fn rest(&self, until: Instant) {
         tokio::select! {
             () = sleep_until(until) => {}
-            () = self.inbox.has_work() => {}
+            () = self.has_news() => {}
         }
     }
 
@@ -195,7 +222,7 @@ impl ReplicaFetcher<'_> {
     /// early.
     async fn ask(&self, request: FetchRequest) -> Result<FetchResponse, Unreachable> {
         let hurry = async {
-            self.inbox.has_work().await;
+            self.has_news().await;
             let other = Route {
                 kind: FetcherKind::CatchUp,
                 ..self.route
@@ -370,6 +397,7 @@ impl ReplicaFetcher<'_> {
         // Meanwhile partitions may have got other leaders.
         self.session.give_up_outdated();
         let pause = pause(self.failures, self.config().fetch_pause_max);
-        self.rest(Instant::now() + pause).await;
+        let until = Instant::now() + pause;
+        let _ = timeout_at(until, self.inbox.has_work()).await;
     }
 }

@@ -7,7 +7,10 @@
 //! **Invariants:**
 //! - A partition with an error leaves the session until its next attempt. Otherwise the leader
 //!   would answer every request at once with the same error.
-//! - A topic that waits for the disk leaves the session, so that the other topics go on.
+//! - A request names no offset that waits for a sync, because the leader takes it as an
+//!   acknowledgement.
+//! - A topic that waits for the disk leaves the session, so that the other topics go on. So does a
+//!   partition whose sync lasts.
 //! - The cost of a request depends on the number of changed partitions, not on the size of the
 //!   session.
 
@@ -24,7 +27,6 @@ use odradek_protocol::{
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic},
 };
 use odradek_replication::state::follow::Following;
-use odradek_storage::journal::Ticket;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -33,6 +35,9 @@ use crate::replica::{flow::Turn, partition::Partition};
 /// The first pause after an error. It is short, because leaders and followers learn of an election
 /// at different times, and this causes errors.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
+
+/// A partition that waits for its sync is looked at after this time, in case it has a new leader.
+const SYNC_PAUSE: Duration = Duration::from_secs(1);
 
 /// After an election, some brokers may be late to learn of it. That delay explains at most this
 /// number of errors in a row.
@@ -78,8 +83,8 @@ pub(super) struct FetchSession {
     changes: u64,
     /// When [`Self::note_new_starts`] last looked at the partitions.
     starts_checked_at: Option<Instant>,
-    /// See [`Self::awaited_ticket`].
-    awaited: Option<Ticket>,
+    /// The paused partitions that return as soon as they are synced.
+    syncing: BTreeSet<Key>,
 }
 
 impl Followed {
@@ -92,6 +97,10 @@ impl Followed {
     /// while the partition was changing its route.
     pub(super) fn has_moved(&self) -> bool {
         self.partition.sound_end() != self.told.1
+    }
+
+    fn awaits_sync(&self) -> bool {
+        self.partition.view().unsynced_from().is_some()
     }
 
     /// Whether the next error is the first one that an election does not explain.
@@ -208,6 +217,7 @@ impl FetchSession {
     pub(super) fn rest(&mut self, key: Key, until: Instant) {
         if self.followed.contains_key(&key) {
             self.paused.insert(key, until);
+            self.syncing.remove(&key);
             self.changed.remove(&key);
             self.forgotten.insert(key);
         }
@@ -249,10 +259,49 @@ impl FetchSession {
         }
     }
 
-    /// The entries of the journal that must be synced before the last request is sent. The leader
-    /// takes its log ends as acknowledgements.
-    pub(super) const fn awaited_ticket(&self) -> Option<Ticket> {
-        self.awaited
+    /// The partitions whose sync the next request should wait for.
+    pub(super) fn unsynced(&self) -> Vec<Arc<Partition>> {
+        let changed = self.changed.iter().filter_map(|key| self.followed.get(key));
+        let unsynced = changed.filter(|it| it.awaits_sync());
+        unsynced.map(|it| Arc::clone(&it.partition)).collect()
+    }
+
+    /// Whether a partition that has left the session for its sync may return.
+    pub(super) fn has_synced(&self) -> bool {
+        self.syncing.iter().any(|key| !self.awaits_sync(*key))
+    }
+
+    /// Whether a partition has left the session for its sync.
+    pub(super) fn is_syncing(&self) -> bool {
+        !self.syncing.is_empty()
+    }
+
+    /// Pauses the partitions that wait for a sync, and ends the pauses of those that are synced.
+    pub(super) fn sort_out_unsynced(&mut self, now: Instant) {
+        for key in std::mem::take(&mut self.syncing) {
+            if self.awaits_sync(key) {
+                self.syncing.insert(key);
+            } else if self.paused.remove(&key).is_some() {
+                self.changed.insert(key);
+            }
+        }
+        let unsynced = self.changed.iter().filter(|key| self.awaits_sync(**key));
+        for key in unsynced.copied().collect::<Vec<_>>() {
+            self.pause_for_sync(key, now);
+        }
+    }
+
+    fn awaits_sync(&self, key: Key) -> bool {
+        self.followed.get(&key).is_some_and(Followed::awaits_sync)
+    }
+
+    fn pause_for_sync(&mut self, key: Key, now: Instant) {
+        if self.followed.get(&key).is_some_and(Followed::is_current) {
+            self.rest(key, now + SYNC_PAUSE);
+            self.syncing.insert(key);
+        } else {
+            self.give_up(key);
+        }
     }
 
     /// Retention moves the log start of a quiet partition too. The leader must learn that, or it
@@ -281,7 +330,6 @@ impl FetchSession {
         }
         self.note_new_starts(now);
         let mut topics: Vec<FetchTopic> = Vec::new();
-        self.awaited = None;
         for key in std::mem::take(&mut self.changed) {
             if self.held.contains_key(&key.0) {
                 continue;
@@ -292,12 +340,11 @@ impl FetchSession {
                 continue;
             };
             let asked = ask(followed, partition_bytes_max);
-            if followed.partition.may_be_syncing() {
-                // The leader would take the offset as an acknowledgement.
-                self.rest(key, now + PAUSE_MIN);
+            // Checked after the offset was read, because another thread may be appending.
+            if followed.awaits_sync() {
+                self.pause_for_sync(key, now);
                 continue;
             }
-            self.awaited = self.awaited.max(followed.partition.view().awaited_ticket());
             followed.told = (asked.log_start_offset, asked.fetch_offset);
             followed.told_epoch = 0 <= asked.last_fetched_epoch;
             match topics.last_mut().filter(|topic| topic.topic_id == key.0) {

@@ -264,7 +264,9 @@ impl Refill {
                         gap_epoch,
                     },
                 )?;
-                partition.append_fetched(epoch, rest, leader_offsets)?;
+                let appended = partition.append_fetched(epoch, rest, leader_offsets);
+                partition.start_syncs();
+                appended?;
             }
             Ok::<_, FollowError>(())
         };

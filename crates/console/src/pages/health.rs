@@ -238,7 +238,8 @@ pub(super) fn of_broker(id: i32, status: &BrokerStatus, sees: Sees<'_>) -> Vec<F
     let speed = storage.speed.unwrap_or_default();
     if let Some(slow_for_ms) = speed.slow_for_ms {
         let waited = format!(
-            "Producers of the busiest topics have waited for it for {}, also on other brokers.",
+            "For {}, producers have waited for it, also on other brokers, or its replicas have \
+             been out of their ISRs.",
             duration(slow_for_ms as f64)
         );
         let rate = speed.bytes_per_second.map(|it| bytes(it as f64));

@@ -37,6 +37,7 @@
 //! - [`alter_partition`]: a leader proposes an in-sync set
 //! - [`elect_leaders`], [`reassign_partitions`]: an operator asks for another leader, or for other
 //!   replicas
+//! - [`slow_leaders`]: replaces the leaders on brokers with a slow disk
 //! - [`unreachable_leaders`]: replaces a leader that none of its followers can reach
 //! - [`election_configs`]: updates partitions when the configuration of elections changes
 //! - [`shortage`]: finds the partitions that fall below `min.insync.replicas`
@@ -77,6 +78,7 @@ pub(crate) mod sample_cluster;
 pub(crate) mod sample_schema;
 pub mod scram;
 pub mod shortage;
+pub mod slow_leaders;
 pub mod tier;
 pub mod topic_policy;
 pub mod topic_restore;

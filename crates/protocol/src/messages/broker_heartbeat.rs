@@ -29,6 +29,11 @@ message! {
         pub unreachable_brokers: Vec<i32>, tag 10020 in 1..;
         /// Whether its network threads keep up. Apache Kafka does not have this field.
         pub is_responsive: bool, tag 10021 in 1..;
+        /// How long a sync of its disk takes in ms, or -1 if it does not measure that now. Apache
+        /// Kafka has neither this field nor the next one.
+        pub sync_ms: i32 = -1, tag 10030 in 1..;
+        /// Whether it has found its disk much slower than those of the other brokers.
+        pub has_slow_disk: bool, tag 10031 in 1..;
     }
 
     /// A partition that clients are writing to.
@@ -54,6 +59,22 @@ message! {
         /// The times of the brokers, including the controller. Apache Kafka does not have this
         /// field.
         pub times: Vec<BrokerTime>, tag 10010 in 1..;
+        /// The last report of each broker about its disk. Apache Kafka has neither this field nor
+        /// the next one.
+        pub disks: Vec<BrokerDisk>, tag 10030 in 1..;
+        /// The offset of the metadata log at which the broker last lost leaders for its slow disk,
+        /// or 0.
+        pub relieved_at_offset: i64, tag 10031 in 1..;
+    }
+
+    /// The report of a broker about its disk, with the fields of its heartbeat.
+    pub struct BrokerDisk {
+        /// The broker.
+        pub broker_id: i32;
+        /// How long a sync takes in ms, or -1.
+        pub sync_ms: i32;
+        /// Whether the disk is much slower than those of the other brokers.
+        pub is_slow: bool;
     }
 
     /// The time that the clock of a broker shows now.

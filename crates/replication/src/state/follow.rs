@@ -139,8 +139,8 @@ impl ReplicaState {
         self.is_new && !self.has_flushed_to_join
     }
 
-    /// The old records are on the disk. The later ones are as young as on any follower, and commits
-    /// that wait for this replica must not wait for a flush of each.
+    /// A sync of the old records is due. The later ones are as young as on any follower, so the
+    /// topic's config decides about them.
     pub const fn flushed_to_join(&mut self) {
         self.has_flushed_to_join = true;
     }

@@ -128,9 +128,10 @@ impl ReplicaState {
         }
     }
 
-    /// Whether some records [wait for a sync](Self::awaits_sync_from).
-    pub const fn awaits_sync(&self) -> bool {
-        self.unsynced_from.is_some()
+    /// The offset below which this replica's own disk allows acknowledgements; `i64::MAX` if no
+    /// record [waits for a sync](Self::awaits_sync_from).
+    pub fn synced_end(&self) -> i64 {
+        self.unsynced_from.unwrap_or(i64::MAX)
     }
 
     /// Whether an append of `epoch` that ends at `end` is committed; `None` if this replica will

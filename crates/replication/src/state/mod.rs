@@ -236,7 +236,7 @@ impl ReplicaState {
             has_asked_others: false,
             last_copy: last_copy::LastCopy::default(),
             log_end: log.end(),
-            unsynced_from: None,
+            unsynced_from: log.unsynced_from(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),
             tiered_copy: tiered_copy::TieredCopy::default(),
@@ -296,6 +296,9 @@ impl ReplicaState {
             (None, Some(broker)) => self.effects.push(Effect::WarnOfWait(broker)),
             (Some(_), None) => self.effects.push(Effect::CheckIsr),
             _ => {}
+        }
+        if self.leading().is_some_and(Leader::can_spare_slow_disk) {
+            self.effects.push(Effect::CheckIsr);
         }
         self.settle();
     }
@@ -512,7 +515,7 @@ impl ReplicaState {
     fn commit(&mut self) -> bool {
         let before = self.high_watermark;
         if let (Some(leader), None) = (self.leading(), self.failure) {
-            let end = self.log_end.min(self.unsynced_from.unwrap_or(i64::MAX));
+            let end = self.log_end.min(self.synced_end());
             self.high_watermark = leader.high_watermark(self.high_watermark..end);
         }
         assert!(

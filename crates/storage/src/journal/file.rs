@@ -23,8 +23,8 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile, OpenMode, write_file_atomically};
 
-/// One sync preallocates at most this many bytes, because produce responses wait for it.
-const GROWTH_STEP_BYTES: u64 = 256 << 10;
+/// New chunks are filled with repetitions of this.
+static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -91,12 +91,21 @@ impl JournalFile {
         })
     }
 
-    /// Preallocates part of the next chunk. Returns the new length, which is valid after an fsync.
-    pub(super) fn extend(&self, chunk_bytes: u64) -> io::Result<u64> {
-        let missing = chunk_bytes - (self.len - FRAMES_START) % chunk_bytes;
-        let step = missing.min(GROWTH_STEP_BYTES);
-        self.write(&vec![0; step as usize], self.len)?;
-        Ok(self.len + step)
+    /// Preallocates up to `bytes`, and stops at the end of a chunk if it reaches one. Returns the
+    /// new length, which is valid after an fsync.
+    pub(super) fn extend(&self, bytes: u64, chunk_bytes: u64) -> io::Result<u64> {
+        let wanted = self.len + bytes;
+        let chunk_end = wanted - (wanted - FRAMES_START) % chunk_bytes;
+        let len = if self.len < chunk_end {
+            chunk_end
+        } else {
+            wanted
+        };
+        let starts = (self.len..len).step_by(ZEROS.len());
+        let part = |start| IoSlice::new(&ZEROS[..ZEROS.len().min((len - start) as usize)]);
+        let mut parts: Vec<_> = starts.map(part).collect();
+        self.handle.write_all_at(&mut parts, self.len)?;
+        Ok(len)
     }
 
     /// Writes the frames and the next header. After a failure, the call may be repeated.

@@ -1,13 +1,13 @@
 //! The journal: a write-ahead log that all partitions of a log directory share, so that one fsync
-//! makes the appends of many partitions durable (group commit, ADR 63).
+//! makes the appends of many partitions durable (group commit, docs/design/log-storage.md).
 //!
-//! A log with `flush.messages=1` writes its segment file as any log does. In place of an fsync of
-//! that file, it copies the batches into the journal. The journal is read only at startup, to
-//! replay the records that a crash has removed from the segments. An append that the journal
-//! refuses, because it is large or the journal is full, fsyncs its own segment.
+//! A log writes its segment file first. In place of an fsync of that file, the new batches are
+//! copied into the journal. The journal is read only at startup, to replay the records that a crash
+//! has removed from the segments. A log whose batches the journal refuses, because they are many or
+//! the journal is full, fsyncs its own segment.
 //!
 //! Terms:
-//! - An *entry* is the copy of one append.
+//! - An *entry* is the copy of the batches that one log got between two syncs.
 //! - A *frame* is a checksummed group of entries, the unit of a write. Each has a sequence number.
 //! - A *chunk* is a preallocated, fixed-size region of the file that holds frames, and is reused.
 //! - A *checkpoint* flushes (fsyncs) the logs that have entries, so that their chunks can be
@@ -31,7 +31,7 @@
 //! - An entry stays until its log is flushed beyond it.
 //! - A log that may have lost an entry never claims that it was [synced](crate::synced).
 //!
-//! Lock order: a log's entries or its flush, then `file_state`, then `queue`.
+//! Lock order: a log's flush, then `file_state`, then the log's entries, then `queue`.
 
 mod checkpoint;
 mod file;
@@ -45,7 +45,7 @@ mod tampering;
 mod tests;
 
 use std::{
-    io,
+    io, mem,
     path::{Path, PathBuf},
     sync::{
         Arc, Weak,
@@ -55,10 +55,14 @@ use std::{
 
 use parking_lot::Mutex;
 
-pub use self::checkpoint::JournalCheckpoint;
 pub(crate) use self::format::Mark;
+pub use self::{checkpoint::JournalCheckpoint, of_log::Copying};
 use self::{
-    file::JournalFile, format::BLOCK_BYTES, of_log::JournaledLog, ring::Ring, scan::Scanned,
+    file::JournalFile,
+    format::BLOCK_BYTES,
+    of_log::JournaledLog,
+    ring::{QUEUED_CHUNKS_MAX, Ring},
+    scan::Scanned,
 };
 use crate::{
     disk::Disk,
@@ -72,8 +76,11 @@ pub const FILE_NAME: &str = "journal";
 const CHUNK_BYTES_MIN: u64 = 4 * BLOCK_BYTES;
 const CHUNK_BYTES_MAX: u64 = 1 << 20;
 
-/// The file grows while it has fewer free chunks than this.
+/// The file grows while it has fewer free chunks than this, beyond those for two more syncs.
 const FREE_CHUNKS_MIN: u64 = 2;
+
+/// A sync preallocates this much ahead of the need, because produce responses wait for it.
+const GROWTH_STEP_BYTES: u64 = 256 << 10;
 
 /// The file may grow to the disk's spare space divided by this.
 const FREE_SPACE_DIVISOR: u64 = 16;
@@ -88,12 +95,16 @@ pub struct Journal {
     new_id: u64,
     bytes_max: u64,
     chunk_bytes: u64,
+    /// An entry has fewer bytes of batches than this.
+    entry_bytes_max: u64,
     is_enabled: AtomicBool,
     /// The entries of the frames below this sequence number are fsynced, here or in their logs.
     durable_below: AtomicU64,
     /// Held during all I/O.
     file_state: Mutex<FileState>,
     queue: Mutex<Queue>,
+    /// For the batches on their way from a segment into a frame.
+    read_buffer: Mutex<Vec<u8>>,
 }
 
 /// The open file, and the result of the scan at startup.
@@ -106,7 +117,7 @@ struct FileState {
     scanned: Option<Scanned>,
 }
 
-/// The in-memory state. Appends lock it, so it is never locked during I/O.
+/// The in-memory state. It is never locked during I/O.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 struct Queue {
@@ -115,12 +126,20 @@ struct Queue {
     logs: Vec<Weak<dyn JournaledLog>>,
     /// The logs of the last checkpoint.
     checkpointed: Vec<Weak<dyn JournaledLog>>,
+    /// The logs that rely on entries from before the restart, until [`Journal::resume`].
+    heirs: Vec<Weak<dyn JournaledLog>>,
     /// The number of checkpoints that have begun.
     checkpoints: u64,
     /// Whether the file exists, and has no entries left from before the restart.
     is_open: bool,
     /// Whether a log has tried to add an entry since the file last failed to grow.
     may_grow: bool,
+    /// Whether the last attempt to grow the file has failed.
+    cannot_grow: bool,
+    /// The bytes of the entries that were queued or deferred since the last sync.
+    offered_bytes: u64,
+    /// Whether an entry was deferred since the last sync.
+    lacks_room: bool,
     /// Whether the last write failed because the disk was full.
     lacks_space: bool,
     /// Whether the open file is no longer the one at the journal's path.
@@ -130,11 +149,6 @@ struct Queue {
     /// See [`Journal::seal`].
     is_seal_due: bool,
 }
-
-/// Identifies the entries that a log has added so far: the sequence number of their last frame,
-/// plus one. [`Journal::has_synced`] tells whether they are durable.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Ticket(u64);
 
 impl Journal {
     /// The journal of the log directory `dir`, which is read at its first use. `new_id` must be
@@ -154,10 +168,12 @@ impl Journal {
             new_id,
             bytes_max,
             chunk_bytes: chunk_bytes.next_multiple_of(BLOCK_BYTES),
+            entry_bytes_max: chunk_bytes / 4,
             is_enabled: AtomicBool::new(false),
             durable_below: AtomicU64::new(0),
             file_state: Mutex::default(),
             queue: Mutex::default(),
+            read_buffer: Mutex::default(),
         })
     }
 
@@ -167,9 +183,9 @@ impl Journal {
         self.is_enabled.store(true, Ordering::Relaxed);
     }
 
-    /// Whether these entries are durable. Does not block.
-    pub fn has_synced(&self, ticket: Ticket) -> bool {
-        ticket.0 <= self.durable_below.load(Ordering::Acquire)
+    /// Whether the frames below this sequence number are durable.
+    fn has_synced(&self, frames_end: u64) -> bool {
+        frames_end <= self.durable_below.load(Ordering::Acquire)
     }
 
     /// Whether [`sync`](Self::sync) has anything to do. Does not block.
@@ -195,17 +211,20 @@ impl Journal {
         let is_growing = file
             .next_header(self.chunk_bytes)
             .is_some_and(|it| file.header.len < it.len);
+        let growth = self.take_growth();
         let mut len = None;
-        if !is_growing && self.wants_growth(&self.queue.lock()) {
-            // If the file cannot grow, appends fsync their own segments.
-            len = file.extend(self.chunk_bytes).ok();
-            self.queue.lock().may_grow = len.is_some();
+        if !is_growing && 0 < growth {
+            // If the file cannot grow, logs fsync their own segments.
+            len = file.extend(growth, self.chunk_bytes).ok();
+            let mut queue = self.queue.lock();
+            queue.may_grow = len.is_some();
+            queue.cannot_grow = len.is_none();
         }
         let (mut frames, end) = {
             let ring = &mut self.queue.lock().ring;
             (ring.take(), ring.close())
         };
-        if std::mem::take(&mut self.queue.lock().is_seal_due) {
+        if mem::take(&mut self.queue.lock().is_seal_due) {
             file.sealed_below = file.synced_below;
         }
         let synced = match file.write_frames(&mut frames, self.chunk_bytes) {
@@ -224,6 +243,7 @@ impl Journal {
         self.durable_below.fetch_max(end, Ordering::AcqRel);
         let mut queue = self.queue.lock();
         queue.lacks_space = false;
+        queue.ring.recycle(frames);
         queue.ring.grow(added);
         queue.ring.release(file.header.tail);
         queue.is_header_dirty = file.next_header(self.chunk_bytes).is_some();
@@ -262,7 +282,24 @@ impl Journal {
 
     fn wants_growth(&self, queue: &Queue) -> bool {
         let (used, free) = queue.ring.chunks();
-        free < FREE_CHUNKS_MIN && used + free < self.chunks_max(queue)
+        let free_min = FREE_CHUNKS_MIN + 2 * queue.offered_bytes / self.chunk_bytes;
+        free < free_min && used + free < self.chunks_max(queue)
+    }
+
+    /// The bytes by which this sync should grow the file: faster than the logs fill it, and by a
+    /// whole chunk if an entry waits for one.
+    fn take_growth(&self) -> u64 {
+        let queue = &mut *self.queue.lock();
+        let (used, free) = queue.ring.chunks();
+        let allowed = (self.chunks_max(queue) - used - free).min(QUEUED_CHUNKS_MAX);
+        let wants_growth = self.wants_growth(queue);
+        let wanted = GROWTH_STEP_BYTES.max(2 * mem::take(&mut queue.offered_bytes));
+        let wanted = if mem::take(&mut queue.lacks_room) {
+            wanted.next_multiple_of(self.chunk_bytes)
+        } else {
+            wanted
+        };
+        u64::from(wants_growth) * wanted.min(allowed * self.chunk_bytes)
     }
 
     /// The number of chunks that the file may have.

@@ -1,22 +1,23 @@
-//! Copies the appends of one partition's log into the [journal](super), and tracks which of them
-//! still wait for the journal's fsync.
+//! Copies the new records of one partition's log into the [journal](super), and tracks how far the
+//! journal has made that log durable.
 //!
-//! The copy of one append is an *entry*. Adding one only queues it in memory, in a *frame*: a group
-//! of entries that are written together. The log keeps a [`Ticket`], which tells when that frame is
-//! durable and the append may be acknowledged.
+//! An append only notes where its batches are. When the next sync begins, all batches since the
+//! last one are read back from the page cache, and become one *entry*. So an append takes no lock
+//! of the journal, and the choice between the journal and the log's own file sees all that waits.
+//! An entry is queued in a *frame*: a group of entries that are written together.
 
 use std::{
-    collections::VecDeque,
+    ops::Range,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
 };
 
 use parking_lot::Mutex;
 
-use super::{Journal, Ticket, format::EntryHead};
-use crate::{error::LogError, segment_writer::PlacedBatch};
+use super::{Journal, Queue, format::EntryHead};
+use crate::{error::LogError, flush::LogFlusher, segment::Segment, state::LogState};
 
 /// The journal's view of a partition's log.
 pub(crate) trait JournaledLog: Send + Sync + 'static {
@@ -28,23 +29,70 @@ pub(crate) trait JournaledLog: Send + Sync + 'static {
     fn flush_if_journaled_below(&self, offset: i64) -> Result<bool, LogError>;
 }
 
-/// The state of one log's entries. Only the log's writer adds entries.
+/// The journal's answer to the new records of a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Copying {
+    /// They are durable after the next [`Journal::sync`].
+    Queued,
+    /// The next [`Journal::sync`] makes room for them. Ask again afterwards.
+    Later,
+    /// The log must [sync its own file](LogFlusher::sync).
+    Refused,
+}
+
+/// The state of one log's entries.
 #[derive(Debug, Default)]
 pub(crate) struct Journaled {
     /// Whether the log's [`Mark`](super::Mark) is durable. Without it, a replay ignores the
     /// entries.
     pub(crate) has_mark: AtomicBool,
-    /// The end offset of the last entry.
+    /// The end offset of the last entry. It changes under `progress`.
     end: AtomicI64,
-    /// The [`Ticket`] of the last entry.
-    ticket: AtomicU64,
-    /// Whether the journal accepted the last append that needed an fsync.
-    pub(crate) is_used: AtomicBool,
     /// The number of the checkpoint that will flush this log, counted from 1. It keeps the journal
     /// from listing the log twice.
     next_checkpoint: AtomicU64,
-    /// For each frame that may not be fsynced yet: its ticket, and this log's first offset in it.
-    unsynced: Mutex<VecDeque<(Ticket, i64)>>,
+    /// Held while an entry is made, so that none is from before a truncation and comes after it.
+    copying: Mutex<()>,
+    /// Never held during I/O.
+    progress: Mutex<Progress>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The last entry is durable when all frames below this sequence number are.
+    frames_end: u64,
+    /// The durable end until then.
+    durable_before: i64,
+    /// The batches since the last entry, with their offsets.
+    uncopied: Option<(Range<i64>, Uncopied)>,
+}
+
+/// The place of batches that the journal lacks.
+#[derive(Debug)]
+pub(crate) struct Uncopied {
+    /// `None` if a replay could not restore the batches: they are in several segments, or their
+    /// offsets have a gap, whose epoch and index entries are not in the batches.
+    segment: Option<Weak<Segment>>,
+    positions: Range<u32>,
+}
+
+impl Uncopied {
+    /// The batches from `position` to the end of `segment`.
+    pub(crate) fn new(segment: &Arc<Segment>, position: u32, has_gap: bool) -> Self {
+        Self {
+            segment: (!has_gap).then(|| Arc::downgrade(segment)),
+            positions: position..segment.size(),
+        }
+    }
+
+    fn extend(&mut self, next: Self) {
+        let segments = self.segment.as_ref().zip(next.segment.as_ref());
+        if segments.is_some_and(|(own, next)| own.ptr_eq(next)) {
+            self.positions.end = next.positions.end;
+        } else {
+            self.segment = None;
+        }
+    }
 }
 
 impl Journaled {
@@ -52,65 +100,134 @@ impl Journaled {
         self.end.load(Ordering::Acquire)
     }
 
-    /// The ticket of the last entry, unless that entry is durable already.
-    pub(crate) fn awaited_ticket(&self, journal: &Journal) -> Option<Ticket> {
-        let ticket = Ticket(self.ticket.load(Ordering::Acquire));
-        (!journal.has_synced(ticket)).then_some(ticket)
+    /// The end offset of the last entry that is durable.
+    pub(crate) fn durable_end(&self, journal: &Journal) -> i64 {
+        let progress = self.progress.lock();
+        if journal.has_synced(progress.frames_end) {
+            self.end()
+        } else {
+            progress.durable_before
+        }
     }
 
-    /// The first offset whose entry is not fsynced yet.
-    pub(crate) fn unsynced_from(&self, journal: &Journal) -> Option<i64> {
-        self.awaited_ticket(journal)?;
-        let unsynced = self.unsynced.lock();
-        let first = unsynced.iter().find(|it| !journal.has_synced(it.0));
-        first.map(|it| it.1)
+    /// The entries from before the restart end at `end`.
+    pub(crate) fn inherit(&self, end: i64) {
+        let _progress = self.progress.lock();
+        self.end.store(end, Ordering::Release);
     }
 
-    /// Forgets the entries, after a flush has made them redundant. New entries need a new mark.
-    pub(crate) fn forget(&self) {
+    /// The batches so far need no entry, because their segments are about to be synced.
+    pub(crate) fn skip_uncopied(&self) {
+        self.progress.lock().uncopied = None;
+    }
+
+    /// Waits for the entry that is being made. Further ones need a new mark.
+    pub(crate) fn stop(&self) {
+        let _copying = self.copying.lock();
         self.has_mark.store(false, Ordering::Relaxed);
+    }
+
+    /// Forgets the entries of a log that has [stopped](Self::stop), and was flushed since.
+    pub(crate) fn forget(&self) {
+        let mut progress = self.progress.lock();
+        *progress = Progress::default();
         self.end.store(0, Ordering::Release);
-        self.is_used.store(false, Ordering::Relaxed);
-        self.unsynced.lock().clear();
+    }
+}
+
+impl LogState {
+    /// Shows readers and the journal that the batches `written` take the log to `end`.
+    pub(crate) fn publish_end(&self, end: i64, written: Uncopied) {
+        let mut progress = self.journaled.progress.lock();
+        match &mut progress.uncopied {
+            Some((offsets, earlier)) if self.covered_end() < offsets.end => {
+                offsets.end = end;
+                earlier.extend(written);
+            }
+            uncopied => *uncopied = Some((self.log_end_offset()..end, written)),
+        }
+        self.set_log_end_offset(end);
     }
 }
 
 impl Journal {
-    /// Queues a copy of `batches` for the next sync. `None` if the log must fsync its own segment.
-    pub(crate) fn add_entry(
-        &self,
-        log: &Arc<impl JournaledLog>,
-        batches: &[PlacedBatch],
-    ) -> Option<()> {
-        let journaled = log.journaled();
-        let head = EntryHead {
-            log: log.name(),
-            end_offset: batches.last()?.last_offset + 1,
-            batch_bytes: batches.iter().map(PlacedBatch::len).sum(),
+    /// Queues the records of `log` that are not durable yet for the next sync, if they are few. For
+    /// many, a second write costs more than an fsync of their segment. May read the disk.
+    pub fn copy(&self, log: &LogFlusher) -> Copying {
+        let state = &log.state;
+        let journaled = &state.journaled;
+        let _copying = journaled.copying.lock();
+        let mut progress = journaled.progress.lock();
+        let Some((offsets, uncopied)) = &progress.uncopied else {
+            return Copying::Refused;
         };
-        // For a large append, a second write costs more than an fsync of its segment.
-        let is_small = u64::from(head.batch_bytes) < self.chunk_bytes / 4;
-        if !is_small || !self.is_enabled.load(Ordering::Relaxed) {
-            return None;
+        let head = EntryHead {
+            log: state.name(),
+            end_offset: offsets.end,
+            batch_bytes: uncopied.positions.end - uncopied.positions.start,
+        };
+        let position = u64::from(uncopied.positions.start);
+        let may_be_copied = journaled.has_mark.load(Ordering::Relaxed)
+            && offsets.start <= state.covered_end()
+            && u64::from(head.batch_bytes) < self.entry_bytes_max;
+        let segment = uncopied.segment.as_ref().and_then(Weak::upgrade);
+        let Some(segment) = segment.filter(|_| may_be_copied) else {
+            return Copying::Refused;
+        };
+        match self.make_room(head.entry_bytes()) {
+            Copying::Queued => progress.uncopied = None,
+            answer => return answer,
         }
-        let mut unsynced = journaled.unsynced.lock();
+        drop(progress);
+        let buffer = &mut *self.read_buffer.lock();
+        let len = head.batch_bytes as usize;
+        buffer.resize(buffer.len().max(len), 0);
+        let batches = &mut buffer[..len];
+        // After a failure, the sync of the segment decides whether the disk works.
+        let file = segment.handle().ok();
+        let read = file.and_then(|it| it.read_exact_at(batches, position).ok());
+        let added = read.and_then(|()| self.add_entry(state, head, batches));
+        added.map_or(Copying::Refused, |()| Copying::Queued)
+    }
+
+    fn make_room(&self, entry_bytes: usize) -> Copying {
         let queue = &mut *self.queue.lock();
-        if queue.lacks_space || queue.is_file_lost {
-            return None;
+        if !self.takes_entries(queue) {
+            return Copying::Refused;
         }
         queue.may_grow = true;
+        queue.offered_bytes += entry_bytes as u64;
+        if queue.ring.frame_for(entry_bytes).is_some() {
+            Copying::Queued
+        } else if queue.ring.is_buffer_full() || self.wants_growth(queue) && !queue.cannot_grow {
+            queue.lacks_room = true;
+            Copying::Later
+        } else {
+            Copying::Refused
+        }
+    }
+
+    fn takes_entries(&self, queue: &Queue) -> bool {
+        self.is_enabled.load(Ordering::Relaxed)
+            && self.health.offline().is_none()
+            && !queue.lacks_space
+            && !queue.is_file_lost
+    }
+
+    fn add_entry(&self, log: &Arc<LogState>, head: EntryHead<'_>, batches: &[u8]) -> Option<()> {
+        let journaled = &log.journaled;
+        let mut progress = journaled.progress.lock();
+        let queue = &mut *self.queue.lock();
+        if !self.takes_entries(queue) {
+            return None;
+        }
         let frame = queue.ring.frame_for(head.entry_bytes())?;
         head.encode(&mut frame.bytes);
-        for batch in batches {
-            frame.bytes.extend(batch.header);
-            frame.bytes.extend_from_slice(&batch.body);
+        frame.bytes.extend_from_slice(batches);
+        if self.has_synced(progress.frames_end) {
+            progress.durable_before = journaled.end();
         }
-        let ticket = Ticket(frame.sequence + 1);
-        unsynced.retain(|it| !self.has_synced(it.0));
-        if unsynced.back().is_none_or(|it| it.0 < ticket) {
-            unsynced.push_back((ticket, batches.first()?.base_offset));
-        }
-        journaled.ticket.store(ticket.0, Ordering::Release);
+        progress.frames_end = frame.sequence + 1;
         journaled.end.store(head.end_offset, Ordering::Release);
         let checkpoint = queue.checkpoints + 1;
         if journaled

@@ -14,7 +14,7 @@ use std::{collections::VecDeque, mem, ops::Range};
 use super::format::{BLOCK_BYTES, FRAME_HEAD_BYTES};
 
 /// The frames that wait in memory fill at most about this many chunks.
-const QUEUED_CHUNKS_MAX: u64 = 8;
+pub(super) const QUEUED_CHUNKS_MAX: u64 = 8;
 
 /// A frame that is not written yet.
 #[derive(Debug)]
@@ -40,6 +40,8 @@ pub(super) struct Ring {
     /// The complete frames that wait for their write.
     closed: Vec<Frame>,
     next_sequence: u64,
+    /// The memory of a written frame, for the next one.
+    spare: Vec<u8>,
 }
 
 impl Ring {
@@ -72,10 +74,7 @@ impl Ring {
             return self.open.as_mut();
         }
         let sequence = self.close();
-        let queued: usize = self.closed.iter().map(|it| it.bytes.len()).sum();
-        if QUEUED_CHUNKS_MAX * self.chunk_bytes <= queued as u64
-            || !fits(&(0..self.chunk_bytes), FRAME_HEAD_BYTES)
-        {
+        if self.is_buffer_full() || !fits(&(0..self.chunk_bytes), FRAME_HEAD_BYTES) {
             return None;
         }
         if !fits(&self.remaining, FRAME_HEAD_BYTES) {
@@ -85,11 +84,28 @@ impl Ring {
         }
         self.used.back_mut()?.1 = sequence;
         self.next_sequence += 1;
+        let mut bytes = mem::take(&mut self.spare);
+        bytes.clear();
+        bytes.resize(FRAME_HEAD_BYTES, 0);
         Some(self.open.insert(Frame {
             position: self.remaining.start,
             sequence,
-            bytes: vec![0; FRAME_HEAD_BYTES],
+            bytes,
         }))
+    }
+
+    /// Whether no further frame may wait in memory.
+    pub(super) fn is_buffer_full(&self) -> bool {
+        let queued: usize = self.closed.iter().map(|it| it.bytes.len()).sum();
+        QUEUED_CHUNKS_MAX * self.chunk_bytes <= queued as u64
+    }
+
+    /// Takes back the memory of frames that are written.
+    pub(super) fn recycle(&mut self, frames: Vec<Frame>) {
+        let buffers = frames.into_iter().map(|it| it.bytes);
+        if let Some(largest) = buffers.max_by_key(Vec::capacity) {
+            self.spare = largest;
+        }
     }
 
     /// Ends the open frame. Returns the sequence number of the frame for the next entry.

@@ -2,12 +2,16 @@
 //!
 //! At startup, the file may have *entries* (copies of appends) from before the restart. It is
 //! scanned once, and each log that opens gets its entries for a replay. A log's [`Mark`] says which
-//! entries are valid for it. [`Journal::resume`] then empties the file, as a clean shutdown does.
+//! entries are valid for it. The logs serve at once, and rely on these entries until they are
+//! flushed. [`Journal::resume`] then empties the file, as a clean shutdown does.
 //!
-//! **Invariant:** the journal accepts no new entry until each log has replayed its old entries, or
-//! no longer exists.
+//! **Invariant:** the journal accepts no new entry until each log has replayed and flushed its old
+//! entries, or no longer exists.
 
-use std::io;
+use std::{
+    io,
+    sync::{Arc, Weak},
+};
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
@@ -16,6 +20,7 @@ use super::{
     FileState, Journal, Mark,
     file::JournalFile,
     format::Header,
+    of_log::JournaledLog,
     ring::Ring,
     scan::{self, Entry},
 };
@@ -37,10 +42,16 @@ pub(crate) struct Inherited {
 }
 
 impl Journal {
-    /// Drops the entries from before the restart, and lets the journal accept new ones. Call this
-    /// after all logs have been opened. `offline` has the directory names of the logs that may
-    /// still open later. Returns `false` and does nothing if one of these has entries.
+    /// Flushes the logs that still rely on the entries from before the restart, drops these, and
+    /// lets the journal accept new ones. Call this after all logs have been opened, and while none
+    /// is being opened. `offline` has the directory names of the logs that may still open later.
+    /// Returns `false` if one of these has entries.
     pub fn resume(&self, offline: &[String]) -> Result<bool, LogError> {
+        let heirs = self.queue.lock().heirs.clone();
+        for log in heirs.iter().filter_map(Weak::upgrade) {
+            log.flush_if_journaled_below(i64::MAX)?;
+        }
+        self.queue.lock().heirs.clear();
         let file_state = &mut *self.lock_and_scan()?;
         let (Some(scanned), Some(file)) = (&file_state.scanned, &mut file_state.file) else {
             return Ok(true);
@@ -60,6 +71,17 @@ impl Journal {
         let file_state = self.file_state.try_lock();
         self.queue.lock().is_open
             || file_state.is_some_and(|it| it.is_scanned && it.scanned.is_none())
+    }
+
+    /// Whether [`resume`](Self::resume) may have to flush logs, one after the other. The caller can
+    /// do that first, in parallel. Does not block.
+    pub fn has_heirs(&self) -> bool {
+        !self.queue.lock().heirs.is_empty()
+    }
+
+    /// Keeps the entries from before the restart until `log` is flushed.
+    pub(crate) fn keep_entries_of(&self, log: &Arc<impl JournaledLog>) {
+        self.queue.lock().heirs.push(Arc::downgrade(log) as _);
     }
 
     /// Drops all entries. Call this only when every log is closed cleanly.

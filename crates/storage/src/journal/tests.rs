@@ -14,7 +14,7 @@ use std::{
 use odradek_logged_errors::ErrorCheck;
 
 use super::{
-    Journal,
+    Copying, Journal,
     format::{BLOCK_BYTES, FRAMES_START},
     scan,
 };
@@ -72,19 +72,16 @@ impl Process {
         let disk = MemoryDisk::with_directory(Path::new("/data")).unwrap();
         let process = Self::on(disk, PreviousStop::Never);
         let mut log = process.open("t-0").0;
+        assert!(!process.acknowledge(&mut log));
         log.mark_synced(NOW_MS).unwrap();
-        let journaled = [(); 4].map(|()| process.acknowledge(&mut log));
-        assert_eq!(journaled, [false, true, true, true]);
+        assert!((0..3).all(|_| process.acknowledge(&mut log)));
         (process, log)
     }
 
     fn open(&self, name: &str) -> (Log, Recovery) {
         let options = OpenOptions {
             dir: Path::new("/data").join(name),
-            config: LogConfig {
-                flush_messages: 1,
-                ..LogConfig::default()
-            },
+            config: LogConfig::default(),
             recovery_point: 0,
             log_start_offset: 0,
             history_start: None,
@@ -97,15 +94,30 @@ impl Process {
     /// Appends one record durably. Returns whether the journal has taken it.
     fn acknowledge(&self, log: &mut Log) -> bool {
         let offset = log.view().log_end_offset();
-        let outcome = log.append_group(&[request(batch(offset as usize, 1, 10))], from_client());
-        let journaled = (!outcome.flush_required).then_some(offset);
-        assert_eq!(log.view().awaits_journal_from(), journaled);
-        if outcome.flush_required {
-            log.flush(NOW_MS).unwrap();
+        log.append_group(&[request(batch(offset as usize, 1, 10))], from_client());
+        let is_journaled = self.copy(log);
+        assert!(log.view().unsynced_from().is_some_and(|it| it <= offset));
+        if !is_journaled {
+            log.flusher().sync(NOW_MS).unwrap();
         }
         self.sync();
-        assert_eq!(log.view().awaits_journal_from(), None);
-        journaled.is_some()
+        assert_eq!(log.view().unsynced_from(), None);
+        is_journaled
+    }
+
+    /// Returns whether the journal has taken the new records of `log`.
+    fn copy(&self, log: &Log) -> bool {
+        loop {
+            match self.context.journal.copy(&log.flusher()) {
+                Copying::Later => self.context.journal.sync().unwrap(),
+                answer => return answer == Copying::Queued,
+            }
+        }
+    }
+
+    /// Lets the journal drop the entries from before the restart.
+    fn resume(&self) {
+        assert!(self.context.journal.resume(&[]).unwrap());
     }
 
     fn sync(&self) {
@@ -160,7 +172,7 @@ fn a_journal_that_is_missing_or_cut_short_is_reported_at_each_start() {
         // Another log gets a sound journal, while the first one is offline.
         let mut other = next.open("u-0").0;
         other.mark_synced(NOW_MS).unwrap();
-        assert!(next.context.journal.resume(&[]).unwrap());
+        next.resume();
         let last = next.after_power_loss();
         assert!(last.open("u-0").1.was_synced, "{len:?}");
         assert!(!last.open("t-0").1.was_synced, "{len:?}");
@@ -176,7 +188,7 @@ fn a_journal_from_before_the_logs_mark_is_reported() {
     let mut next = process;
     for _ in 0..2 {
         next = next.after_power_loss();
-        next.context.journal.resume(&[]).unwrap();
+        next.resume();
     }
     next.open("t-0").0.mark_synced(NOW_MS).unwrap();
     write_file_atomically(&next.disk, Path::new(JOURNAL), &old).unwrap();
@@ -192,7 +204,7 @@ fn an_older_copy_of_the_journal_is_reported_once() {
         for _ in 0..restarts {
             process = process.after_power_loss();
             log = process.open("t-0").0;
-            process.context.journal.resume(&[]).unwrap();
+            process.resume();
         }
         assert!((0..3).any(|_| process.acknowledge(&mut log)));
         process.context.journal.check_file().unwrap();
@@ -202,7 +214,7 @@ fn an_older_copy_of_the_journal_is_reported_once() {
         write_file_atomically(&next.disk, Path::new(JOURNAL), &old).unwrap();
         let (mut log, recovery) = next.open("t-0");
         assert!(!recovery.was_synced, "after {restarts} restarts");
-        next.context.journal.resume(&[]).unwrap();
+        next.resume();
         log.mark_synced(NOW_MS).unwrap();
         assert!(next.after_power_loss().open("t-0").1.was_synced);
     }
@@ -228,7 +240,7 @@ fn a_journal_that_is_deleted_or_replaced_under_its_process_costs_no_record() {
             disk.sync_dir(Path::new("/data")).unwrap();
             journal.check_file().unwrap();
             let journaled = [(); 2].map(|()| process.acknowledge(&mut log));
-            assert_eq!(journaled, [false, true], "{accident}");
+            assert_eq!(journaled, [true, true], "{accident}");
             let (recovered, recovery) = process.after_power_loss().open("t-0");
             assert!(recovery.was_synced, "{accident}");
             assert_filled(recovered.view(), 0, end);
@@ -245,7 +257,7 @@ fn no_failure_during_the_repair_of_a_deleted_journal_hides_a_loss() {
         process.disk.sync_dir(Path::new("/data")).unwrap();
         process.disk.fail(operations, ErrorKind::StorageFull);
         if journal.check_file().is_err() && process.context.health.offline().is_none() {
-            assert!(!process.acknowledge(&mut log));
+            process.acknowledge(&mut log);
         }
         let (recovered, recovery) = process.after_power_loss().open("t-0");
         let is_whole = recovered.view().log_end_offset() == log.view().log_end_offset();
@@ -261,6 +273,54 @@ fn a_lost_journal_costs_nothing_while_the_page_cache_lives() {
     let (log, recovery) = next.open("t-0");
     assert!(recovery.was_synced && !log.view().is_marked_synced());
     assert_filled(log.view(), 0, 4);
+}
+
+#[test]
+fn a_restart_syncs_no_log_and_the_old_entries_stay_until_the_logs_are_flushed() {
+    let (process, _log) = Process::with_entries();
+    let killed = Process::on(process.disk.clone(), PreviousStop::ProcessDied);
+    for next in [process.after_power_loss(), killed] {
+        let (mut log, _) = next.open("t-0");
+        assert!(log.view().has_unflushed() && log.view().unsynced_from().is_none());
+        let check = |end| {
+            let (log, recovery) = next.after_power_loss().open("t-0");
+            assert!(recovery.was_synced);
+            assert_filled(log.view(), 0, end);
+        };
+        check(4);
+        next.resume();
+        check(4);
+        assert!(next.acknowledge(&mut log));
+        check(5);
+    }
+}
+
+#[test]
+fn all_appends_since_the_last_sync_share_an_entry_unless_they_are_too_many() {
+    let (process, mut log) = Process::with_entries();
+    for (appends, size, is_journaled) in [(5, 10, true), (5, 1000, false), (1, 10, true)] {
+        for _ in 0..appends {
+            let offset = log.view().log_end_offset() as usize;
+            log.append_group(&[request(batch(offset, 1, size))], from_client());
+        }
+        assert_eq!(process.copy(&log), is_journaled);
+        if !is_journaled {
+            log.flusher().sync(NOW_MS).unwrap();
+        }
+        process.sync();
+        let recovered = process.after_power_loss().open("t-0").0;
+        assert_filled(recovered.view(), 0, log.view().log_end_offset());
+    }
+}
+
+#[test]
+fn a_log_start_inside_a_batch_that_the_journal_lacks_does_not_stop_the_replay() {
+    let (process, mut log) = Process::with_entries();
+    log.flush(NOW_MS).unwrap();
+    log.append_group(&[request(batch(4, 3, 10))], from_client());
+    log.advance_log_start(5).unwrap();
+    assert!(!log.view().has_unflushed());
+    assert!(process.acknowledge(&mut log));
 }
 
 #[test]
@@ -296,7 +356,10 @@ fn logs_sync_their_own_files_until_a_checkpoint_frees_a_full_journal() {
 #[test]
 fn a_log_that_stops_using_the_journal_keeps_its_acknowledged_records() {
     let leave: [fn(Log); 2] = [Log::abandon, |mut log| {
-        log.update_config(LogConfig::default());
+        log.update_config(LogConfig {
+            write_caching: true,
+            ..LogConfig::default()
+        });
     }];
     for leave in leave {
         let (process, log) = Process::with_entries();
@@ -318,11 +381,12 @@ fn nothing_counts_as_synced_after_a_failure() {
     for operations in 0..2 {
         let (process, mut log) = Process::with_entries();
         log.append_group(&[request(batch(4, 1, 10))], from_client());
+        assert!(process.copy(&log));
         process.disk.fail(operations, ErrorKind::Other);
         assert!(process.context.journal.sync().is_err());
         assert!(process.context.journal.sync().is_err());
         assert!(process.context.health.offline().is_some());
-        assert_eq!(log.view().awaits_journal_from(), Some(4));
+        assert_eq!(log.view().unsynced_from(), Some(4));
     }
 }
 
@@ -349,7 +413,7 @@ fn a_folder_that_was_set_aside_comes_back_with_its_records_or_says_that_it_lacks
         assert_eq!(next.context.journal.hand_over(home).is_ok(), has_room);
         next.disk.set_total_bytes(u64::MAX);
         next.disk.rename(home, away).unwrap();
-        assert!(next.context.journal.resume(&[]).unwrap());
+        next.resume();
         next.disk.rename(away, home).unwrap();
         let (log, recovery) = next.after_power_loss().open("t-0");
         assert_eq!(recovery.was_synced, has_room);
@@ -363,16 +427,15 @@ fn a_log_that_has_its_journaled_records_opens_on_a_full_disk() {
     // The next flush needs room for this epoch.
     let mut context = from_client();
     context.leader_epoch = context.leader_epoch.next();
-    assert!(
-        !log.append_group(&[request(batch(4, 1, 10))], context)
-            .flush_required
-    );
+    log.append_group(&[request(batch(4, 1, 10))], context);
+    assert!(process.copy(&log));
     process.sync();
     process.disk.fill();
     let next = Process::on(process.disk.clone(), PreviousStop::ProcessDied);
-    assert!(next.open("t-0").0.view().has_unflushed());
+    let log = next.open("t-0").0;
+    assert!(log.view().has_unflushed());
     next.disk.set_total_bytes(u64::MAX);
-    assert!(next.context.journal.resume(&[]).unwrap());
+    next.resume();
     assert_filled(next.after_power_loss().open("t-0").0.view(), 0, 5);
 }
 
@@ -433,11 +496,11 @@ fn an_overwrite_that_finds_the_disk_full_delays_no_record_and_loses_none() {
     let (process, mut log) = Process::with_entries();
     let journal = &process.context.journal;
     log.append_group(&[request(batch(4, 1, 10))], from_client());
-    assert_eq!(log.view().awaits_journal_from(), Some(4));
+    assert!(process.copy(&log));
     process.disk.fail(0, ErrorKind::StorageFull);
     assert!(journal.sync().unwrap_err().is_no_space());
     assert_eq!(process.context.health.offline(), None);
-    assert_eq!(log.view().awaits_journal_from(), None);
+    assert_eq!(log.view().unsynced_from(), None);
     let check = |end| {
         let (log, recovery) = process.after_power_loss().open("t-0");
         assert!(recovery.was_synced);

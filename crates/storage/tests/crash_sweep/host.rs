@@ -47,7 +47,7 @@ pub(crate) fn config() -> LogConfig {
 /// The topic whose log is compacted.
 pub(crate) const COMPACTED: &str = "state";
 
-/// The topics whose names begin with this have `flush.messages=1`.
+/// The topics whose names begin with this sync each append. The others have `write.caching`.
 pub(crate) const SYNCED: &str = "paid";
 
 /// Three chunks, which take appends of less than 4 KiB.
@@ -59,11 +59,7 @@ pub(crate) fn config_of(topic: &str) -> LogConfig {
     LogConfig {
         cleanup_compact,
         cleanup_delete: !cleanup_compact,
-        flush_messages: if topic.starts_with(SYNCED) {
-            1
-        } else {
-            i64::MAX
-        },
+        write_caching: !topic.starts_with(SYNCED),
         ..config()
     }
 }

@@ -1,4 +1,4 @@
-//! The workloads of topics with `flush.messages=1`, whose small appends go to the journal.
+//! The workloads of synced topics, whose small appends go to the journal.
 
 use odradek_storage::disk::memory::crash::Kept;
 
@@ -102,6 +102,7 @@ impl Workload {
         run.mark_synced(SYNCED);
         run.was_killed_at(run.disk.event_count() - 1);
         run.start();
+        run.mark_synced(SYNCED);
         run.warm_up(IDLE);
         acknowledge(&mut run, 2, 100);
         run.finish()

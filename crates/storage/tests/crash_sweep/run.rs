@@ -15,6 +15,7 @@ use odradek_storage::config::LogConfig;
 use odradek_storage::disk::Disk;
 use odradek_storage::disk::memory::MemoryDisk;
 use odradek_storage::disk::memory::crash::{CrashPoint, Kept};
+use odradek_storage::journal::Copying;
 use odradek_storage::log::Log;
 use odradek_storage::retention::PendingDeletion;
 use uuid::Uuid;
@@ -205,8 +206,13 @@ impl Run {
             base_offset = stored.end_offset;
             self.log_fact(topic, began, LogFact::Appended(stored));
         }
-        if outcome.flush_required {
-            self.flush(topic);
+        while self.log(topic).view().unsynced_from().is_some() {
+            let log = self.log(topic).flusher();
+            match self.host().context.journal.copy(&log) {
+                Copying::Queued => break,
+                Copying::Later => self.host().context.journal.sync().unwrap(),
+                Copying::Refused => self.flush(topic),
+            }
         }
     }
 
@@ -224,7 +230,7 @@ impl Run {
         for topic in self.topics.clone().into_keys() {
             let log = self.log(&topic);
             if log.config().syncs_each_append() {
-                assert_eq!(log.view().awaited_ticket(), None);
+                assert_eq!(log.view().unsynced_from(), None);
                 let end_offset = log.view().log_end_offset();
                 self.log_fact(&topic, began, LogFact::Durable { end_offset });
             }
@@ -234,7 +240,7 @@ impl Run {
     /// Appends a small batch, which must go to the journal.
     pub(crate) fn append_to_journal(&mut self, topic: &str, size: usize) {
         self.append(topic, &[(1, 2, size / 2)]);
-        assert!(self.log(topic).view().awaited_ticket().is_some());
+        assert!(self.log(topic).view().unsynced_from().is_some());
     }
 
     /// Lets the journal take its room.

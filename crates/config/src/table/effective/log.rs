@@ -243,12 +243,21 @@ pub(super) const KEYS: &[Key] = &[
     )
     .while_running(),
     key(
+        "log.write.caching",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: whether the broker acknowledges records before they are on its disk. That \
+         is faster, but a power loss of all replicas then loses acknowledged records. Internal \
+         topics and dead-letter topics always sync. Topic key: `write.caching`.",
+    )
+    .while_running(),
+    key(
         "log.flush.interval.messages",
         Kind::Long(1, i64::MAX),
         Some("9223372036854775807"),
-        "After this many records, the broker flushes a partition to disk before it acknowledges \
-         them. `1` flushes every append. Appends that wait at the same time share one flush. Topic \
-         key: `flush.messages`.",
+        "With `write.caching=true`: after this many records, the broker syncs a partition before \
+         it acknowledges them, so `1` cancels write caching. Other topics sync every append, \
+         whatever this value is. Topic key: `flush.messages`.",
     )
     .while_running(),
     key(
@@ -310,8 +319,8 @@ pub(super) const KEYS: &[Key] = &[
         "log.journal.bytes",
         Kind::Long(0, 16 << 30),
         Some("268435456"),
-        "Odradek only: the largest size of the journal, through which all partitions with \
-         flush.messages=1 share one fsync. With 0, each partition syncs its own file.",
+        "Odradek only: the largest size of the journal, through which all partitions share one \
+         fsync. With 0, each partition syncs its own file.",
     ),
     key(
         "log.flush.start.offset.checkpoint.interval.ms",

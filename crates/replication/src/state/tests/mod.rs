@@ -64,6 +64,7 @@ fn led_by(leader: i32) -> Assignment {
         is_unverified: broker == 2,
         is_arriving: broker == 3,
         is_given_up: false,
+        has_slow_disk: false,
         live_epoch: Some(1),
     };
     Assignment {

@@ -1,4 +1,4 @@
-//! Partitions with `flush.messages=1`, which share the syncs of the journal.
+//! Partitions with the default config, which share the syncs of the journal.
 
 #![allow(clippy::unwrap_used)]
 
@@ -21,16 +21,10 @@ use crate::replica::{
 /// Each partition of the topic `t` has one record, and the journal has room.
 async fn started(config: &str, partitions: i32) -> TestBroker {
     let mut broker = TestBroker::with_config(config).await;
-    broker.replicas().logs.context.journal.enable();
-    let synced = [("flush.messages", "1")];
-    broker.create("warm-up", 1, &synced).await;
-    broker.create("t", partitions, &synced).await;
-    let all = broker.replicas().online();
-    until(|| all.iter().all(|it| it.view().is_marked_synced())).await;
-    append(&broker, "warm-up", 0, "x").await;
-    let syncs = &broker.replicas().services.journal;
+    broker.replicas().enable_journal();
+    broker.create("t", partitions, &[]).await;
+    let syncs = &broker.replicas().services.syncs;
     let is_idle = || syncs.busy_since().is_none() && !syncs.journal.has_work();
-    until(is_idle).await;
     for index in 0..partitions {
         append(&broker, "t", index, "first").await;
     }
@@ -73,13 +67,15 @@ async fn a_request_for_many_partitions_costs_few_syncs_and_survives_a_power_loss
 #[tokio::test]
 async fn nothing_is_acknowledged_or_committed_before_the_sync_and_nobody_else_waits() {
     let mut broker = started("", 1).await;
-    broker.create("plain", 1, &[]).await;
+    broker
+        .create("plain", 1, &[("write.caching", "true")])
+        .await;
     let partition = broker.partition("t", 0);
     broker.disk.hold_journal(true);
     let mut original = enqueue(&partition, idempotent_records(7, 0, "a"));
     until(|| broker.disk.waiting_syncs() == 1).await;
     let mut duplicate = enqueue(&partition, idempotent_records(7, 0, "a"));
-    until(|| partition.services.journal.state.lock().waiting.len() == 2).await;
+    until(|| partition.queue.stuck_since().is_none()).await;
     append(&broker, "plain", 0, "x").await;
     assert!(original.try_recv().is_err() && duplicate.try_recv().is_err());
     assert_eq!(partition.high_watermark(), 1);
@@ -98,15 +94,108 @@ async fn a_deposed_leader_acknowledges_nothing_and_a_new_one_commits_only_synced
     let reply = enqueue(&partition, records(&["a"]));
     until(|| broker.disk.waiting_syncs() == 1).await;
     broker.elect("t", 0, 2, &[1, 2]);
-    let ticket = partition.view().awaited_ticket().unwrap();
-    let syncs = &partition.services.journal;
-    assert_eq!(syncs.until_synced(ticket).now_or_never(), None);
+    // The client need not wait for a disk that may hang.
+    assert!(matches!(reply.await.unwrap(), Err(AppendError::NotLeader)));
+    let synced = || {
+        partition
+            .services
+            .syncs
+            .until_synced(vec![Arc::clone(&partition)])
+    };
+    assert_eq!(synced().now_or_never(), None);
     broker.elect("t", 0, 1, &[1]);
     assert_eq!(partition.high_watermark(), 1);
     broker.disk.hold_journal(false);
-    assert!(matches!(reply.await.unwrap(), Err(AppendError::NotLeader)));
-    assert!(syncs.until_synced(ticket).await);
+    synced().await;
     assert_eq!(partition.high_watermark(), 2);
+}
+
+#[tokio::test]
+async fn a_deposed_leader_answers_the_append_that_hangs_in_its_write() {
+    let mut broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_writes(true);
+    let mut reply = enqueue(&partition, records(&["a"]));
+    until(|| partition.queue.is_empty()).await;
+    broker.elect("t", 0, 2, &[1, 2]);
+    let answer = reply.try_recv();
+    broker.disk.hold_writes(false);
+    assert!(matches!(answer, Ok(Err(AppendError::NotLeader))));
+}
+
+#[tokio::test]
+async fn appends_go_on_during_the_sync_of_a_large_one_and_return_to_the_journal() {
+    let broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_syncs(true);
+    let mut large = enqueue(&partition, records(&[&"x".repeat(300_000)]));
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    let request = || AppendRequest::new(records(&["small"]));
+    let mut of_leader = partition.enqueue_append(request(), RequiredAcks::Leader);
+    let unanswered = partition.enqueue_append(request(), RequiredAcks::None);
+    unanswered.await.unwrap().unwrap();
+    assert_eq!(
+        (
+            partition.high_watermark(),
+            partition.view().log_end_offset()
+        ),
+        (1, 4)
+    );
+    assert!(large.try_recv().is_err() && of_leader.try_recv().is_err());
+    broker.disk.hold_syncs(false);
+    large.await.unwrap().unwrap();
+    of_leader.await.unwrap().unwrap();
+    until(|| partition.high_watermark() == 4).await;
+    assert_eq!(broker.disk.segment_syncs(), 1);
+}
+
+#[tokio::test]
+async fn a_wait_for_a_sync_ends_although_later_appends_keep_the_partition_busy() {
+    let broker = started("", 1).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_syncs(true);
+    let _large = enqueue(&partition, records(&[&"x".repeat(300_000)]));
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    let syncs = &partition.services.syncs;
+    let mut synced = Box::pin(syncs.until_synced(vec![Arc::clone(&partition)]));
+    assert_eq!(synced.as_mut().now_or_never(), None);
+    let later = AppendRequest::new(records(&["later"]));
+    let later = partition.enqueue_append(later, RequiredAcks::None);
+    later.await.unwrap().unwrap();
+    broker.disk.hold_journal(true);
+    broker.disk.hold_syncs(false);
+    until(|| synced.as_mut().now_or_never().is_some()).await;
+    assert_eq!(partition.high_watermark(), 2);
+    broker.disk.hold_journal(false);
+}
+
+#[tokio::test]
+async fn a_restart_after_a_crash_serves_all_records_without_a_sync_of_their_logs() {
+    let broker = started("", 40).await;
+    let broker = broker.crash().await;
+    assert!((0..40).all(|it| broker.partition("t", it).high_watermark() == 1));
+    assert!((0..40).all(|it| broker.partition("t", it).needs_flush()));
+    let _running = broker.run();
+    until(|| (0..40).all(|it| !broker.partition("t", it).needs_flush())).await;
+}
+
+#[tokio::test]
+async fn internal_topics_and_dead_letters_ignore_write_caching() {
+    let mut broker = TestBroker::with_config("log.write.caching=true").await;
+    let opted_out = ("write.caching", "true");
+    let dead_letters = ("errors.deadletterqueue.group.enable", "true");
+    for (topic, configs, syncs) in [
+        ("inherits", &[][..], false),
+        ("own", &[("write.caching", "false")], true),
+        ("__consumer_offsets", &[opted_out], true),
+        ("__transaction_state", &[], true),
+        ("__share_group_state", &[], true),
+        ("dlq.jobs", &[opted_out, dead_letters], true),
+    ] {
+        broker.create(topic, 1, configs).await;
+        let config = broker.partition(topic, 0).config();
+        assert_eq!(config.syncs_each_append(), syncs, "{topic}");
+    }
 }
 
 #[tokio::test]
@@ -135,8 +224,7 @@ async fn a_failed_sync_refuses_its_appends_and_commits_nothing() {
     broker.disk.memory.fail(0, ErrorKind::Other);
     broker.disk.hold_journal(false);
     assert!(reply.await.unwrap().is_err());
-    let ticket = partition.view().awaited_ticket().unwrap();
-    assert!(!partition.services.journal.until_synced(ticket).await);
+    assert_eq!(partition.view().unsynced_from(), Some(1));
     assert_eq!(partition.high_watermark(), 1);
 }
 
@@ -149,14 +237,14 @@ async fn the_flusher_frees_a_full_journal_that_an_idle_partition_pins() {
     for _ in 0..40 {
         append(&broker, "t", 1, "x").await;
     }
-    until(|| !idle.needs_flush() && !idle.services.journal.journal.needs_checkpoint()).await;
+    until(|| !idle.needs_flush() && !idle.services.syncs.journal.needs_checkpoint()).await;
 }
 
 #[tokio::test]
 async fn an_idle_journal_is_sealed() {
     let broker = started("", 1).await;
     let _running = broker.run();
-    let activity = &broker.replicas().services.journal.is_working;
+    let activity = &broker.replicas().services.syncs.ended;
     until(|| activity.receiver_count() == 1).await;
     let syncs = broker.disk.journal_syncs();
     append(&broker, "t", 0, "x").await;
@@ -186,31 +274,21 @@ async fn a_second_crash_does_not_hide_records_that_the_first_start_has_cut() {
     }
 }
 
-#[tokio::test]
-async fn a_sync_waits_briefly_for_the_fetchers_that_the_last_one_has_released() {
-    let broker = started("", 1).await;
-    let partition = broker.partition("t", 0);
-    broker.disk.hold_journal(true);
-    let reply = enqueue(&partition, records(&["x"]));
-    until(|| partition.view().awaited_ticket().is_some()).await;
-    let ticket = partition.view().awaited_ticket().unwrap();
-    broker.disk.hold_journal(false);
-    reply.await.unwrap().unwrap();
-
-    let journal = &broker.replicas().logs.context.journal;
+#[test]
+fn a_round_waits_briefly_for_the_fetchers_that_the_last_one_has_released() {
     let now = super::Instant::now();
     let mut fetchers = super::Fetchers::default();
     let took = super::GATHER_MAX;
-    fetchers.release(journal, took, now);
+    fetchers.release(0, took, now);
     assert_eq!(
         fetchers.time_left(now),
         None,
         "a broker that follows nobody"
     );
-    assert_eq!([(); 2].map(|()| fetchers.arrive(ticket)), [false, false]);
-    fetchers.release(journal, took, now);
+    assert_eq!([(); 2].map(|()| fetchers.arrive()), [false, false]);
+    fetchers.release(2, took, now);
     assert_eq!(fetchers.time_left(now), Some(took / 2));
     assert_eq!(fetchers.time_left(now + took / 2), None);
-    assert_eq!([(); 2].map(|()| fetchers.arrive(ticket)), [false, true]);
+    assert_eq!([(); 2].map(|()| fetchers.arrive()), [false, true]);
     assert_eq!(fetchers.time_left(now), None);
 }
