@@ -436,9 +436,11 @@ spec:
                 type: string
               durableAcks:
                 description: |-
-                  Brokers fsync each record before they acknowledge it, so that it survives a power loss on
-                  all replicas. This sets `log.flush.interval.messages=1`, and a topic's `flush.messages`
-                  takes precedence. A change restarts no broker.
+                  Whether brokers fsync each record before they acknowledge it, so that it survives a power
+                  loss on all replicas. They do if this is unset, and a topic can opt out with
+                  `write.caching=true`. `false` sets `log.write.caching=true`. `true` sets
+                  `log.flush.interval.messages=1`, so that topics with `write.caching=true` sync too. A change
+                  restarts no broker.
                 type: boolean
               image:
                 description: |-

@@ -22,7 +22,6 @@ spec:
     tolerations: [{key: kafka, operator: Exists}]
   config:
     log.retention.hours: 72
-  durableAcks: true
   topicDefaults: {partitions: 12, replicationFactor: 3, minInSyncReplicas: 2}
   topicDeletion: {gracePeriodSeconds: 86400, confirmAbove: 10}
   deletionPolicy: Retain

@@ -45,6 +45,7 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
         | "segment.index.bytes"
         | "segment.jitter.ms"
         | "segment.ms"
+        | "write.caching"
         // The history of a tiered topic could fill the disks, so it is tiered here too, or refused.
         | "local.retention.bytes"
         | "local.retention.ms"

@@ -225,11 +225,13 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 128))]
     pub config: BTreeMap<String, Scalar>,
-    /// Brokers fsync each record before they acknowledge it, so that it survives a power loss on
-    /// all replicas. This sets `log.flush.interval.messages=1`, and a topic's `flush.messages`
-    /// takes precedence. A change restarts no broker.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub durable_acks: bool,
+    /// Whether brokers fsync each record before they acknowledge it, so that it survives a power
+    /// loss on all replicas. They do if this is unset, and a topic can opt out with
+    /// `write.caching=true`. `false` sets `log.write.caching=true`. `true` sets
+    /// `log.flush.interval.messages=1`, so that topics with `write.caching=true` sync too. A change
+    /// restarts no broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub durable_acks: Option<bool>,
     /// Defaults for topics that do not set these values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_defaults: Option<TopicDefaults>,

@@ -41,8 +41,9 @@ async fn a_slow_disk_is_named_with_its_rate_and_its_broker_is_not_restarted() {
     assert_eq!(world.settle().await, [""; 0]);
     assert_eq!(
         world.shown(DISKS_KEEPING_UP),
-        "False DiskTooSlow producers of the busiest topics wait for the disk of demo-broker-2 \
-         (about 20 MB/s). Use a faster volume, or add brokers"
+        "False DiskTooSlow producers wait for the disk of demo-broker-2 \
+         (about 20 MB/s), or its replicas have left their ISRs. Check the volume, use a faster \
+         one, or add brokers"
     );
     world.assert_shown(REQUESTS_PROGRESSING, "True NoStalls");
 }

@@ -58,6 +58,10 @@ async fn durable_acks_come_and_go_without_a_restart() {
         assert!(world.settle().await.is_empty());
         assert_eq!(world.brokers.defaults.lock()[KEY], value.to_string());
     }
+    assert_eq!(world.brokers.defaults.lock()["log.write.caching"], "true");
+    world.change(json!({ "durableAcks": null }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(world.brokers.defaults.lock()["log.write.caching"], "false");
     world.change(json!({ "durableAcks": true, "config": { KEY: 100 } }));
     world.settle().await;
     assert_eq!(world.reason("Stalled"), "InvalidSpecification");

@@ -36,6 +36,9 @@ const OBEYED: [&str; 3] = [
 /// The key that opens each resource without ACLs.
 pub(super) const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 
+/// The key that lets brokers acknowledge unsynced records. No conversion sets it.
+const WRITE_CACHING: &str = "log.write.caching";
+
 /// The remedy for each setting of tiered storage.
 pub(super) const TIERED: &str = "tiered storage needs spec.bucket instead of a plugin: convert \
     without it, and add it to the result";
@@ -54,6 +57,12 @@ pub(super) fn convert(config: &Field<'_>, brokers: usize) -> Value {
             "each resource is open to all clients until its ACLs exist. Before you admit clients \
              or copy records, wait until all KafkaUsers are Ready, and add the ACLs that have no \
              KafkaUser",
+        );
+    }
+    if !config.get(WRITE_CACHING).is_set() {
+        config.get(WRITE_CACHING).note(
+            "unlike Kafka, the brokers sync each record before they acknowledge it. To trade that \
+             for speed, set write.caching=true on a topic",
         );
     }
     // The operator has other defaults than Kafka.

@@ -80,8 +80,14 @@ impl PoolSettings {
     }
 }
 
-/// The broker config that `spec.durableAcks` sets to 1.
-pub(super) const FLUSH_MESSAGES: &str = "log.flush.interval.messages";
+/// The broker config that `spec.durableAcks` sets.
+pub(super) fn durability(spec: &KafkaClusterSpec) -> Option<(&'static str, Scalar)> {
+    Some(if spec.durable_acks? {
+        ("log.flush.interval.messages", Scalar::Number(1))
+    } else {
+        ("log.write.caching", Scalar::Text("true".to_owned()))
+    })
+}
 
 /// The fields of the specification that brokers read at their start.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -157,9 +163,7 @@ impl Startup {
         config.retain(|key, _| !topic_numbers::is_key(key));
         config.extend(field_keys::settings(spec));
         config.extend(relay::selector(spec));
-        if spec.durable_acks {
-            config.insert(FLUSH_MESSAGES.to_owned(), Scalar::Number(1));
-        }
+        config.extend(durability(spec).map(|(key, value)| (key.to_owned(), value)));
         let pools = Pools::of(spec);
         let brokers = pools.brokers();
         let others = pools.all().filter(|it| it.name != MAIN);

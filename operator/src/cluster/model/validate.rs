@@ -15,7 +15,7 @@ use super::{
     names::Names,
     network::Network,
     obstacle::Obstacle,
-    pod_revision::{FLUSH_MESSAGES, Startup},
+    pod_revision::{Startup, durability},
     pool_checks,
     pools::{MAIN, Pool, Pools},
     quantities, relay, reserved_keys,
@@ -117,10 +117,15 @@ pub fn validate(
         super::cipher_suites::check(&spec.config).map_err(invalid)?;
     }
     relay::check(spec).map_err(invalid)?;
-    let flush_messages = spec.config.get(FLUSH_MESSAGES);
-    if spec.durable_acks && flush_messages.is_some_and(|it| it.to_string().trim() != "1") {
+    if let Some((key, value)) = durability(spec)
+        && let Some(set) = spec.config.get(key)
+        && !set
+            .to_string()
+            .trim()
+            .eq_ignore_ascii_case(&value.to_string())
+    {
         return Err(invalid(format!(
-            "spec.config.{FLUSH_MESSAGES} contradicts spec.durableAcks: remove one of them"
+            "spec.config.{key} contradicts spec.durableAcks: remove one of them"
         )));
     }
     let startup = Startup::wanted(spec, &environment.image);

@@ -77,8 +77,8 @@ fn of_disks(answers: &[Answer<'_>]) -> Finding {
     let slow: Vec<_> = answers.iter().filter_map(slow_disk).collect();
     if !slow.is_empty() {
         let message = format!(
-            "producers of the busiest topics wait for the disk of {}. Use a faster volume, or add \
-             brokers",
+            "producers wait for the disk of {}, or its replicas have left their ISRs. Check the \
+             volume, use a faster one, or add brokers",
             slow.join(", ")
         );
         return Finding::new(DISKS_KEEPING_UP, false, "DiskTooSlow", message);

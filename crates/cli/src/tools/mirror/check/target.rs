@@ -36,6 +36,8 @@ const DECIDED_HERE: [(&str, &str); 4] = [
 
 const ESTIMATED: &str = "The source shows no sizes, so the disk space is estimated from the first \
     batches; compare it with the source's metrics";
+const SYNCS: &str = "The copy syncs each record before it acknowledges it; to trade that for \
+    speed, set write.caching=true on the copy";
 const UNKNOWN_SIZE: &str = "The size is unknown, so the disk space is not checked";
 
 pub(super) async fn compare(target: &Admin, findings: &mut Findings) -> Result<(), Error> {
@@ -160,7 +162,16 @@ fn differences(topic: &Topic, replicas: usize, defaults: &[ConfigValue]) -> Vec<
             topic.replicas
         )
     });
-    configs.chain(fewer).collect()
+    let is_set = topic.configs.contains_key("write.caching");
+    let syncs_here =
+        |it: &ConfigValue| it.name == "log.write.caching" && it.value.as_deref() == Some("false");
+    let syncs_there = topic
+        .other_configs
+        .get("write.caching")
+        .is_some_and(|it| it == "false");
+    let syncs =
+        (!is_set && !syncs_there && defaults.iter().any(syncs_here)).then(|| SYNCS.to_owned());
+    configs.chain(fewer).chain(syncs).collect()
 }
 
 fn new_topic(topic: &Topic) -> NewTopic {
