@@ -441,7 +441,9 @@ async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
 
 #[tokio::test]
 async fn a_replica_whose_truncation_changed_nothing_commits_its_whole_log_as_the_leader() {
-    let (mut broker, partition) = broker(&[("index.interval.bytes", "1")]).await;
+    // Without a journal to leave, the truncation begins with a write of the index.
+    let configs = [("index.interval.bytes", "1"), ("write.caching", "true")];
+    let (mut broker, partition) = broker(&configs).await;
     for value in ["a", "b", "c"] {
         append(&broker, "t", 0, value).await;
     }

@@ -349,10 +349,8 @@ async fn an_append_that_waits_for_the_log_while_its_epoch_ends_is_not_written() 
 #[tokio::test]
 async fn the_flush_of_one_partition_holds_up_no_other_partition_of_its_request() {
     let mut broker = TestBroker::new().await;
-    broker
-        .create("flushed", 1, &[("flush.messages", "1")])
-        .await;
-    broker.create("t", 2, &[]).await;
+    broker.create("flushed", 1, &[]).await;
+    broker.create("t", 2, &[("write.caching", "true")]).await;
     broker.disk.hold_syncs(true);
     let mut drains = Drains::default();
     let [mut flushed, plain @ ..] = [("flushed", 0), ("t", 0), ("t", 1)].map(|(topic, index)| {

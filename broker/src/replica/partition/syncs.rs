@@ -3,11 +3,11 @@
 //! A partition with [unsynced](super::unsynced) records is put on a list. One thread works in
 //! *rounds*: it takes the list, copies the new records of each partition into the [`Journal`], and
 //! syncs that once. Appends meanwhile share the next round. A partition with many new bytes
-//! syncs its own file instead, on one of a few other threads.
+//! syncs its own file instead, on one of a few other threads, where the topics take turns.
 //!
-//! On a follower, each replica fetcher waits for the sync before its next fetch, and brings new
-//! records one round trip later. It would just miss the next round, and wait for two. So that round
-//! is delayed until these fetchers return, by at most half the duration of the last one.
+//! A writer that waits for a round brings new records one round trip later. It would just miss the
+//! next round, and wait for two. So that round is delayed: until the replica fetchers return, by at
+//! most half the duration of the last one, and under load by an eighth for the producers.
 
 use std::{
     collections::BTreeMap,
@@ -26,12 +26,16 @@ use tokio::{
     sync::{Notify, watch},
     time::{Instant, sleep},
 };
+use uuid::Uuid;
 
 use super::{Partition, PartitionServices, wakeups::Wake};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
 
-/// The maximum delay of a round for fetchers, however long the last one took.
+/// The maximum delay of a round, however long the last one took.
 const GATHER_MAX: Duration = Duration::from_millis(5);
+
+/// A shorter delay for producers costs more than it gathers.
+const LINGER_MIN: Duration = Duration::from_micros(100);
 
 /// The backoff after a sync that found no space, or no file descriptor.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -60,6 +64,12 @@ struct State {
     round_since: Option<Instant>,
     /// When each unfinished sync of a partition's own file was scheduled, in that order.
     own_since: BTreeMap<u64, Instant>,
+    /// Those of them that wait for a thread, by topic id and that number.
+    own_waiting: BTreeMap<(Uuid, u64), Weak<Partition>>,
+    /// The topic whose turn was last.
+    last_topic: Uuid,
+    /// The delay of the next round for producers.
+    linger: Duration,
     fetchers: Fetchers,
 }
 
@@ -71,6 +81,19 @@ struct Fetchers {
     /// The number that the last round has released, and that have not returned yet.
     expected: usize,
     expected_until: Option<Instant>,
+}
+
+impl State {
+    /// Takes the oldest sync of the next topic.
+    fn next_own(&mut self) -> Option<(u64, Weak<Partition>)> {
+        let mut later = self.own_waiting.range((self.last_topic, u64::MAX)..);
+        let key = *later
+            .next()
+            .or_else(|| self.own_waiting.first_key_value())?
+            .0;
+        self.last_topic = key.0;
+        Some((key.1, self.own_waiting.remove(&key)?))
+    }
 }
 
 impl Fetchers {
@@ -155,7 +178,8 @@ impl Syncs {
     /// partitions of the round, and the number of fetchers that wait for it.
     fn gather(&self) -> (Vec<Weak<Partition>>, usize) {
         let mut state = self.state.lock();
-        if let Some(left) = state.fetchers.time_left(Instant::now()) {
+        let linger = Some(mem::take(&mut state.linger)).filter(|it| LINGER_MIN <= *it);
+        if let Some(left) = state.fetchers.time_left(Instant::now()).or(linger) {
             self.fetchers_returned.wait_for(&mut state, left);
         }
         let arrived = mem::take(&mut state.fetchers.arrived);
@@ -224,7 +248,7 @@ impl PartitionServices {
                     copied.push((partition, work.syncing));
                 }
                 Copying::Later => syncs.list(Arc::downgrade(&partition)),
-                Copying::Refused => self.sync_own_file(partition),
+                Copying::Refused => self.schedule_own_sync(&partition),
             }
         }
         let began = Instant::now();
@@ -247,6 +271,9 @@ impl PartitionServices {
         }
         let mut state = syncs.state.lock();
         state.round_since = None;
+        if fetchers == 0 && !state.listed.is_empty() {
+            state.linger = GATHER_MAX.min((now - began) / 8);
+        }
         let must_pause = synced.is_err() && state.listed.is_empty();
         drop(state);
         if must_pause {
@@ -274,44 +301,53 @@ impl PartitionServices {
         synced
     }
 
-    fn sync_own_file(&self, partition: Arc<Partition>) {
-        let number = {
-            let own_since = &mut self.syncs.state.lock().own_since;
-            let number = own_since.last_key_value().map_or(0, |it| it.0 + 1);
-            own_since.insert(number, Instant::now());
-            number
-        };
+    fn schedule_own_sync(&self, partition: &Arc<Partition>) {
+        {
+            let state = &mut *self.syncs.state.lock();
+            let number = state.own_since.last_key_value().map_or(0, |it| it.0 + 1);
+            state.own_since.insert(number, Instant::now());
+            let key = (partition.identity.topic_id, number);
+            state.own_waiting.insert(key, Arc::downgrade(partition));
+        }
+        let services = self.clone();
         self.pool.spawn_as(Work::Sync, move || {
-            let services = &partition.services;
             let syncs = &services.syncs;
-            match partition.sync_own_file() {
-                Ok(()) => partition.finish_sync(false),
-                Err(error) if syncs.is_final(&error) => {
-                    // The failure of the log directory was logged when it happened.
-                    if !matches!(error, LogError::Offline) {
-                        tracing::error!(
-                            partition = %partition.identity,
-                            error = %ErrorChain(&error),
-                            "cannot flush before an acknowledgement"
-                        );
-                    }
-                    partition.finish_sync(true);
-                }
-                Err(error) => {
-                    if let Some(left_out) = services.file_errors.permit() {
-                        let partition = &partition.identity;
-                        let error = ErrorChain(&error);
-                        tracing::warn!(%partition, %error, "a sync must be repeated{left_out}");
-                    }
-                    let deferred = Arc::downgrade(&partition);
-                    syncs.state.lock().deferred.push(deferred);
-                    syncs.retry.notify_one();
-                }
+            let next = syncs.state.lock().next_own();
+            let (number, partition) = next.expect("each job has added a sync");
+            if let Some(partition) = partition.upgrade() {
+                services.sync_own_file(&partition);
             }
             syncs.state.lock().own_since.remove(&number);
             syncs.ended.send_replace(());
             services.start_syncs();
         });
+    }
+
+    fn sync_own_file(&self, partition: &Arc<Partition>) {
+        let syncs = &self.syncs;
+        match partition.sync_own_file() {
+            Ok(()) => partition.finish_sync(false),
+            Err(error) if syncs.is_final(&error) => {
+                // The failure of the log directory was logged when it happened.
+                if !matches!(error, LogError::Offline) {
+                    tracing::error!(
+                        partition = %partition.identity,
+                        error = %ErrorChain(&error),
+                        "cannot flush before an acknowledgement"
+                    );
+                }
+                partition.finish_sync(true);
+            }
+            Err(error) => {
+                if let Some(left_out) = self.file_errors.permit() {
+                    let partition = &partition.identity;
+                    let error = ErrorChain(&error);
+                    tracing::warn!(%partition, %error, "a sync must be repeated{left_out}");
+                }
+                syncs.state.lock().deferred.push(Arc::downgrade(partition));
+                syncs.retry.notify_one();
+            }
+        }
     }
 }
 

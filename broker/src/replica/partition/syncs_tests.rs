@@ -292,3 +292,14 @@ fn a_round_waits_briefly_for_the_fetchers_that_the_last_one_has_released() {
     assert_eq!([(); 2].map(|()| fetchers.arrive()), [false, true]);
     assert_eq!(fetchers.time_left(now), None);
 }
+
+#[test]
+fn a_topic_with_many_syncs_of_its_own_files_delays_another_by_one_of_them() {
+    let mut state = super::State::default();
+    for (number, topic) in (0..).zip([2, 2, 2, 2, 1, 3]) {
+        let key = (uuid::Uuid::from_u128(topic), number);
+        state.own_waiting.insert(key, std::sync::Weak::new());
+    }
+    let turns: Vec<_> = std::iter::from_fn(|| Some(state.next_own()?.0)).collect();
+    assert_eq!(turns, [4, 0, 5, 1, 2, 3]);
+}
