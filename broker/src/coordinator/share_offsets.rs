@@ -63,8 +63,7 @@ impl ShareOffsets<'_> {
         let mut state = shard.active()?;
         Ok(state
             .consumer_group(group)
-            .map(|it| it.queues().collect())
-            .unwrap_or_default())
+            .map_or_default(|it| it.queues().collect()))
     }
 
     /// The summary of each partition, and its lag if it has a start offset. The lag counts from the

@@ -112,7 +112,7 @@ impl Staleness {
     ) {
         let mut answers = BTreeMap::new();
         let mut relieved_at = heartbeats.relieved_at.subscribe();
-        for turn in 0.. {
+        for turn in 0..=usize::MAX {
             if timeout(PAUSE, relieved_at.changed()).await.is_ok() {
                 let index = *relieved_at.borrow_and_update();
                 self.refuse_below(index, SLOW_DISK_GRACE, SLOW_DISK).await;

@@ -64,7 +64,7 @@ pub(crate) struct ResponseWriter {
     /// The size of the queued responses, with their ranges.
     queued_bytes: usize,
     /// The memory of the queued responses and of their requests.
-    held: SmallVec<[Reservation; 2]>,
+    held: SmallVec<Reservation, 2>,
     /// Memory to copy and to encrypt in large steps.
     buffers: Option<Reservation>,
     /// Whether the connection's next request has memory that others wait for.
@@ -350,7 +350,7 @@ impl ResponseWriter {
 
     /// One write of the memory at the front, up to the next range.
     fn send_memory(&self) -> io::Result<usize> {
-        let mut pieces = SmallVec::<[IoSlice<'_>; PIECES_MAX]>::new();
+        let mut pieces = SmallVec::<IoSlice<'_>, PIECES_MAX>::new();
         // If a range follows, it should share packets with these bytes.
         let mut range_follows = false;
         for part in &self.parts {

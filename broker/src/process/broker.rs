@@ -39,6 +39,7 @@ use super::{
 use crate::{
     api::context::Services,
     audit::AuditService,
+    disk::Work,
     machine::{Machine, clock::Clock, descriptors, tasks::Tasks},
     network::{Network, listener::Listener},
     node::{Node, start_error::StartError},
@@ -359,10 +360,16 @@ async fn cure(node: &Node, pause: Duration) {
     if metadata.is_outdated() {
         std::future::pending::<()>().await;
     }
-    while node.services.config.quorum == QuorumRole::Alone {
+    if node.services.config.quorum != QuorumRole::Alone {
+        return;
+    }
+    loop {
         let path = node.dir.path().to_owned();
         let probe = move || log_dir::probe(&RealDisk, &path);
-        if matches!(tokio::task::spawn_blocking(probe).await, Ok(Ok(()))) {
+        if matches!(
+            node.services.disk.submit_as(Work::Probe, probe).await,
+            Ok(Ok(()))
+        ) {
             return;
         }
         sleep(pause).await;

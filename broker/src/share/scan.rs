@@ -363,7 +363,7 @@ mod tests {
             retention_race::sweep(config, async |broker| {
                 let partition = broker.partition("t", 0);
                 let scan = Scan::read(&partition, 0, true, &broker.pool).await.unwrap();
-                let batches = scan.map(|it| it.batches).unwrap_or_default();
+                let batches = scan.map_or_default(|it| it.batches);
                 assert!(batches.iter().all(|it| !it.is_deliverable), "{config}");
                 !batches.is_empty()
             })

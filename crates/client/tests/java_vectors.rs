@@ -74,10 +74,7 @@ fn member(text: &str) -> Member {
     Member {
         instance_id: fields.get("instance").map(ToString::to_string),
         topics: topics.map(str::to_owned).collect(),
-        owned: fields
-            .get("owned")
-            .map(|text| partitions(text))
-            .unwrap_or_default(),
+        owned: fields.get("owned").map_or_default(|text| partitions(text)),
         generation: fields
             .get("generation")
             .map_or(-1, |text| text.parse().unwrap()),

@@ -257,7 +257,7 @@ fn a_missing_file_of_credentials_stops_only_a_broker_that_needs_it() {
             ("KAFKA_SSL_CLIENT_AUTH", client_auth),
         ];
         let error = load(None, &[], &surroundings(&variables)).err();
-        let error = error.map(|it| it.to_string()).unwrap_or_default();
+        let error = error.map_or_default(|it| it.to_string());
         assert_eq!(error.contains(missing), is_named, "{variable}: {error}");
     }
 }

@@ -63,7 +63,7 @@ fn compile(pattern: &str, unicode: bool) -> Result<DFA, String> {
         let causes =
             std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
         // The other lines of a syntax error repeat the pattern.
-        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        let cause = causes.last().map_or_default(ToString::to_string);
         let line = cause.lines().last().unwrap_or_default();
         line.trim_start_matches("error: ").to_owned()
     })

@@ -44,7 +44,7 @@ impl MetadataImage {
         let configs = self
             .configs
             .get(&ConfigResource::topic(Arc::clone(&topic.name)));
-        configs.map(racks_in).unwrap_or_default()
+        configs.map_or_default(racks_in)
     }
 
     /// The replica that leads when all replicas can.

@@ -88,7 +88,7 @@ fn topic_throttles(wanted: &ByPartition<Vec<i32>>, current: &ByPartition<Vec<i32
         let topic = &*partition.topic;
         let index = partition.partition;
         let present = current.get(partition);
-        let present = present.map(Vec::as_slice).unwrap_or_default();
+        let present = present.map_or_default(Vec::as_slice);
         let named = |broker: &i32| format!("{index}:{broker}");
         sending
             .entry(topic)

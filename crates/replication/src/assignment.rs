@@ -37,7 +37,7 @@ pub struct Assignment {
     /// Whether this replica may drop records that the leader lacks.
     pub trust: Trust,
     /// The replicas on other brokers.
-    pub others: SmallVec<[OtherReplica; 2]>,
+    pub others: SmallVec<OtherReplica, 2>,
     /// How many replicas must be in sync before anything is committed.
     pub min_in_sync: usize,
     /// The records in the bucket.

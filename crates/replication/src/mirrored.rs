@@ -100,7 +100,7 @@ pub struct Plan {
     /// The epoch of a gap with which an empty log begins.
     pub gap_epoch: Option<LeaderEpoch>,
     /// Whole batches. Each entry has one leader epoch.
-    pub appends: SmallVec<[Bytes; 1]>,
+    pub appends: SmallVec<Bytes, 1>,
 }
 
 impl Mirrored {

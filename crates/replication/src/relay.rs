@@ -104,7 +104,7 @@ pub(crate) struct Relay {
     /// In the order of their offsets. Only the last one can be waiting.
     spans: VecDeque<Span>,
     /// The followers whose last fetch asked for chunks.
-    pub(crate) chunk_followers: SmallVec<[BrokerId; 2]>,
+    pub(crate) chunk_followers: SmallVec<BrokerId, 2>,
 }
 
 #[derive(Debug, Clone, Hash)]

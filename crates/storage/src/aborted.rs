@@ -333,10 +333,14 @@ fn matches(bytes: &[u8], checksum_file: &[u8]) -> bool {
 fn decode_summary(bytes: &[u8], names: &[DirEntry]) -> BTreeMap<i64, Vec<u8>> {
     let segments = names.iter().map(|it| base_offset_in(&it.name, LOG_SUFFIX));
     let first = segments.flatten().min().unwrap_or(0);
-    let rows = bytes.chunks_exact(SUMMARY_ROW_BYTES).filter_map(|row| {
-        let (base_offset, checksum) = row.split_first_chunk()?;
-        Some((i64::from_be_bytes(*base_offset), checksum.to_vec()))
-    });
+    let rows = bytes
+        .as_chunks::<SUMMARY_ROW_BYTES>()
+        .0
+        .iter()
+        .filter_map(|row| {
+            let (base_offset, checksum) = row.split_first_chunk()?;
+            Some((i64::from_be_bytes(*base_offset), checksum.to_vec()))
+        });
     rows.filter(|(base_offset, _)| first <= *base_offset)
         .collect()
 }

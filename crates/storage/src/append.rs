@@ -14,7 +14,7 @@ use odradek_protocol::{
         validate_records_within,
     },
 };
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::{
     config::LogConfig, error::AppendError, producer_state::Confirmation, writeback::DirtyRange,
@@ -110,7 +110,7 @@ pub struct AppendOutcome {
 }
 
 /// The results of a group. Most groups have one request.
-pub type AppendResults = SmallVec<[Result<Appended, AppendError>; 1]>;
+pub type AppendResults = SmallVec<Result<Appended, AppendError>, 1>;
 
 /// Where one request's records are in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -129,7 +129,7 @@ pub struct Appended {
 
 /// The batches of one request, after the checks that do not need the log. A client sends one batch,
 /// a leader any number.
-pub(crate) type CheckedBatches = SmallVec<[RecordBatch; 1]>;
+pub(crate) type CheckedBatches = SmallVec<RecordBatch, 1>;
 
 /// Checks one request. The checksum of every batch is compared here, and never again.
 pub(crate) fn check(
@@ -187,7 +187,7 @@ fn check_client(
             batch.set_max_timestamp(TimestampType::CreateTime, stats.max_timestamp);
         }
     }
-    Ok(smallvec![with_codec_of_topic(batch, config)?])
+    Ok(SmallVec::from([with_codec_of_topic(batch, config)?]))
 }
 
 fn check_size(size: usize, config: &LogConfig) -> Result<(), AppendError> {
@@ -225,7 +225,7 @@ fn with_codec_of_topic(batch: RecordBatch, config: &LogConfig) -> Result<RecordB
 /// Only parses the control batch, because the broker has built it itself.
 fn check_marker(records: &Bytes) -> Result<CheckedBatches, AppendError> {
     let batch = RecordBatch::parse(records).map_err(AppendError::MalformedBatch)?;
-    Ok(smallvec![batch])
+    Ok(SmallVec::from([batch]))
 }
 
 /// A timestamp must be within the topic's limits around `now_ms` (KIP-937). A missing timestamp is

@@ -97,7 +97,7 @@ const RUN_BYTES_MAX: u64 = 8 << 20;
 
 /// Batches that have their offsets but are not written yet.
 struct Run {
-    batches: SmallVec<[PlacedBatch; 1]>,
+    batches: SmallVec<PlacedBatch, 1>,
     bytes: u64,
     next_offset: i64,
     producers: PendingProducers,

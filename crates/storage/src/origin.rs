@@ -33,8 +33,8 @@ impl Origin {
     /// Calls `send`, unless [bytes below `end` were cut](Self::was_cut_below). A truncation waits
     /// for that call, because sent bytes cannot be taken back.
     pub fn send_unless_cut<T>(&self, end: u64, send: impl FnOnce() -> T) -> Option<T> {
-        // `read` would queue behind a truncation, which may wait for a send from a slow disk.
-        let _sending = self.positions.sending.read_recursive();
+        // This does not queue behind a truncation, which may wait for a send from a slow disk.
+        let _sending = self.positions.sending.read();
         (!self.was_cut_below(end)).then(send)
     }
 

@@ -22,7 +22,7 @@ use std::{
     },
 };
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RecursiveRwLock, RwLock};
 
 /// Every batch start is known for this many batches at the end of an active segment.
 const RECENT_BATCHES: usize = 256;
@@ -138,7 +138,7 @@ pub(crate) struct SegmentPositions {
     known: RwLock<Known>,
     served: Mutex<VecDeque<BatchStart>>,
     /// Locked for reading during each `sendfile` of this segment.
-    pub(crate) sending: RwLock<()>,
+    pub(crate) sending: RecursiveRwLock<()>,
 }
 
 #[derive(Debug)]
@@ -173,7 +173,7 @@ impl SegmentPositions {
                 cuts: Vec::new(),
             }),
             served: Mutex::default(),
-            sending: RwLock::default(),
+            sending: RecursiveRwLock::default(),
         })
     }
 

@@ -187,7 +187,7 @@ struct Producer {
     /// Where the open transaction began.
     transaction_start: Option<i64>,
     /// Oldest first, all of `epoch`.
-    batches: SmallVec<[RememberedBatch; BATCHES_REMEMBERED]>,
+    batches: SmallVec<RememberedBatch, BATCHES_REMEMBERED>,
     /// Whether sequence 0 of this epoch was seen. Sequences have no gaps, so then every sequence
     /// below the last one was appended.
     seen_from_zero: bool,

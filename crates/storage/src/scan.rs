@@ -287,7 +287,7 @@ impl BatchWalk {
     }
 
     fn path(&self) -> PathBuf {
-        self.cached.as_ref().map(|it| it.path()).unwrap_or_default()
+        self.cached.as_ref().map_or_default(|it| it.path())
     }
 
     /// The error for damage at the position of the walk.

@@ -187,7 +187,7 @@ impl SegmentWriter {
             // Preallocation only affects speed; the write reports a full disk.
             let _ = handle.preallocate(space.position..space.position + space.len);
         }
-        let mut parts: SmallVec<[IoSlice<'_>; 8]> = batches
+        let mut parts: SmallVec<IoSlice<'_>, 8> = batches
             .iter()
             .flat_map(|batch| [IoSlice::new(&batch.header), IoSlice::new(&batch.body)])
             .collect();

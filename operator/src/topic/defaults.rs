@@ -39,11 +39,7 @@ impl Defaults {
         let known: BTreeSet<&i32> = holders.chain(existing.brokers.keys()).collect();
         let pods = cluster.status.as_ref().map_or(0, |status| status.replicas);
         let pools = Pools::of(&cluster.spec);
-        let layout = cluster
-            .status
-            .as_ref()
-            .map(Layout::of_status)
-            .unwrap_or_default();
+        let layout = cluster.status.as_ref().map_or_default(Layout::of_status);
         let ids = existing.brokers.keys().copied();
         let leaving = ids.filter(|id| !layout.stays(&pools, count(*id))).collect();
         let staying = pools.brokers();

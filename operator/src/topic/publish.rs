@@ -94,9 +94,7 @@ impl Publisher<'_> {
         match apply_status(self.client, resource, FIELD_MANAGER, json!(status)).await {
             Ok(true) => {
                 let earlier = resource.status.as_ref();
-                let earlier = earlier
-                    .map(|status| &status.conditions[..])
-                    .unwrap_or_default();
+                let earlier = earlier.map_or_default(|status| &status.conditions[..]);
                 let reference = resource.object_ref(&());
                 announce(self.recorder, &reference, earlier, &status.conditions).await;
                 Ok(())
@@ -142,9 +140,7 @@ impl Publisher<'_> {
         notice: Notice,
     ) -> kube::Result<()> {
         let earlier = cluster.status.as_ref();
-        let earlier = earlier
-            .map(|status| &status.conditions[..])
-            .unwrap_or_default();
+        let earlier = earlier.map_or_default(|status| &status.conditions[..]);
         let old = earlier.iter().find(|it| it.type_ == finding.type_);
         if notice == Notice::UpdateOnly && old.is_none() {
             return Ok(());

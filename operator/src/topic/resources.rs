@@ -118,7 +118,7 @@ impl Resources {
             return Arc::default();
         };
         let same = earlier.filter(|(earlier, _)| earlier.uid() == cluster.uid());
-        let state = same.map(|(_, state)| state).unwrap_or_default();
+        let state = same.map_or_default(|(_, state)| state);
         let is_allowed =
             |it: &Deletion| admit(Kind::Topic, &it.namespace, key, Some(cluster)).is_ok();
         state.lock().queue.retain(is_allowed);

@@ -180,7 +180,7 @@ fn describe(acl: &AclBinding) -> String {
     let operation = Operation::from_number(acl.operation);
     let operation = operation.map_or_else(|| "All".to_owned(), |it| format!("{it:?}"));
     let type_ = ResourceType::from_number(acl.resource.resource_type);
-    let type_ = type_.map(|it| format!("{it:?}")).unwrap_or_default();
+    let type_ = type_.map_or_default(|it| format!("{it:?}"));
     let deny = if acl.permission == DENY { "deny " } else { "" };
     let is_prefix = acl.resource.pattern_type == PREFIXED;
     let prefix = if is_prefix { "prefix " } else { "" };

@@ -324,7 +324,7 @@ impl Brokers for MemoryBrokers {
         }
         let tiers = self.tiers.lock();
         let tier = tiers.iter().find(|(id, _)| is_at(**id, address));
-        let tier = tier.map(|(_, it)| it.clone()).unwrap_or_default();
+        let tier = tier.map_or_default(|(_, it)| it.clone());
         serde_json::from_value(tier).map_err(kube::Error::SerdeError)
     }
 

@@ -237,7 +237,8 @@ async fn a_topic_that_was_compacted_is_tiered_without_its_deleted_values() {
             .any(|it| it == "secret" || it.is_empty())
     };
     let end = odradek_harness::wait::until("the key is gone", || {
-        Some(put("filler", Some(b"small")) + 1).filter(|_| !has_secret())
+        let end = put("filler", Some(b"small")) + 1;
+        (!has_secret()).then_some(end)
     });
     configure(
         &broker,

@@ -131,7 +131,7 @@ async fn five_in_flight(end: End, value_bytes: usize) {
     }
     assert_eq!(producer.send(&mut wire, 0, 27), Ok(27), "{case}");
     assert_eq!(watermarks(&broker, "in-flight", 0), (0, 30), "{case}");
-    assert!(init_producer_id(&mut wire) != producer.id);
+    assert_ne!(init_producer_id(&mut wire), producer.id);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -141,7 +141,7 @@ impl Zones {
         let response: MetadataResponse = Wire::connect(self.broker(node)).call(12, &request);
         let mut topics = response.topics.into_iter();
         let found = topics.find(|it| it.name.as_deref() == Some(topic));
-        found.map(|it| it.partitions).unwrap_or_default()
+        found.map_or_default(|it| it.partitions)
     }
 
     /// The leader of partition 0. Broker 2 is asked, so it must run.

@@ -284,7 +284,7 @@ pub(super) fn spread(values: &[f64]) -> String {
         percentile(values, 0),
         percentile(values, 100),
     ];
-    let [median, least, greatest] = figures.map(|it| it.map(short).unwrap_or_default());
+    let [median, least, greatest] = figures.map(|it| it.map_or_default(short));
     match values.len() {
         0 => "no figure".to_owned(),
         1 => median,

@@ -104,9 +104,9 @@ fn declared(declaration: &Regex, source: &str) -> anyhow::Result<BTreeMap<String
             _ => ("gauge", ""),
         };
         let prefix = all(r#"with_prefix\("(\w+)""#, source).pop();
-        let prefix = prefix.map(|it| format!("{it}_")).unwrap_or_default();
+        let prefix = prefix.map_or_default(|it| format!("{it}_"));
         let unit = all(r"Unit::(\w+)", argument("unit").unwrap_or_default()).pop();
-        let unit = unit.map(|it| format!("_{it}")).unwrap_or_default();
+        let unit = unit.map_or_default(|it| format!("_{it}"));
         let name = format!("{prefix}{name}{}{suffix}", unit.to_lowercase());
         let help = argument("help").unwrap_or_default().trim_matches('"');
         let metric = Metric {

@@ -121,7 +121,7 @@ pub(super) mod tests {
                 seconds,
             };
             let checked = check_wait(&wait, LIGHT_SECONDS_MAX, Ages { outage, alert });
-            checked.err().map(|it| it.to_string()).unwrap_or_default()
+            checked.err().map_or_default(|it| it.to_string())
         };
         assert_eq!(failure(true, 20.0, 900.0, 900.0), "");
         assert_eq!(failure(false, 100.0, 900.0, 900.0), "");

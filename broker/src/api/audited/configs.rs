@@ -109,7 +109,7 @@ fn begin(image: &MetadataImage, resource_type: i8, name: &str) -> (Target, Entri
     };
     let resource = config_resource::resolve(BrokerId(-1), |_| true, resource_type, name);
     let entries = Entries {
-        old: resource.map(|it| image.configs.of(&it)).unwrap_or_default(),
+        old: resource.map_or_default(|it| image.configs.of(&it)),
         are_levels: resource_type == BROKER_LOGGER,
         ..Entries::default()
     };

@@ -272,8 +272,7 @@ impl Guarded for OffsetFetchRequest {
         let denied_of_one = self
             .topics
             .as_mut()
-            .map(|topics| take_out(topics, may_topic))
-            .unwrap_or_default();
+            .map_or_default(|topics| take_out(topics, may_topic));
         let mut denied_topics = BTreeMap::<_, Vec<_>>::new();
         for group in &mut self.groups {
             if let Some(topics) = &mut group.topics {

@@ -113,7 +113,7 @@ async fn merge(
 ) -> Result<IncrementalAlterConfigsResponse, CloseConnection> {
     let mut merged = IncrementalAlterConfigsResponse::default();
     for part in parts {
-        let bytes = part.await?.map(|it| payload(it.frame)).unwrap_or_default();
+        let bytes = part.await?.map_or_default(|it| payload(it.frame));
         let mut decoder = Decoder::new(&bytes);
         let response: IncrementalAlterConfigsResponse =
             ResponseHeader::decode(&mut decoder, KEY, version)

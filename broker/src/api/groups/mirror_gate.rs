@@ -26,7 +26,7 @@ pub(super) async fn join(
             .first()
             .filter(|_| request.protocol_type == "consumer");
         let subscription = protocol.and_then(|it| Subscription::decode(&it.metadata).ok());
-        subscription.map(|it| it.topics).unwrap_or_default()
+        subscription.map_or_default(|it| it.topics)
     })
     .await
 }

@@ -173,7 +173,7 @@ fn add_leader_hints(ctx: &RequestContext, response: &mut FetchResponse) {
             }
         }
     }
-    response.node_endpoints = hints.map(LeaderHints::into_endpoints).unwrap_or_default();
+    response.node_endpoints = hints.map_or_default(LeaderHints::into_endpoints);
 }
 
 /// Handles a fetch from `reader`. If `reader` is an error, every partition in the response gets

@@ -151,7 +151,7 @@ fn attend_to_errors(ctx: &RequestContext, response: &mut ProduceResponse) {
     if failed {
         ctx.services.metrics.produce_requests_failed.inc();
     }
-    response.node_endpoints = hints.map(LeaderHints::into_endpoints).unwrap_or_default();
+    response.node_endpoints = hints.map_or_default(LeaderHints::into_endpoints);
 }
 
 /// The first partition whose records were refused.

@@ -243,7 +243,7 @@ async fn delete_topics(
 
 /// Nil for a topic that does not exist.
 fn id_of(image: &MetadataImage, topic: &str) -> Uuid {
-    image.topic(topic).map(|it| it.id).unwrap_or_default()
+    image.topic(topic).map_or_default(|it| it.id)
 }
 
 fn refusal(group: &str, error: &GroupError) -> (ErrorCode, Option<String>) {

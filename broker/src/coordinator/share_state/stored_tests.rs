@@ -29,10 +29,7 @@ impl Log {
         };
         let change = decide(self.replay().as_ref(), operation, asked, 3, 0)?;
         self.0.extend(change.map(|it| it.encode(&key).unwrap()));
-        Ok(self
-            .replay()
-            .map(|it| it.result(operation))
-            .unwrap_or_default())
+        Ok(self.replay().map_or_default(|it| it.result(operation)))
     }
 
     /// State epoch 1, read in leader epoch 5.

@@ -126,7 +126,7 @@ impl Running<'_> {
             Step::Resume => stop(false).await,
             Step::Promote(topics) => self.promote(topics).await,
         };
-        done.err().map(|it| self.for_all(&it)).unwrap_or_default()
+        done.err().map_or_default(|it| self.for_all(&it))
     }
 
     async fn forced(&self) -> Step {

@@ -101,7 +101,7 @@ pub(super) async fn groups(
     if !stored.has_copies() {
         // The source is shut down at the end of every migration, so an error is not reported.
         let report = Box::pin(ctx.parts.groups.sync(&ctx.name)).await;
-        let notes = report.map(|it| it.notes()).unwrap_or_default();
+        let notes = report.map_or_default(|it| it.notes());
         return Ok(Findings {
             notes,
             ..Findings::default()

@@ -126,7 +126,7 @@ fn open(
     let settings = Settings {
         node_id: entrance.config.node_id.0,
         bootstrap_servers: vec![Address::new(advertised.host.clone(), advertised.port)],
-        mechanisms: security.sasl.map(|it| it.mechanisms).unwrap_or_default(),
+        mechanisms: security.sasl.map_or_default(|it| it.mechanisms),
         hosts: config.hosts.clone(),
         public_url: config.public_url.clone(),
         allows_anonymous: config.allows_anonymous,

@@ -73,7 +73,7 @@ pub(crate) struct InLog {
 pub(super) type AppendResult = Result<InLog, AppendError>;
 
 /// One item for each append of a group. Most groups have one append.
-pub(super) type Group<T> = SmallVec<[T; 1]>;
+pub(super) type Group<T> = SmallVec<T, 1>;
 
 /// Receives the result of an append. A closed channel means that the broker is stopping.
 pub(crate) type AppendReply = oneshot::Receiver<AppendResult>;
@@ -195,7 +195,7 @@ impl AppendQueue {
     /// The replies for the last group; none if it was refused meanwhile.
     pub(super) fn take_replies(&self) -> Replies {
         let writing = self.state.lock().writing.take();
-        writing.map(|it| it.1).unwrap_or_default()
+        writing.map_or_default(|it| it.1)
     }
 
     /// Whether no append waits.

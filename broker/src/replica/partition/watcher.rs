@@ -65,7 +65,7 @@ impl Watchers {
     fn notify_if(&self, is_concerned: impl Fn(&Arc<dyn Watcher>) -> bool) {
         // The list is copied, so that its lock is free during the calls. A watcher takes its own
         // locks, and may call `register` while it holds them.
-        let watchers: SmallVec<[_; 4]> = self
+        let watchers: SmallVec<_, 4> = self
             .registered
             .lock()
             .iter()

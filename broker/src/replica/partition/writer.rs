@@ -21,7 +21,7 @@ use odradek_storage::{
     error::{AppendError as LogAppendError, LogError},
     log::Log,
 };
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
@@ -54,7 +54,7 @@ pub(super) enum Class {
     Priority,
 }
 
-type Partitions = SmallVec<[Arc<Partition>; 4]>;
+type Partitions = SmallVec<Arc<Partition>, 4>;
 
 /// The results of a group, which its requests have not got yet.
 type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
@@ -64,7 +64,7 @@ impl Drains {
     pub(super) fn add(&mut self, partition: &Arc<Partition>, class: Class) {
         if class == Class::Client && partition.awaits_first_records() {
             // The first append syncs several times. A new topic would occupy all clients' threads.
-            let partitions = smallvec![Arc::clone(partition)];
+            let partitions = SmallVec::from([Arc::clone(partition)]);
             let pool = &partition.services.pool;
             pool.spawn_as(Work::Upkeep, move || {
                 schedule(drain_round(partitions, class), class);
@@ -123,7 +123,7 @@ fn drain(mut partitions: Partitions, class: Class) {
 /// a slow disk, one for each partition.
 fn drain_round(mut partitions: Partitions, class: Class) -> Partitions {
     let began = Instant::now();
-    let mut written = SmallVec::<[_; 4]>::with_capacity(partitions.len());
+    let mut written = SmallVec::<_, 4>::with_capacity(partitions.len());
     let mut waiting = mem::take(&mut partitions).into_iter();
     let mut is_late = false;
     while !is_late && let Some(partition) = waiting.next() {
@@ -166,7 +166,7 @@ impl Partition {
 
     /// Lets a thread of the disk pool empty the queue.
     pub(super) fn schedule_drain(self: &Arc<Self>, class: Class) {
-        schedule(smallvec![Arc::clone(self)], class);
+        schedule(SmallVec::from([Arc::clone(self)]), class);
     }
 
     /// Notes a new leader epoch in the log if there is one, and appends one group. `None` if the

@@ -75,7 +75,7 @@ fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<Proposal> {
     let problem = tier.problems.first().filter(|_| led.is_catching_up);
     let report = RestoreReport {
         is_done: !led.is_catching_up && led.partition.tier().in_sync_replicas_have(origin.end),
-        problem: problem.map(|it| it.message).unwrap_or_default(),
+        problem: problem.map_or_default(|it| it.message),
         ..Default::default()
     };
     is_changed(&report, origin).then(|| change(led, report))

@@ -183,7 +183,7 @@ impl Fetcher {
                 continue;
             };
             let wanted = Wanted {
-                topic_id: image.topics.get(topic).map(|it| it.id).unwrap_or_default(),
+                topic_id: image.topics.get(topic).map_or_default(|it| it.id),
                 offset: position.offset,
                 leader_epoch: partition.leader_epoch,
                 bytes_max: self.config.partition_max_bytes,

@@ -243,7 +243,7 @@ impl Leaders {
             self.lock_duration = Some(Duration::from_millis(ms));
         }
         let session = self.sessions.get_mut(&broker);
-        let mut unconfirmed = session.map(Session::answered).unwrap_or_default();
+        let mut unconfirmed = session.map_or_default(Session::answered);
         for mut partition in answer.partitions {
             if let Some(place) = unconfirmed.remove(&partition.key) {
                 let (code, message) = &mut partition.acknowledged;

@@ -181,8 +181,7 @@ async fn send_to_each(
         })?;
         let offset = stored
             .offset
-            .map(|it| format!(" at offset {it}"))
-            .unwrap_or_default();
+            .map_or_default(|it| format!(" at offset {it}"));
         notices.push(format!(
             "The record is in partition {}{offset}.",
             stored.partition

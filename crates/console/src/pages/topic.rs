@@ -95,7 +95,7 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
         topics::sizes(admin, visit.sees_cluster().then_some(topic)),
         visit.document::<ClusterStatus>(Document::Cluster),
     );
-    let troubled = cluster.map(|it| it.troubled_partitions).unwrap_or_default();
+    let troubled = cluster.map_or_default(|it| it.troubled_partitions);
     let mut findings = Vec::from_iter(health::of_topic_losses(visit.broker.loss_reports(), name));
     let state = health::topic_badge(&topic.partitions, !findings.is_empty());
     findings.extend(transactions::holding_back(visit, topic, &ends).await);

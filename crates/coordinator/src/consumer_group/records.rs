@@ -187,7 +187,7 @@ pub(super) fn apply(state: &mut State, record: Record) {
         Record::Group(value) => state.group = value.unwrap_or_default(),
         Record::TargetEpoch(value) => state.target = value.unwrap_or_default(),
         Record::StatePartitions(value) => {
-            state.queues = Arc::new(value.map(read_queues).unwrap_or_default());
+            state.queues = Arc::new(value.map_or_default(read_queues));
         }
         Record::Pattern(pattern, None) => drop(state.patterns.remove(&pattern)),
         Record::Pattern(pattern, Some(value)) => {

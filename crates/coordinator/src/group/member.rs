@@ -58,9 +58,7 @@ impl Member {
     /// Its metadata for this protocol. Empty if it does not support the protocol.
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|known| known.name == protocol);
-        known
-            .map(|known| known.metadata.clone())
-            .unwrap_or_default()
+        known.map_or_default(|known| known.metadata.clone())
     }
 
     /// Whether it has exactly these protocols, with the same metadata and order.

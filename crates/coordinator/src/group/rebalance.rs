@@ -47,7 +47,7 @@ impl Group {
 
     /// Begins a rebalance. Members learn about it from their heartbeat responses.
     pub(super) fn prepare_rebalance(&mut self, reason: String, now: Now, effects: &mut Effects) {
-        debug_assert!(self.state != GroupState::PreparingRebalance);
+        debug_assert_ne!(self.state, GroupState::PreparingRebalance);
         if self.state == GroupState::CompletingRebalance {
             self.answer_all_syncs(&Err(GroupError::RebalanceInProgress), now, effects);
             self.finish_record(Outcome::Interrupted, now, effects);

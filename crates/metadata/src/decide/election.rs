@@ -110,7 +110,7 @@ impl ElectionRules {
         TopicElections {
             min_insync_replicas,
             allow_unclean,
-            leader_racks: of_topic.map(racks_in).unwrap_or_default(),
+            leader_racks: of_topic.map_or_default(racks_in),
         }
     }
 

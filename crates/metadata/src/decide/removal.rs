@@ -112,7 +112,7 @@ fn next_moves(
         return Vec::new();
     }
     let mut placement = Placement::new(placement::brokers(image));
-    let mut space = survey.map(|it| space(image, it)).unwrap_or_default();
+    let mut space = survey.map_or_default(|it| space(image, it));
     let moves = concerned.flat_map(|topic| {
         let racks = image.leader_racks(topic);
         moves_of(

@@ -156,7 +156,7 @@ mod tests {
             (30, "", LEADER_RACKS, "", ""),
         ] {
             let checked = check_topic(&image_with(level, racks), "t", key, value, true);
-            let message = checked.err().map(|it| it.message).unwrap_or_default();
+            let message = checked.err().map_or_default(|it| it.message);
             assert_eq!(message.is_empty(), words.is_empty(), "{value}: {message}");
             assert!(message.contains(words), "{message}");
         }

@@ -174,7 +174,7 @@ impl MirrorsImage {
             && let Some(mirror) = self.mirrors.get_mut(&removed.mirror)
         {
             let name = &topic.name;
-            let source = Some(removed.source_topic_id).filter(|_| has_durability_level);
+            let source = has_durability_level.then_some(removed.source_topic_id);
             Arc::make_mut(mirror).retire(name, source.unwrap_or_default());
             let key = (removed.mirror.clone(), format!("{FORCED}{name}"));
             if has_durability_level && removed.is_forced() {

@@ -170,7 +170,7 @@ fn observed_topics<'a>(
             .entry(name.as_str())
             .or_insert_with(|| MirrorTopicStatus {
                 name: name.clone(),
-                topic_id: local.map(|it| it.id).unwrap_or_default(),
+                topic_id: local.map_or_default(|it| it.id),
                 source_topic_id: source.id,
                 ..MirrorTopicStatus::default()
             });

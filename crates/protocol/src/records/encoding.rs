@@ -339,7 +339,7 @@ fn read_field<S: Source>(
 /// How many bytes [`put_varlong`] appends.
 pub(super) fn varlong_len(value: i64) -> usize {
     let zigzag = ((value << 1) ^ (value >> 63)) as u64;
-    let bits = (u64::BITS - zigzag.leading_zeros()).max(1);
+    let bits = zigzag.bit_width().max(1);
     bits.div_ceil(7) as usize
 }
 

@@ -83,7 +83,7 @@ pub struct ReplicaState {
     promotion: Option<Promotion>,
     /// The processes that were seen in an ISR which could commit, and have been electable since.
     /// No snapshot can have replaced their logs.
-    complete: SmallVec<[(BrokerId, u64); 2]>,
+    complete: SmallVec<(BrokerId, u64), 2>,
     role: Role,
     path: Path,
     /// `None` unless the path is the bucket.
@@ -188,7 +188,7 @@ pub enum Effect {
 }
 
 /// The effects of one event, in their order.
-pub type Effects = SmallVec<[Effect; 2]>;
+pub type Effects = SmallVec<Effect, 2>;
 
 impl ReplicaState {
     /// The replica on broker `me`, with the high watermark of its checkpoint file. Replication

@@ -206,7 +206,7 @@ fn encode_with_crc<const N: usize>(
 ) {
     let (head, covered) = bytes.split_at_mut(8);
     let (covered, _) = covered.split_at_mut(8 * N + payload_len);
-    for (place, number) in covered.chunks_exact_mut(8).zip(numbers) {
+    for (place, number) in covered.as_chunks_mut::<8>().0.iter_mut().zip(numbers) {
         place.copy_from_slice(&number.to_be_bytes());
     }
     head.copy_from_slice([magic, crc32c::crc32c(covered).to_be_bytes()].as_flattened());

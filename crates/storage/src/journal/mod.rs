@@ -307,7 +307,7 @@ impl Journal {
         let (used, free) = queue.ring.chunks();
         let disk_share = self.health.spare_bytes() / FREE_SPACE_DIVISOR;
         let bytes = self.bytes_max.min(disk_share);
-        let allowed = Some(bytes / self.chunk_bytes).filter(|_| queue.is_open && queue.may_grow);
+        let allowed = (queue.is_open && queue.may_grow).then_some(bytes / self.chunk_bytes);
         allowed.unwrap_or(0).max(used + free)
     }
 

@@ -85,7 +85,7 @@ impl Uncopied {
         }
     }
 
-    fn extend(&mut self, next: Self) {
+    fn extend(&mut self, next: &Self) {
         let segments = self.segment.as_ref().zip(next.segment.as_ref());
         if segments.is_some_and(|(own, next)| own.ptr_eq(next)) {
             self.positions.end = next.positions.end;
@@ -142,7 +142,7 @@ impl LogState {
         match &mut progress.uncopied {
             Some((offsets, earlier)) if self.covered_end() < offsets.end => {
                 offsets.end = end;
-                earlier.extend(written);
+                earlier.extend(&written);
             }
             uncopied => *uncopied = Some((self.log_end_offset()..end, written)),
         }

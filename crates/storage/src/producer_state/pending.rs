@@ -12,7 +12,7 @@ use super::{
 #[derive(Debug, Default)]
 pub struct PendingProducers {
     /// Sorted by id. Most groups have one producer.
-    pub(super) producers: SmallVec<[(i64, Producer); 1]>,
+    pub(super) producers: SmallVec<(i64, Producer), 1>,
     /// In the order of their markers.
     pub(super) ended: Vec<EndedTransaction>,
 }

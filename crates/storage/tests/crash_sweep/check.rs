@@ -167,10 +167,7 @@ fn read_all(view: &LogView) -> Result<Vec<StoredBatch>, Problem> {
     let mut found = Vec::new();
     while offset < view.log_end_offset() {
         let batches = read_at(view, offset)?;
-        let next = batches
-            .last()
-            .map(|batch| batch.end_offset)
-            .unwrap_or_default();
+        let next = batches.last().map_or_default(|batch| batch.end_offset);
         ensure(next > offset, || {
             format!("nothing to read at offset {offset}")
         })?;

@@ -62,7 +62,7 @@ fn records<'a>(
         for record in &of_batch {
             let record = record.map_err(|error| format!("{error:?}"))?;
             let owned = |bytes: &[u8]| Bytes::copy_from_slice(bytes);
-            let key = record.key.map(owned).unwrap_or_default();
+            let key = record.key.map_or_default(owned);
             let content = (key, record.value.map(owned), record.timestamp);
             records.insert(record.offset, content);
         }

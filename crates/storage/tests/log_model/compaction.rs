@@ -215,7 +215,7 @@ impl World {
         let log = &self.log;
         let cleaner = log.cleaner();
         let cleanable = cleaner.cleanable(log.config(), standing).unwrap();
-        assert!(cleanable.dirty_from == self.cleaned_to);
+        assert_eq!(cleanable.dirty_from, self.cleaned_to);
         let cleaned = cleaner
             .clean(&cleanable, log.config(), limits, self.now_ms, &mut AtOnce)
             .unwrap();

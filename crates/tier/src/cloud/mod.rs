@@ -413,7 +413,7 @@ fn lacks_hard_links(error: &object_store::Error) -> bool {
 /// the request: some servers repeat the session token in their answer.
 fn describe(error: &object_store::Error) -> String {
     let chain = std::iter::successors(Some(error as &dyn Error), |it| (*it).source());
-    let text = chain.last().map(ToString::to_string).unwrap_or_default();
+    let text = chain.last().map_or_default(ToString::to_string);
     let text = text.trim_start_matches("Server returned non-2xx status code: ");
     let element = |name: &str| {
         let (_, rest) = text.split_once(&format!("<{name}>"))?;

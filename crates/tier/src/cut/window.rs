@@ -161,7 +161,7 @@ impl<'a> Window<'a> {
 
     fn complete_ms(&self, folder: Folder) -> Option<i64> {
         let pointer = self.image.tier.pointer(folder.topic_id, folder.partition);
-        let progress = pointer.map(|it| it.progress.clone()).unwrap_or_default();
+        let progress = pointer.map_or_default(|it| it.progress.clone());
         let limit_ms = self.now_ms - REWIND_MS_MAX - self.margin_ms();
         progress
             .complete_until(&self.bucket)

@@ -205,7 +205,7 @@ fn collect(mut document: Value, documents: &mut Vec<Value>) -> anyhow::Result<()
 /// The items of a list, or null.
 fn take_items(document: &mut Value) -> Value {
     let items = document.get_mut("items").filter(|it| it.is_array());
-    items.map(Value::take).unwrap_or_default()
+    items.map_or_default(Value::take)
 }
 
 /// Fails for a document of Strimzi that a misspelled key would hide.

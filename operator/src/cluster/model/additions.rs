@@ -71,7 +71,7 @@ impl Additions {
         let additions = Self {
             claims: UserMetadata::read("spec.volumeClaims", spec.volume_claims.as_ref())?,
             services: UserMetadata::read("spec.services", services.map(|it| &it.metadata))?,
-            ip_stack: services.map(|it| it.stack.clone()).unwrap_or_default(),
+            ip_stack: services.map_or_default(|it| it.stack.clone()),
             pod_monitor: UserMetadata::of_labels(
                 "spec.podMonitorLabels",
                 &spec.pod_monitor_labels,

@@ -223,7 +223,7 @@ impl Layout {
             .map(|it| &it.name)
             .chain(others)
             .find(|it| self.has(it));
-        pool.map(|it| self.zones_of(it)).unwrap_or_default()
+        pool.map_or_default(|it| self.zones_of(it))
     }
 
     /// The smallest `replicas` of its pool that includes a node. `None` for a node without a zone

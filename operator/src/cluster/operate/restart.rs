@@ -341,7 +341,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
     ) -> Result<RestartState, WriteError> {
         let names = &self.cluster.names;
         let name = &broker.name;
-        let uid = broker.pod.map(|pod| &*pod.uid).unwrap_or_default();
+        let uid = broker.pod.map_or_default(|pod| &*pod.uid);
         let api: Api<Pod> = Api::namespaced(self.context.client.clone(), names.namespace());
         let parameters = EvictParams {
             // Evict only the observed pod, not a new pod of the same name.

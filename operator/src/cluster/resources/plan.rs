@@ -196,7 +196,7 @@ fn copy_cluster_id(observed: &Observed, secret: &Value) -> Option<Write> {
 pub(crate) fn owners(object: &Value) -> &[Value] {
     let owners = object.pointer("/metadata/ownerReferences");
     let owners = owners.and_then(Value::as_array);
-    owners.map(Vec::as_slice).unwrap_or_default()
+    owners.map_or_default(Vec::as_slice)
 }
 
 /// Whether an object belongs to this owner. One with our labels and without any owner does, too:

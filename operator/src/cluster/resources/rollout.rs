@@ -89,7 +89,7 @@ fn crash(pod: &BrokerPod, target: &Startup) -> Option<String> {
         .stuck
         .as_ref()
         .map(|it| shortened(it.message.trim(), 600));
-    let last_words = last_words.map(|it| format!(": {it}")).unwrap_or_default();
+    let last_words = last_words.map_or_default(|it| format!(": {it}"));
     let remedy = match reason.as_str() {
         "OOMKilled" => match &pod.startup.as_ref()?.pool {
             Some(pool) => format!("Raise resources.limits.memory for the pool {pool}"),

@@ -131,7 +131,7 @@ fn growth(wanted: &str, small: &[(&Claim, bool)]) -> Option<Obstacle> {
     };
     let error = |claims: &[&Claim]| {
         let error = claims.iter().find_map(|it| it.capacity.error.as_deref());
-        error.map(|it| format!(" ({it})")).unwrap_or_default()
+        error.map_or_default(|it| format!(" ({it})"))
     };
     let refused = those(|claim| claim.capacity.resize == Resize::Infeasible);
     if !refused.is_empty() {

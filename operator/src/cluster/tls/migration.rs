@@ -29,7 +29,7 @@ pub(crate) fn networks(observed: &Observed) -> Vec<Network> {
     let is_member = |pod: &&BrokerPod| !pod.terminating || !observed.sets.is_empty();
     let pods = observed.pods.iter().filter(is_member);
     let startups = of_sets.chain(pods.map(|pod| pod.startup.clone()));
-    let networks = startups.map(|it| it.map(|it| it.network().clone()).unwrap_or_default());
+    let networks = startups.map(|it| it.map_or_default(|it| it.network().clone()));
     networks.collect()
 }
 

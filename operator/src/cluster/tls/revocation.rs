@@ -99,7 +99,7 @@ pub(super) fn plan(
                 ForeignCrls::read(&foreign_authorities(input, listener)?, copy).ok()
             };
             let foreign = read(input, listener).ok().flatten().or_else(last);
-            let foreign = foreign.map(|it| it.pem).unwrap_or_default();
+            let foreign = foreign.map_or_default(|it| it.pem);
             entries.of_brokers.insert(name, format!("{foreign}{own}"));
         }
     }

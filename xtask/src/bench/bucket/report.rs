@@ -108,7 +108,7 @@ impl Report {
     pub(super) fn tables(&self) -> String {
         let mut text = head(&self.titles);
         for (figure, sizes) in &self.values {
-            let cell = |size| sizes.get(&size).map(|it| spread(it)).unwrap_or_default();
+            let cell = |size| sizes.get(&size).map_or_default(|it| spread(it));
             text += &row(&[figure.title(), &cell(Size::Small), &cell(Size::Large)]);
         }
         text = text + "\n" + &head(&["Ratio of the medians", "Value", "Target", "Result"]);

@@ -71,7 +71,7 @@ impl DateFormat {
     pub(crate) fn show(&self, time_ms: i64) -> String {
         // A time outside the supported years is shown as the epoch.
         let time = Timestamp::from_millisecond(time_ms).unwrap_or_default();
-        let time = time.to_zoned(TimeZone::UTC).datetime();
+        let time = time.to_zoned_datetime(TimeZone::UTC).datetime();
         let mut text = String::new();
         for part in &self.0 {
             let (unit, digits) = match part {

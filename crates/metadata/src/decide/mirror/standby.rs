@@ -127,7 +127,9 @@ pub(super) fn reverse(
         && present.mirror != mirror.name
         && let Some(former) = image.mirrors.get(&present.mirror)
     {
-        let source = Some(present.source_topic_id).filter(|_| image.has_durability_level());
+        let source = image
+            .has_durability_level()
+            .then_some(present.source_topic_id);
         let source = source.unwrap_or_default();
         records.extend(edited(&**former, |it| it.retire(&topic.name, source)));
     }

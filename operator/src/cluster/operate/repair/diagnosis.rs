@@ -95,5 +95,5 @@ async fn is_dead(client: &Client, node: &str) -> bool {
 }
 
 fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
+    list.as_array().map_or_default(Vec::as_slice)
 }
