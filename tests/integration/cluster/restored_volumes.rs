@@ -92,8 +92,23 @@ fn wait_for_election(cluster: &Cluster) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_leader_waits_for_the_others_and_the_longest_log_leads() {
+async fn a_restored_leader_copies_from_one_synced_replica_without_the_third() {
     let mut cluster = Cluster::start();
+    let log = restore_last_leader(&mut cluster).await;
+    for node in NODES {
+        reboot(&cluster, node);
+    }
+    start(&mut cluster, &[1, 2]);
+    wait::until("broker 1 has every record", || {
+        (fs::read(log_file(cluster.broker(1), "t")).ok()? == log).then_some(())
+    });
+    start(&mut cluster, &[3]);
+    wait_until_all_have(&cluster, &log).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_write_caching_a_restored_leader_waits_for_all_and_the_longest_log_leads() {
+    let mut cluster = Cluster::start_with(&NODES.map(|it| (it, "log.write.caching", "true")));
     let log = restore_last_leader(&mut cluster).await;
     for node in NODES {
         reboot(&cluster, node);

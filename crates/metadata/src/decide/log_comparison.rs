@@ -8,8 +8,9 @@
 //!
 //! A replica that synced each record before it acknowledged it has lost none in a power loss. But
 //! its volume may be an old snapshot. So absent replicas are dispensable only when as many logs
-//! have been compared as a commit needs. The other logs may be behind, because their brokers may
-//! have failed first. An empty one proves nothing, because its disk may be new.
+//! have been compared as a commit needs, and at least two. The other logs may be behind, because
+//! their brokers may have failed first. An empty one confirms no records, because its disk or its
+//! folder may be new.
 //!
 //! After a recovery of the quorum, the last known ISR may be outdated. No replica is dispensable
 //! then, and a log with a forgotten leader epoch is newer than that ISR.
@@ -117,10 +118,12 @@ impl<'a> LogComparison<'a> {
     /// The replica that can lead without the absent ones, because it has all records of a synced
     /// replica, and `enough` logs have been compared.
     pub(super) fn synced_choice(&self, enough: usize) -> Option<BrokerId> {
+        let is_unused = self.readable().all(|(_, log)| log.log_end == 0);
         let witnesses = self.readable();
-        let witnesses = witnesses.filter(|(id, log)| self.is_synced(*id) || 0 < log.log_end);
+        let witnesses =
+            witnesses.filter(|(id, log)| 0 < log.log_end || is_unused && self.is_synced(*id));
         let is_waiting =
-            self.is_isr_in_doubt() || self.expects_report() || witnesses.count() < enough;
+            self.is_isr_in_doubt() || self.expects_report() || witnesses.count() < enough.max(2);
         let ranked = self.ranked();
         let (best, log) = ranked.first().filter(|_| !is_waiting)?;
         (self.image.is_active(*best) && self.has_committed(log) && self.covers_synced(*best))

@@ -85,7 +85,10 @@ fn found(losses: &mut Vec<Loss>, told: &Loss) {
 mod tests {
     use super::*;
     use crate::{
-        decide::sample_cluster::{Cluster, TOPIC, log},
+        decide::{
+            log_comparison::LogComparison,
+            sample_cluster::{Cluster, TOPIC, log},
+        },
         loss::Cause,
     };
 
@@ -221,16 +224,30 @@ mod tests {
     }
 
     #[test]
-    fn a_new_disk_confirms_no_synced_replica() {
-        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
-        cluster.fence_all(&[1, 2, 3]);
-        cluster.restart_without_disk(1);
-        cluster.restart_without_page_cache(2);
-        for (broker, log) in [(1, log(&[], 0, 0)), (2, log(&[(0, 0)], 100, 100))] {
-            cluster.unfence(broker);
-            cluster.report_synced_log(0, broker, log, broker == 2);
+    fn a_new_disk_or_folder_confirms_no_synced_replica() {
+        for is_new_folder in [false, true] {
+            let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+            cluster.fence_all(&[1, 2, 3]);
+            if is_new_folder {
+                cluster.restart_without_page_cache(1);
+            } else {
+                cluster.restart_without_disk(1);
+            }
+            cluster.restart_without_page_cache(2);
+            for (broker, log) in [(1, log(&[], 0, 0)), (2, log(&[(0, 0)], 100, 0))] {
+                cluster.unfence(broker);
+                cluster.report_synced_log(0, broker, log, broker == 2 || is_new_folder);
+            }
+            assert_eq!(cluster.partition(0).leader, None);
         }
-        assert_eq!(cluster.partition(0).leader, None);
+    }
+
+    #[test]
+    fn one_synced_replica_may_be_a_snapshot_although_a_commit_needs_no_more() {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        power_loss(&mut cluster, &[1], 100, true);
+        let comparison = LogComparison::of(&cluster.image, cluster.partition(0));
+        assert_eq!(comparison.synced_choice(1), None);
     }
 
     #[test]
