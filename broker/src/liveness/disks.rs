@@ -1,8 +1,9 @@
 //! Collects the brokers' reports about their [disks](crate::replica::slow_disk), and replaces the
 //! leaders on slow ones.
 //!
-//! A voter gets its metadata through its own disk, so it may learn of these elections late, or
-//! never. The response to its heartbeat tells it which metadata it must have to serve clients.
+//! A voter gets its metadata through its own disk, so it may learn late or never that it has lost a
+//! leader, or left an ISR. The response to its heartbeat names the metadata that it must have to
+//! serve clients.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,9 +23,25 @@ pub(super) struct Disks {
     session_timeout: Duration,
     /// The last report of each broker, with the time of its arrival.
     reports: Mutex<BTreeMap<BrokerId, (DiskReport, Instant)>>,
-    /// For each slow broker, the index of the last change that has replaced leaders.
-    relieved_at: Mutex<BTreeMap<BrokerId, u64>>,
+    reliefs: Mutex<BTreeMap<BrokerId, Relief>>,
     slow_reported: Notify,
+}
+
+/// The duties that a slow broker has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Relief {
+    /// The number of its leaders and ISR memberships.
+    duties: usize,
+    /// The index of the metadata in which that number has last fallen.
+    index: u64,
+}
+
+impl Relief {
+    fn after(last: Option<Self>, duties: usize, index: u64) -> Self {
+        let kept = last.filter(|it| it.duties <= duties);
+        let index = kept.map_or(index, |it| it.index);
+        Self { duties, index }
+    }
 }
 
 /// The controller's part of the response to a heartbeat.
@@ -32,7 +49,7 @@ pub(super) struct Disks {
 pub(crate) struct DiskNews {
     /// The reports of the other brokers.
     pub(crate) reports: Vec<(BrokerId, DiskReport)>,
-    /// The index of the metadata in which the broker has lost leaders for its slow disk, or 0.
+    /// The index of the metadata in which the broker has last lost a duty for its slow disk, or 0.
     pub(crate) relieved_at: u64,
 }
 
@@ -42,7 +59,7 @@ impl Disks {
             metadata,
             session_timeout,
             reports: Mutex::default(),
-            relieved_at: Mutex::default(),
+            reliefs: Mutex::default(),
             slow_reported: Notify::new(),
         }
     }
@@ -56,7 +73,7 @@ impl Disks {
             self.slow_reported.notify_one();
         }
         let others = reports.iter().filter(|(id, _)| **id != broker);
-        let relieved_at = self.relieved_at.lock().get(&broker).copied();
+        let relieved_at = self.reliefs.lock().get(&broker).map(|it| it.index);
         DiskNews {
             reports: others.map(|(id, it)| (*id, it.0)).collect(),
             relieved_at: relieved_at.filter(|_| report.is_slow).unwrap_or(0),
@@ -83,15 +100,31 @@ impl Disks {
                 continue;
             }
             match self.metadata.replace_slow_leaders(slow.clone()).await {
-                Ok((0, _)) => reviewed = state,
-                Ok((partitions, index)) => {
+                Ok(0) => reviewed = state,
+                Ok(partitions) => {
                     let brokers = BrokerId::list_to_wire(&Vec::from_iter(slow.iter().copied()));
                     tracing::warn!(?brokers, partitions, "replaced the leaders on a slow disk");
-                    *self.relieved_at.lock() = slow.into_iter().map(|id| (id, index)).collect();
                 }
                 Err(error) => tracing::debug!(%error, "could not replace slow leaders"),
             }
+            self.note_reliefs(&slow);
         }
+    }
+
+    fn note_reliefs(&self, slow: &BTreeSet<BrokerId>) {
+        let image = self.metadata.image();
+        let last = self.reliefs.lock().clone();
+        let relief = |id: &BrokerId| {
+            let partitions = image.topics.iter().flat_map(|it| &it.partitions);
+            let duties = partitions
+                .map(|it| usize::from(it.leader == Some(*id)) + usize::from(it.isr.contains(id)));
+            (
+                *id,
+                Relief::after(last.get(id).copied(), duties.sum(), image.applied_index),
+            )
+        };
+        let reliefs = slow.iter().map(relief).collect();
+        *self.reliefs.lock() = reliefs;
     }
 }
 
@@ -108,4 +141,18 @@ pub(crate) fn to_wire((broker, report): (BrokerId, DiskReport)) -> BrokerDisk {
 pub(super) fn from_wire(sync_ms: i32, is_slow: bool) -> DiskReport {
     let sync_time = u64::try_from(sync_ms).ok().map(Duration::from_millis);
     DiskReport { sync_time, is_slow }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_broker_needs_the_metadata_in_which_it_has_last_lost_a_duty() {
+        let mut relief = None;
+        for (duties, index, needed) in [(5, 10, 10), (5, 11, 10), (6, 12, 10), (5, 13, 13)] {
+            relief = Some(Relief::after(relief, duties, index));
+            assert_eq!(relief.map(|it| it.index), Some(needed));
+        }
+    }
 }

@@ -34,13 +34,13 @@ impl MetadataHandle {
     }
 
     /// Takes the partitions from the `slow` brokers that another broker can lead. Returns their
-    /// number, and the index of the change.
+    /// number.
     pub(crate) async fn replace_slow_leaders(
         &self,
         slow: BTreeSet<BrokerId>,
-    ) -> Result<(usize, u64), ChangeError> {
-        self.ask_with_notice(|reply| Request::ReplaceSlowLeaders(slow.clone(), reply))
-            .await
+    ) -> Result<usize, ChangeError> {
+        let request = |reply| Request::ReplaceSlowLeaders(slow.clone(), reply);
+        Ok(self.ask_with_notice(request).await?.0)
     }
 
     /// Takes the partitions from `leader` in which no follower reaches it. Returns their number.

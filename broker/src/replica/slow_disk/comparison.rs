@@ -29,6 +29,10 @@ const FACTOR: u32 = 4;
 /// A slow disk must keep up for this long, before it no longer counts as slow.
 const PROBATION: Duration = Duration::from_secs(10);
 
+/// A disk may be slow only under load. So a relapse within this time doubles the probation, up to
+/// this time.
+const RELAPSE: Duration = Duration::from_mins(10);
+
 /// The report of another broker outlasts the election of a controller.
 const REPORT_KEPT: Duration = Duration::from_secs(10);
 
@@ -49,6 +53,8 @@ pub(super) struct Comparison {
     last: Option<Probe>,
     /// The first and the last moment at which the disk was found slow.
     verdict: Option<(Instant, Instant)>,
+    /// The last probation, and when it ended.
+    served: Option<(Duration, Instant)>,
     others: BTreeMap<BrokerId, (DiskReport, Instant)>,
 }
 
@@ -119,7 +125,7 @@ impl Comparison {
         // A young probe may still turn out either way.
         let running = running.filter(|it| SLOW <= now - *it);
         let sync_time = self.last.map(|it| it.took).max(running.map(|it| now - it));
-        let slow_until = running.map(|_| now).or(self.last.map(|it| it.ended));
+        let slow_until = running.map(|_| now).or_else(|| Some(self.last?.ended));
         let slow = self.slow_since().into_iter().chain(running).min();
         let slow = slow.zip(slow_until);
         let is_lasting = slow.is_some_and(|(since, until)| SLOW_FOR <= until - since);
@@ -134,7 +140,14 @@ impl Comparison {
         if is_slow {
             self.verdict = Some((self.verdict.map_or(now, |it| it.0), now));
         }
-        self.verdict = self.verdict.filter(|it| now < it.1 + PROBATION);
+        if let Some((first, last)) = self.verdict {
+            let served = self.served.filter(|it| first < it.1 + RELAPSE);
+            let probation = served.map_or(PROBATION, |it| RELAPSE.min(2 * it.0));
+            if last + probation <= now {
+                self.verdict = None;
+                self.served = Some((probation, now));
+            }
+        }
         DiskReport {
             sync_time,
             is_slow: self.verdict.is_some(),
@@ -264,5 +277,10 @@ mod tests {
         let found = verdicts(3, |id, ms| if id == 0 && is_sick(ms) { 1000 } else { 1 });
         let last = found[0].map_or(0, |it| it.1);
         assert!((25_000..27_000).contains(&last), "{found:?}");
+
+        let relapses = |ms| ms < 10_000 || (25_000..30_000).contains(&ms);
+        let found = verdicts(3, |id, ms| if id == 0 && relapses(ms) { 1000 } else { 1 });
+        let last = found[0].map_or(0, |it| it.1);
+        assert!((49_000..52_000).contains(&last), "{found:?}");
     }
 }
