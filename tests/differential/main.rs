@@ -99,9 +99,13 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     (ApiKey::ApiVersions, ", cluster_id: None, node_id: -1"),
     (
         ApiKey::BrokerHeartbeat,
-        ", busy_partitions: [], time_ms: -1, unreachable_brokers: [], is_responsive: false",
+        ", busy_partitions: [], time_ms: -1, unreachable_brokers: [], is_responsive: false, \
+         sync_ms: -1, has_slow_disk: false",
     ),
-    (ApiKey::BrokerHeartbeat, ", times: []"),
+    (
+        ApiKey::BrokerHeartbeat,
+        ", times: [], disks: [], relieved_at_offset: 0",
+    ),
     (
         ApiKey::BrokerRegistration,
         ", is_controller_only: false, is_stopping: false",

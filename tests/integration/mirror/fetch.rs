@@ -316,7 +316,8 @@ async fn diverge(fetch_version: i16) {
     let dir = tempfile::tempdir().unwrap();
     let live = pair.source.log_dir().join("t-0");
     let old = dir.path().join("t-0");
-    create_topic(&pair.source, "t", 1, &[]).await;
+    // The journal would bring the lost records back.
+    create_topic(&pair.source, "t", 1, &[("write.caching", "true")]).await;
     append(&pair.source, "t", 0..2);
     copy(&live, &old);
     append(&pair.source, "t", 2..4);

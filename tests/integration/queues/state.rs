@@ -70,7 +70,8 @@ async fn a_leader_drops_its_state_after_a_reset() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_records_at_the_offsets_of_lost_records_are_delivered() {
-    let mut jobs = Jobs::start(&[]).await;
+    // The journal would bring the lost records back.
+    let mut jobs = Jobs::start_with(&[], &[("write.caching", "true")], &[]).await;
     jobs.broker.allow_error("jobs");
     jobs.fill(2);
     let mut ann = jobs.member("ann");

@@ -44,7 +44,8 @@ async fn a_consumer_that_keeps_up_reads_no_log_data_into_memory() {
         let Some(trace) = Trace::begin(&broker, &format!("sendfile,{READS}")) else {
             return Some(());
         };
-        produce(&mut wire, id, 0, batch_of(10, 20_000)).unwrap();
+        // The journal would read a smaller batch, to copy it.
+        produce(&mut wire, id, 0, batch_of(10, 30_000)).unwrap();
         assert_eq!(
             batches(&raw::fetch::fetch(&mut wire, id, 0, offset)).len(),
             1
@@ -118,10 +119,10 @@ async fn a_cold_consume_gives_the_same_records() {
     assert!(broker.stop().success());
     drop_page_cache_of(&broker);
     broker.start_again();
-    assert!(read(&broker, "cold", 0, 0, 5000) == hot);
+    assert_eq!(read(&broker, "cold", 0, 0, 5000), hot);
     for from in [1, 777, 4999] {
         let cold = read(&broker, "cold", 0, from, (5000 - from) as usize);
-        assert!(cold == hot[from as usize..]);
+        assert_eq!(cold, hot[from as usize..]);
     }
 }
 

@@ -328,12 +328,20 @@ async fn a_torn_tail_is_cut_and_the_log_goes_on_before_it() {
     }
 }
 
-/// Power fails before the end of the log is on the disk. The last batch is lost, and the earlier
-/// batches stay.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_last_batch_that_was_half_written_takes_nothing_else_along() {
+async fn a_last_batch_that_was_half_written_comes_back_from_the_journal() {
+    tear_the_last_of_ten_batches("false", 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_write_caching_a_half_written_batch_takes_nothing_else_along() {
+    tear_the_last_of_ten_batches("true", 9).await;
+}
+
+/// Power fails before the end of the segment is on the disk.
+async fn tear_the_last_of_ten_batches(write_caching: &str, kept: i64) {
     let mut broker = Broker::start();
-    create_topic(&broker, "half", 1, &[]).await;
+    create_topic(&broker, "half", 1, &[("write.caching", write_caching)]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "half");
     for _ in 0..10 {
@@ -351,8 +359,8 @@ async fn a_last_batch_that_was_half_written_takes_nothing_else_along() {
     let mut wire = Wire::connect(&broker);
     let report = Report::of(&broker);
     assert_eq!(report.bytes_truncated, whole / 10 - 10);
-    assert_eq!(watermarks(&broker, "half", 0), (0, 9));
-    assert_eq!(produce(&mut wire, id, 0, batch_of(1, 10)).unwrap(), 9);
+    assert_eq!(watermarks(&broker, "half", 0), (0, kept));
+    assert_eq!(produce(&mut wire, id, 0, batch_of(1, 10)).unwrap(), kept);
 }
 
 fn append(file: &Path, bytes: &[u8]) {
