@@ -20,10 +20,24 @@ pub(crate) struct InvalidPattern(String);
 impl TopicFilter {
     /// Parses the option. Like Kafka's tools, it ignores spaces and surrounding quotes.
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidPattern> {
-        let pattern = text.replace(',', "|").replace(' ', "");
-        let pattern = pattern.trim_matches(['"', '\'']);
-        let is_plain =
-            |character: char| character.is_ascii_alphanumeric() || "_-".contains(character);
+        Self::compile(&alternatives(text))
+    }
+
+    /// Like [`parse`](Self::parse), for a command that deletes or alters. An alternative that could
+    /// be the name of a topic selects only that topic: its dots are no wildcards.
+    pub(crate) fn parse_exactly(text: &str) -> Result<Self, InvalidPattern> {
+        let exact = |part: &str| {
+            if part.chars().all(|it| is_plain(it) || it == '.') {
+                part.replace('.', r"\.")
+            } else {
+                part.to_owned()
+            }
+        };
+        let parts: Vec<_> = alternatives(text).split('|').map(exact).collect();
+        Self::compile(&parts.join("|"))
+    }
+
+    fn compile(pattern: &str) -> Result<Self, InvalidPattern> {
         if pattern.chars().all(is_plain) {
             return Ok(Self::Name(pattern.to_owned()));
         }
@@ -40,6 +54,15 @@ impl TopicFilter {
             Self::Pattern(pattern) => pattern.is_match(topic),
         }
     }
+}
+
+fn alternatives(text: &str) -> String {
+    let pattern = text.replace(',', "|").replace(' ', "");
+    pattern.trim_matches(['"', '\'']).to_owned()
+}
+
+fn is_plain(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "_-".contains(character)
 }
 
 #[cfg(test)]
@@ -60,6 +83,21 @@ mod tests {
             (r"a\.b", "a_b", false),
         ] {
             let filter = TopicFilter::parse(given).unwrap();
+            assert_eq!(filter.matches(topic), expected, "{given} {topic}");
+        }
+    }
+
+    #[test]
+    fn a_change_takes_the_dot_in_a_name_literally() {
+        for (given, topic, expected) in [
+            ("a.b", "a.b", true),
+            ("a.b", "a-b", false),
+            ("'c, a.b'", "a-b", false),
+            ("c.*,a.b", "a-b", false),
+            ("c.*,a.b", "c-d", true),
+            (r"a\.b", "a.b", true),
+        ] {
+            let filter = TopicFilter::parse_exactly(given).unwrap();
             assert_eq!(filter.matches(topic), expected, "{given} {topic}");
         }
     }

@@ -296,8 +296,12 @@ type Topics = BTreeMap<Arc<str>, Topic>;
 /// The selected topics. A topic that is given by name or id must exist, except with `--if-exists`
 /// or `--list`.
 async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
-    let filter = options.topic.as_deref().map(TopicFilter::parse);
-    let filter = filter.transpose()?;
+    let parse = if options.delete || options.alter {
+        TopicFilter::parse_exactly
+    } else {
+        TopicFilter::parse
+    };
+    let filter = options.topic.as_deref().map(parse).transpose()?;
     let all = admin.list_topics().await?;
     let mut topics = all.clone();
     topics.retain(|_, topic| !(options.exclude_internal && topic.internal));
