@@ -269,3 +269,21 @@ fn a_key_without_effect_costs_one_warning_and_no_start() {
         .filter(|line| line.contains("log.preallocate"));
     assert_eq!(warnings.count(), 1, "{printed}");
 }
+
+#[test]
+fn other_accounts_can_open_nothing_that_the_broker_creates() {
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("server.properties");
+    let data = folder.path().join("parent/data");
+    fs::write(&file, format!("log.dirs={}", data.display())).unwrap();
+    let script = r#"umask 0; exec "$0" format --config "$1" --cluster-id AAAAAAAAAAAAAAAAAAAAAg"#;
+    let mut format = Command::new("sh");
+    format.args(["-c", script]).arg(broker::binary()).arg(&file);
+    let output = broker::run(&mut format);
+    assert!(output.status.success(), "{output:?}");
+    let inside = fs::read_dir(&data).unwrap().map(|it| it.unwrap().path());
+    for path in inside.chain([folder.path().join("parent"), data.clone()]) {
+        let mode = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o7, 0, "{}", path.display());
+    }
+}
