@@ -4,13 +4,14 @@
 //! protection that its file asks for.
 
 use odradek_metadata::{MetadataImage, features::METADATA_VERSION};
-use odradek_security::tls::crl;
+use odradek_security::tls::{crl, server::ClientAuth};
 
 use crate::{
     Config,
     console::CONSOLE_LISTENER,
-    listeners::{self, Listeners},
+    listeners::{self, Listener, Listeners},
     problem::{Problem, Warning},
+    quorum::QuorumRole,
     security::{self, ADMIN_LISTENER},
     security_protocol::SecurityProtocol,
     settings::Settings,
@@ -85,10 +86,11 @@ impl Config {
         self.settings.all_values(key)
     }
 
-    /// The keys without effect that would leave the broker less safe than its file says.
+    /// The keys and defaults that would leave the broker less safe than its file says.
     pub(super) fn missing_protections(&self) -> Vec<Problem> {
         let mut problems = Vec::from_iter(self.misplaced_crl());
         problems.extend(self.misplaced_client_auth());
+        problems.extend(self.open_controller_port());
         if self.audit.is_none() && self.settings.text("audit.failure") == Some("refuse-changes") {
             problems.push(self.settings.problem(
                 "audit.failure",
@@ -97,6 +99,44 @@ impl Config {
             ));
         }
         problems
+    }
+
+    /// A controller listener that only the default map leaves without a login, while it is easier
+    /// to reach than each such listener for clients. Anybody can create a user through it.
+    fn open_controller_port(&self) -> Option<Problem> {
+        let Listeners {
+            open,
+            controller,
+            of_controllers: (name, protocol),
+            ..
+        } = &self.listeners;
+        let is_local = match controller {
+            Some(listener) => listener.bind.is_loopback(),
+            None if self.quorum == QuorumRole::Alone => return None,
+            None => false,
+        };
+        let is_default =
+            *protocol == SecurityProtocol::Plaintext && !self.settings.is_written(PROTOCOL_MAP);
+        let needs_login = |it: &&Listener| {
+            let security = self.security.get(&it.name);
+            let tls = security.and_then(|it| it.tls.as_ref());
+            it.protocol.uses_sasl() || tls.is_some_and(|it| it.client_auth == ClientAuth::Required)
+        };
+        let (guarded, free): (Vec<_>, Vec<_>) = open.iter().partition(needs_login);
+        let is_as_open = free.iter().any(|it| is_local || !it.bind.is_loopback());
+        let guarded = guarded.first().filter(|_| is_default && !is_as_open)?;
+        Some(self.settings.problem(
+            PROTOCOL_MAP,
+            format!(
+                "the listener {} demands a login, but anybody could create users and ACLs through \
+                 the listener {name}",
+                guarded.name
+            ),
+            &format!(
+                "list all listeners here, with {name}:SSL and client certificates or with \
+                 {name}:SASL_SSL; write {name}:PLAINTEXT only if a firewall protects that port"
+            ),
+        ))
     }
 
     /// CRLs for a listener that the cluster does not have, while a listener for clients has none.
@@ -279,6 +319,34 @@ mod tests {
             let key = line.split('=').next().unwrap();
             let found = warnings(line, None);
             assert!(found.starts_with(key) && found.contains(need), "{found}");
+        }
+    }
+
+    #[test]
+    fn no_default_leaves_the_controller_port_weaker_than_the_listeners_for_clients() {
+        const SASL: &str = "SASL_PLAINTEXT://h:1";
+        const CHOSEN: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,\
+            SASL_PLAINTEXT:SASL_PLAINTEXT";
+        for (others, more, is_refused) in [
+            ("", "", false),
+            (",CONTROLLER://h:2", "", true),
+            (",CONTROLLER://localhost:2", "", true),
+            (",CONTROLLER://h:2", CHOSEN, false),
+            (",CONTROLLER://h:2,PLAINTEXT://h:3", "", false),
+            (",CONTROLLER://h:2,PLAINTEXT://localhost:3", "", true),
+            (
+                ",CONTROLLER://localhost:2,PLAINTEXT://localhost:3",
+                "",
+                false,
+            ),
+        ] {
+            let text = format!(
+                "listeners={SASL}{others}\ninter.broker.listener.name=SASL_PLAINTEXT\n\
+                 sasl.enabled.mechanisms=SCRAM-SHA-512\n{more}"
+            );
+            let problem = build(&text).err();
+            assert_eq!(problem.is_some(), is_refused, "{others}: {problem:?}");
+            assert!(problem.is_none_or(|it| it.contains("anybody could create users")));
         }
     }
 
