@@ -25,6 +25,7 @@ jobs:
           persist-credentials: false
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
+      - uses: ./.github/actions/toolchains
       # `.ci/run` installs packages only as root.
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static netcat-openbsd lua5.1 strace zlib1g-dev
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 && echo "$HOME/go/bin" >>"$GITHUB_PATH"
@@ -41,6 +42,7 @@ jobs:
           persist-credentials: false
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static netcat-openbsd zlib1g-dev
       # The four nodes of kind share these limits, and each followed log takes an instance.
       - run: sudo sysctl fs.inotify.max_user_instances=2048 fs.inotify.max_user_watches=1048576

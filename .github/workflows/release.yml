@@ -28,7 +28,7 @@ jobs:
           FROM rust:$toolchain-bookworm
           RUN apt-get update && apt-get install --yes --no-install-recommends busybox netcat-openbsd
           RUN rustup component add llvm-tools
-          COPY --from=golang:1.26-bookworm /usr/local/go /usr/local/go
+          COPY --from=golang:1.27-bookworm /usr/local/go /usr/local/go
           RUN ln -s /usr/local/go/bin/go /usr/local/bin/go
           ENV GOPATH=/tmp/go GOCACHE=/tmp/go-build
           END

@@ -215,11 +215,7 @@ func groupStaticMember(r *Run) {
 	given, taken := first.rebalances()
 	before := second.partitions()
 
-	id, _ := second.client.GroupMetadata()
 	second.client.Close()
-	if isNewProtocol {
-		r.leaveForAWhile(group, id, "second")
-	}
 	second = r.join(group, topic, kgo.InstanceID("second"))
 	r.waitUntil("its partitions again", func() bool {
 		return slices.Equal(second.partitions(), before)

@@ -5,9 +5,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var isNewProtocol = os.Getenv("COMPAT_GROUP_PROTOCOL") == "consumer"
@@ -27,15 +25,6 @@ func (r *Run) describeGroup(group string) (state string, members int, assigned k
 	check(found.Err)
 	expect(found.ProtocolType == "consumer", "protocol type %q", found.ProtocolType)
 	return found.State, len(found.Members), found.AssignedPartitions()
-}
-
-// leaveForAWhile sends the last heartbeat of a static member. franz-go 1.22.2 leaves out the
-// instance id there, so the broker does not free the place for the member's successor.
-func (r *Run) leaveForAWhile(group, member, instance string) {
-	request := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	request.Group, request.MemberID, request.InstanceID = group, member, &instance
-	request.MemberEpoch = -2
-	check(kerr.ErrorForCode(must(request.RequestWith(r.ctx, r.client())).ErrorCode))
 }
 
 func groupRegex(r *Run) {

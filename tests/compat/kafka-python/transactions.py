@@ -8,7 +8,7 @@ from run import case, expect_error, take
 
 
 def keep_requests(client):
-    """kafka-python 3.0.12 drops a transactional request if it cannot connect to the coordinator.
+    """kafka-python 3.0.13 drops a transactional request if it cannot connect to the coordinator.
 
     Its sender queues the request again only if `await_ready` returns False, but that raises.
     """
