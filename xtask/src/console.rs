@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
 fn install_packages(folder: &Path) -> anyhow::Result<()> {
     ensure!(
         workspace::is_installed("npm", "--version"),
-        "please install Node.js 20 or later, with npm"
+        "please install Node.js 26 or later, with npm"
     );
     let wanted = fs::read(folder.join("package-lock.json"))?;
     let installed = folder.join("node_modules/.installed-lock.json");

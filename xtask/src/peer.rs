@@ -17,6 +17,7 @@ use crate::workspace;
 /// Garbage collection as Kafka's scripts set it.
 const JAVA_FLAGS: &[&str] = &[
     "-server",
+    "--enable-native-access=ALL-UNNAMED",
     "-XX:+UseG1GC",
     "-XX:MaxGCPauseMillis=20",
     "-XX:InitiatingHeapOccupancyPercent=35",
@@ -28,6 +29,7 @@ const JAVA_FLAGS: &[&str] = &[
 /// Java flags for tools that run for a second: few threads, and only the fast compiler.
 const SHORT_LIFE: &[&str] = &[
     "-Xmx256M",
+    "--enable-native-access=ALL-UNNAMED",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     "-Xshare:auto",
@@ -265,7 +267,6 @@ fn java() -> PathBuf {
     )
 }
 
-/// Kafka 4's broker needs Java 17.
 fn java_version() -> anyhow::Result<u32> {
     let output = Command::new(java())
         .arg("-version")
@@ -278,8 +279,8 @@ fn java_version() -> anyhow::Result<u32> {
         .and_then(|quoted| quoted.split('.').next()?.parse().ok());
     let version: u32 = version.context("cannot parse the output of java -version")?;
     ensure!(
-        17 <= version,
-        "Java {version} is too old, 17 or newer is needed"
+        25 <= version,
+        "Java {version} is too old, 25 or newer is needed"
     );
     Ok(version)
 }

@@ -13,21 +13,11 @@ pub(crate) fn prepare(name: &str, folder: &Path) -> anyhow::Result<PathBuf> {
     let venv = workspace::target_folder(name)?;
     let wanted = folder.join("requirements.txt");
     let installed = venv.join("installed.txt");
-    if fs::read(&installed).ok() != Some(fs::read(&wanted)?) {
-        workspace::run(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
-        let install = [
-            "install",
-            "--quiet",
-            "--no-compile",
-            "--only-binary=:all:",
-            "-r",
-        ];
-        workspace::run(
-            Command::new(venv.join("bin/pip"))
-                .args(install)
-                .arg(&wanted),
-        )?;
-        fs::copy(wanted, installed)?;
+    let state = workspace::read(".python-version")? + &fs::read_to_string(&wanted)?;
+    if !fs::read_to_string(&installed).is_ok_and(|it| it == state) {
+        let mut install = Command::new(workspace::root().join("scripts/venv"));
+        workspace::run(install.arg(&venv).args(["--no-compile", "-r"]).arg(&wanted))?;
+        fs::write(installed, state)?;
     }
     workspace::run(
         Command::new(venv.join("bin/ruff"))

@@ -100,6 +100,8 @@ fn libraries(programs: &Programs, scratch: &Path) -> anyhow::Result<String> {
     fs::write(scratch.join("debian/control"), "Source: odradek\n")?;
     let mut tool = Command::new("dpkg-shlibdeps");
     tool.current_dir(scratch).arg("-O");
+    // A compiler's own libraries belong to no package.
+    tool.arg(format!("-l/usr/lib/{}-linux-gnu", std::env::consts::ARCH));
     let printed = workspace::output(tool.args(programs.iter().map(|(_, path)| path)))?;
     let list = printed.trim().strip_prefix("shlibs:Depends=");
     Ok(list.context("read what dpkg-shlibdeps printed")?.to_owned())

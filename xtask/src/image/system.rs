@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    env::consts::ARCH,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -35,7 +36,10 @@ pub(super) fn add_libraries(root: &Path, program: &Path) -> anyhow::Result<()> {
 
 /// The shared libraries of a program, its loader included. A static program has none.
 pub(super) fn libraries(program: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let output = Command::new("ldd").env("LC_ALL", "C").arg(program).output();
+    let mut ldd = Command::new("ldd");
+    // The image has no `ld.so.cache`, so its loader would not find a compiler's own libraries.
+    ldd.env("LD_LIBRARY_PATH", format!("/lib/{ARCH}-linux-gnu"));
+    let output = ldd.env("LC_ALL", "C").arg(program).output();
     let output = output.context("start ldd")?;
     let errors = String::from_utf8_lossy(&output.stderr);
     let is_static = errors.contains("not a dynamic executable");
