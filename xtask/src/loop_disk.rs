@@ -15,7 +15,7 @@ use rustix::{fs::FallocateFlags, io::Errno};
 
 use crate::workspace;
 
-const LIMITS: &str = "/sys/fs/cgroup/blkio/blkio.throttle.write_bps_device";
+const LIMITS: &str = "/sys/fs/cgroup/blkio/blkio.throttle";
 
 /// Dropping it removes the disk.
 pub(crate) struct LoopDisk {
@@ -45,7 +45,7 @@ impl LoopDisk {
         let folder = folder.to_owned();
         let disk = Self { folder, device };
         // A run that was killed may have left a limit for this device.
-        let _ = disk.limit(0);
+        let _ = (disk.limit(0), disk.limit_iops(0));
         Ok(disk)
     }
 
@@ -62,12 +62,22 @@ impl LoopDisk {
 
     /// Limits the bandwidth of writes. Zero removes the limit.
     pub(crate) fn limit(&self, bytes_per_second: u64) -> anyhow::Result<()> {
+        self.set_limit("write_bps_device", bytes_per_second)
+    }
+
+    /// Limits the number of writes a second. Zero removes the limit.
+    pub(crate) fn limit_iops(&self, writes_per_second: u64) -> anyhow::Result<()> {
+        self.set_limit("write_iops_device", writes_per_second)
+    }
+
+    fn set_limit(&self, name: &str, value: u64) -> anyhow::Result<()> {
         let is_in_root = fs::read_to_string("/proc/self/cgroup")?.contains(":blkio:/\n");
         ensure!(is_in_root, "this is not the root cgroup of blkio (v1)");
         let number = fs::metadata(&self.device)?.rdev();
         let major = rustix::fs::major(number);
         let minor = rustix::fs::minor(number);
-        fs::write(LIMITS, format!("{major}:{minor} {bytes_per_second}")).context(LIMITS)
+        let file = format!("{LIMITS}.{name}");
+        fs::write(&file, format!("{major}:{minor} {value}")).context(file)
     }
 
     /// Takes all free space, until the result is dropped.
@@ -87,7 +97,7 @@ impl LoopDisk {
 impl Drop for LoopDisk {
     fn drop(&mut self) {
         // Without cgroup v1 there is no limit to remove.
-        let _ = self.limit(0);
+        let _ = (self.limit(0), self.limit_iops(0));
         if let Err(error) = workspace::run(Command::new("umount").arg(&self.folder)) {
             eprintln!("cannot remove the disk {}: {error:#}", self.device);
         }

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, HUNG_DISK, SWITCH_COUNT };
+enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, HUNG_DISK, SICK_DISK, SWITCH_COUNT };
 
 static const char all_off[SWITCH_COUNT];
 static const volatile char *is_on = all_off;
@@ -86,7 +86,7 @@ static int sync_slowly(int (*next)(int), int file) {
     errno = EIO;
     return -1;
   }
-  struct timespec end = after(SYNC_MS * 1000L);
+  struct timespec end = after((is_on[SICK_DISK] ? 2000 : SYNC_MS) * 1000L);
   int result = next(file);
   sleep_until(end);
   jitter();

@@ -30,6 +30,8 @@ pub(crate) enum Switch {
     StuckLog,
     /// All syncs wait.
     HungDisk,
+    /// Each sync takes 2 s.
+    SickDisk,
 }
 
 pub(crate) struct SlowCalls {

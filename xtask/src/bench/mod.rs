@@ -4,7 +4,7 @@
 //! - [`rows`]: the list of measurements.
 //! - [`round`], [`loads`]: the order of the rounds, and their rows.
 //! - [`testbed`]: three brokers and their client.
-//! - [`sustained`], [`bystander`], [`one_slow_disk`], [`synced`], [`cold_reader`]: the rows that
+//! - [`sustained`], [`bystander`], [`slow_disks`], [`synced`], [`cold_reader`]: the rows that
 //!   reach the disk; [`slow_disk`]: a disk of limited bandwidth.
 //! - [`usage`], [`limit`], [`machine`]: the processor time of brokers, of a minimal program, and of
 //!   all processes.
@@ -43,12 +43,12 @@ mod limit;
 mod loads;
 mod machine;
 mod mirror;
-mod one_slow_disk;
 mod relay;
 mod report;
 mod results;
 mod round;
 mod rows;
+mod slow_disks;
 mod sustained;
 mod synced;
 mod testbed;

@@ -20,10 +20,10 @@ use super::{
         CPU_PER_GB, CPU_SHARE, FREEZE, LARGE_BATCHES, LATENCY, LEADER_KILL, MEGABYTES_PER_SECOND,
         MEMORY, NEW_CLUSTER, PAUSE, SINGLE_RECORDS, TAIL_LATENCY, WIDE_BATCHES,
     },
-    one_slow_disk::TITLE as SLOW_DISK,
     report::{
         COMPILER, Figures, MACHINE, OTHERS, SHORT_OF_CPU_PERCENT, THROUGHPUT, Table, short, spread,
     },
+    slow_disks::ONE_SLOW,
     sustained, synced,
 };
 use crate::{markdown, peer, statistics::median, workspace};
@@ -38,7 +38,7 @@ const HEADLINES: [(&str, &str, &str, &str); 8] = [
     ("produce throughput, batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
     ("produce throughput, TLS, 600 partitions, batches of 16 KiB", WIDE_BATCHES, THROUGHPUT, "MB/s"),
     ("produce latency of single records, p50", SINGLE_RECORDS, LATENCY, "ms"),
-    ("produce latency while another topic overloads a disk, p99.9", SLOW_DISK, sustained::TAIL, "ms"),
+    ("latency beside a topic that overloads a disk, p99.9 of one run", ONE_SLOW.title, sustained::TAIL, "ms"),
     ("pause of writes after a partition's leader is killed", LEADER_KILL, PAUSE, "ms"),
     ("pause of writes after the controller's machine freezes", FREEZE, PAUSE, "ms"),
     ("memory of an idle broker", NEW_CLUSTER, MEMORY, "MB"),
@@ -127,7 +127,7 @@ impl Results {
                 ],
             ) + "\n"
         };
-        self.baseline.as_deref().map(table).unwrap_or_default()
+        self.baseline.as_deref().map_or_default(table)
     }
 
     fn page(&self) -> String {

@@ -19,11 +19,10 @@ use super::{
     Bench, bystander, cold_reader,
     limit::{self, LIMIT, TLS_LIMIT},
     loads::{self, CPU_PER_GB, MEGABYTES_PER_SECOND, Measured, under},
-    one_slow_disk,
     report::{BASELINE, MACHINE, OTHER_COMMIT, Table},
     results::Results,
     rows::{Row, warm_bytes},
-    sustained, synced,
+    slow_disks, sustained, synced,
     testbed::{Setup, Testbed},
 };
 use crate::{
@@ -67,6 +66,7 @@ const BASELINE_ROWS: &[Row] = &[
     Row::Throttled,
     Row::Bystander,
     Row::WideBystander,
+    Row::CloudVolumes,
     Row::Synced,
     Row::TlsBatches,
     Row::WideBatches,
@@ -118,7 +118,8 @@ impl Rounds<'_> {
         }
         self.run_sustained();
         self.run_bystanders();
-        self.run_one_slow_disk();
+        self.run_slow_disks(&slow_disks::ONE_SLOW);
+        self.run_slow_disks(&slow_disks::CLOUD_VOLUMES);
         for round in 1..=self.count {
             for (row, title) in FAILOVERS {
                 self.run_failover(row, title);
@@ -290,31 +291,38 @@ impl Rounds<'_> {
         }
     }
 
-    /// One round, on a new disk for each subject.
-    fn run_one_slow_disk(&mut self) {
+    /// One round, on new disks for each subject.
+    fn run_slow_disks(&mut self, disks: &slow_disks::Disks) {
         let bench = self.bench;
         let client = self.client;
-        let seconds = 25.0 * f64::from(self.results.seconds);
-        let rate = one_slow_disk::BYTES_PER_SECOND;
-        let megabytes = rate / 1_000_000 * seconds as u64 + 2000;
-        for (subject, program) in self.subjects_of(Row::OneSlowDisk) {
+        let seconds = disks.length * f64::from(self.results.seconds);
+        let megabytes = disks.bytes_per_second / 1_000_000 * seconds as u64 + 2000;
+        let make = |id: &i32| {
+            let folder = bench.folder.join(format!("slow-disk-{id}"));
+            let disk = LoopDisk::throttled(&folder, megabytes, disks.bytes_per_second)?;
+            disk.limit_iops(disks.writes_per_second)?;
+            anyhow::Ok((*id, disk))
+        };
+        for (subject, program) in self.subjects_of(disks.row) {
             let prepare = || {
                 let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
-                let disk = LoopDisk::throttled(&bench.folder.join("slow-disk"), megabytes, rate)?;
-                anyhow::Ok((limit, disk))
+                let made: anyhow::Result<Vec<_>> = disks.brokers.iter().map(make).collect();
+                let slow_calls = SlowCalls::build(&bench.folder, disks.sync_ms)?;
+                anyhow::Ok((limit, made?, slow_calls))
             };
-            let (limit, disk) = match prepare() {
+            let (limit, made, slow_calls) = match prepare() {
                 Ok(prepared) => prepared,
-                Err(error) => return println!("without one slow disk: {error:#}"),
+                Err(error) => return println!("without slow disks: {error:#}"),
             };
-            self.record(subject, one_slow_disk::TITLE, || {
+            self.record(subject, disks.title, || {
                 let setup = Setup {
                     limit: Some(&limit),
-                    last_disk: Some(&disk.folder),
+                    own_disks: made.iter().map(|(id, it)| (*id, &*it.folder)).collect(),
+                    wrapper: slow_calls.wrapper(None),
                     ..bystander::setup()
                 };
                 let measured = Testbed::start(bench, client, subject, &program, 0, &setup)
-                    .and_then(|mut it| it.run(|it| one_slow_disk::run(it, seconds)));
+                    .and_then(|mut it| it.run(|it| slow_disks::run(it, disks, seconds)));
                 limit.check_oom_kills().and(measured)
             });
         }

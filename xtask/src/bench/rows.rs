@@ -48,7 +48,9 @@ pub(super) enum Row {
     WideBystander,
     /// 200 single records a second, beside a producer at full speed. One disk has 20 MB/s.
     OneSlowDisk,
-    /// 3 000 records a second for 600 partitions with `flush.messages=1`, and syncs of 5 ms.
+    /// The same with 300 partitions. Each disk has 125 MB/s, 3 000 IOPS and syncs of 2 ms.
+    CloudVolumes,
+    /// 3 000 records a second for 600 partitions, and syncs of 5 ms. Kafka syncs too.
     Synced,
 }
 

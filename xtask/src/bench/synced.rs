@@ -1,4 +1,4 @@
-//! Single records for 600 partitions with `flush.messages=1`, on a disk with slow syncs.
+//! Single records for 600 partitions, on a disk with slow syncs. Apache Kafka syncs too.
 
 use super::{
     loads::{self, Measured, TAIL_LATENCY, under},

@@ -41,8 +41,8 @@ pub(super) struct Setup<'a> {
     pub(super) wrapper: Vec<String>,
     /// The folder for the cluster's own folder, if it must be on another disk.
     pub(super) disk: Option<&'a Path>,
-    /// The same for the last broker alone.
-    pub(super) last_disk: Option<&'a Path>,
+    /// The same for single brokers.
+    pub(super) own_disks: Vec<(i32, &'a Path)>,
     pub(super) settings: Vec<String>,
 }
 
@@ -67,15 +67,14 @@ impl Testbed {
         setup: &Setup<'_>,
     ) -> anyhow::Result<Self> {
         let wrappers = BROKERS.map(|id| {
-            let of_limit = setup.limit.map(|it| it.wrapper(id)).unwrap_or_default();
+            let of_limit = setup.limit.map_or_default(|it| it.wrapper(id));
             (id, [of_limit, setup.wrapper.clone()].concat())
         });
-        let last_broker = BROKERS.into_iter().last();
-        let last_folder = last_broker.zip(setup.last_disk.map(|it| it.join(subject)));
+        let own_disks = setup.own_disks.iter();
         let launch = Launch {
             has_tls: setup.credentials.is_some(),
             wrappers: wrappers.into_iter().filter(|it| !it.1.is_empty()).collect(),
-            folders: last_folder.into_iter().collect(),
+            folders: own_disks.map(|(id, it)| (*id, it.join(subject))).collect(),
             ..Launch::default()
         };
         let tls = setup.credentials.map(|it| it.settings("broker"));
@@ -131,6 +130,7 @@ impl Testbed {
                 "-batch-bytes=16384",
             ],
             Row::WideBystander => &["-partitions=600"],
+            Row::CloudVolumes => &["-partitions=300", "-spread"],
             Row::WideRecords | Row::Synced => {
                 &["-topic=Wide", "-partitions=600", "-spread", "-rate=3000"]
             }

@@ -37,7 +37,6 @@ pub(crate) fn train(broker: PathBuf) -> anyhow::Result<()> {
     let credentials = Credentials::make(&bench.empty_folder("tls")?)?;
     // Each record has its own key, so compaction runs and removes none.
     let synced = [
-        "log.flush.interval.messages=1",
         "log.cleanup.policy=compact",
         "log.cleaner.backoff.ms=500",
         "log.segment.bytes=1048576",
