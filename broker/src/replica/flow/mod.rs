@@ -160,7 +160,8 @@ impl Flow {
     }
 
     /// The disk has synced entries of the journal.
-    pub(super) fn journal_synced(&self) {
+    pub(super) fn journal_synced(&self, took: Duration) {
+        self.update(|it, now| it.sync_took(took, now));
         self.journal_syncs.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -169,11 +170,13 @@ impl Flow {
         if bytes == 0 {
             return sync();
         }
-        self.update(|it, now| {
+        let began = self.update(|it, now| {
             it.queued(bytes, now);
             it.started(bytes, now);
+            now
         });
         let result = sync();
+        self.update(|it, now| it.sync_took(now - began, now));
         self.written(bytes);
         result
     }

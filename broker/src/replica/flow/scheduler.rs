@@ -9,7 +9,7 @@
 //!
 //! Flushes that fall behind set a pace in the same way: on ZFS only a flush writes anything.
 //! Appends that are synced before their answer get no burst, because every other sync waits behind
-//! them: the pace is zero while they fill [`SYNC_QUEUE`].
+//! them: the pace is zero while they fill the [queue](Scheduler::queue_time) of the disk.
 //!
 //! **Bound:** no turn comes while twice `log.recovery.flush.bytes` are unflushed. Markers and the
 //! records of internal topics need no turn.
@@ -36,13 +36,18 @@ const FLUSH_BYTES_MIN: u64 = 64 << 20;
 /// A sync takes about as long as writing this many bytes, however little it has to write.
 const SYNC_BYTES: u64 = 1 << 20;
 
-/// The writeback hands the disk this much work at a time, and at most two such steps.
-const STEP: Duration = Duration::from_millis(25);
+/// The writeback hands the disk a step at a time, and at most two. A step is half of the queue.
 const STEP_BYTES_MIN: u64 = 512 << 10;
 const STEP_BYTES_MAX: u64 = 4 << 20;
 
-/// The disk's work for all appends whose answers wait for a sync.
-const SYNC_QUEUE: Duration = Duration::from_millis(50);
+/// A disk stays busy if its queue lasts as long as this many of its fastest syncs.
+const QUEUE_SYNCS: u32 = 4;
+const QUEUE_MIN: Duration = Duration::from_millis(20);
+const QUEUE_MAX: Duration = Duration::from_millis(50);
+const QUEUE_BYTES_MIN: u64 = 256 << 10;
+
+/// The fastest sync counts for this long.
+const LATENCY_WINDOW: Duration = Duration::from_secs(10);
 
 /// One write takes at most this much of the pace, unless it is a single batch.
 const WRITE: Duration = Duration::from_millis(100);
@@ -80,8 +85,10 @@ pub(super) struct Scheduler {
     busy: Option<Busy>,
     /// Bytes whose answers wait for a sync.
     syncing: u64,
-    /// The last moment at which they filled [`SYNC_QUEUE`], if that is less than [`CALM`] ago.
+    /// The last moment at which they filled the queue, if that is less than [`CALM`] ago.
     sync_queue_full_at: Option<Instant>,
+    /// The duration of the fastest recent sync, and its end.
+    latency: Option<(Duration, Instant)>,
     writeback_rate: Rate,
     /// The bytes a second of the last large flush.
     flush_rate: Option<f64>,
@@ -150,6 +157,7 @@ impl Scheduler {
             busy: None,
             syncing: 0,
             sync_queue_full_at: None,
+            latency: None,
             writeback_rate: Rate::default(),
             flush_rate: None,
             overloaded_at: None,
@@ -190,7 +198,7 @@ impl Scheduler {
             self.delays = Some((first, now));
         }
         let pause = Duration::try_from_secs_f64(bytes / self.pace()).unwrap_or(PAUSE_MAX);
-        Some(pause.clamp(PAUSE_MIN, PAUSE_MAX))
+        Some(pause.clamp(PAUSE_MIN, self.refill_time()))
     }
 
     /// The largest write that keeps the turns short.
@@ -233,13 +241,13 @@ impl Scheduler {
         self.writeback_rate.get().or_else(|| {
             let busy = self.busy.as_ref()?;
             let took = self.served_at.saturating_duration_since(busy.since);
-            (STEP < took).then(|| busy.bytes as f64 / took.as_secs_f64())
+            (self.queue_time() / 2 < took).then(|| busy.bytes as f64 / took.as_secs_f64())
         })
     }
 
     /// The bytes a second for all writers together.
     fn pace(&self) -> f64 {
-        let mut pace = self.room() as f64 / PAUSE_MAX.as_secs_f64();
+        let mut pace = self.room() as f64 / self.refill_time().as_secs_f64();
         if let Some(rate) = self.disk_rate()
             && self.overloaded_at.is_some()
         {
@@ -266,10 +274,24 @@ impl Scheduler {
         }
     }
 
-    /// The bytes that still fit into [`SYNC_QUEUE`].
+    /// The time in which the pace shares out the [room](Self::room). It is shorter than the queue,
+    /// so that the pace can exceed the measured rate, and find a higher one.
+    fn refill_time(&self) -> Duration {
+        let of_queue = self.sync_queue_full_at.map(|_| self.queue_time() / 2);
+        of_queue.unwrap_or(PAUSE_MAX)
+    }
+
+    /// The work that the disk may have for the appends that wait for a sync, and again for the
+    /// writeback. Each sync of a light topic waits behind both.
+    fn queue_time(&self) -> Duration {
+        let time = self.latency.map_or(QUEUE_MAX, |it| it.0 * QUEUE_SYNCS);
+        time.clamp(QUEUE_MIN, QUEUE_MAX)
+    }
+
+    /// The bytes that still fit into the queue.
     fn sync_room(&self) -> u64 {
         let rate = self.writeback_rate.get().unwrap_or(0.0);
-        let bytes_max = bytes_in(SYNC_QUEUE, rate).max(2 * STEP_BYTES_MIN);
+        let bytes_max = bytes_in(self.queue_time(), rate).max(QUEUE_BYTES_MIN);
         bytes_max.saturating_sub(self.syncing)
     }
 }
@@ -300,6 +322,14 @@ impl Scheduler {
     pub(super) fn sync_ended(&mut self, bytes: u64, now: Instant) {
         self.advance(now);
         self.syncing -= bytes;
+    }
+
+    /// The disk has finished a sync that answers wait for.
+    pub(super) fn sync_took(&mut self, took: Duration, now: Instant) {
+        let is_beaten = |it: (Duration, Instant)| took <= it.0 || it.1 + LATENCY_WINDOW < now;
+        if self.latency.is_none_or(is_beaten) {
+            self.latency = Some((took, now));
+        }
     }
 
     /// A round of the flusher has ended. A small one says nothing about the rate.
@@ -370,7 +400,7 @@ impl Scheduler {
     /// The size of a step of the writeback.
     pub(super) fn step_bytes(&self) -> u64 {
         let rate = self.writeback_rate.get().unwrap_or(0.0);
-        bytes_in(STEP, rate).clamp(STEP_BYTES_MIN, STEP_BYTES_MAX)
+        bytes_in(self.queue_time() / 2, rate).clamp(STEP_BYTES_MIN, STEP_BYTES_MAX)
     }
 
     pub(super) const fn unflushed(&self) -> u64 {

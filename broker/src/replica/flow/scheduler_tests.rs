@@ -273,16 +273,20 @@ fn a_disk_that_hangs_stops_heavy_topics_first_and_all_at_the_bound() {
 
 #[test]
 fn synced_writers_get_the_whole_disk_and_keep_its_queue_short() {
-    for disk in [20 * MB, 125 * MB] {
+    let latencies = [(1, 20), (8, 32), (100, 50)];
+    let cases = latencies.map(|it| [(20 * MB, it), (125 * MB, it)]);
+    for (disk, (sync_ms, queue_ms)) in cases.concat() {
         let heavy = [Producers, Followers].map(|kind| Load::new(1, kind, MB / 4, 1));
         let mut model = Model::new(disk, [Load::light(2)].into_iter().chain(heavy));
         model.is_synced = true;
+        let took = Duration::from_millis(sync_ms);
+        model.scheduler.sync_took(took, model.now());
         model.run(2);
         for _ in 0..10 {
             assert_near(model.run(1).iter().sum(), disk);
             assert_eq!(model.loads[0].wait_ms_max, 0);
             let syncing = model.scheduler.syncing;
-            assert!(syncing < disk / 20 + MB, "{syncing}");
+            assert!(syncing < disk * queue_ms / 1000 + MB, "{syncing}");
         }
         model.loads.clear();
         model.run(11);

@@ -290,7 +290,7 @@ impl PartitionServices {
         let synced = journal.sync();
         match &synced {
             Ok(()) if has_work => {
-                self.flow.journal_synced();
+                self.flow.journal_synced(began.elapsed());
                 self.metrics.log_flushed(began.elapsed());
             }
             Err(error) if has_work && self.syncs.is_final(error) => {

@@ -209,7 +209,7 @@ fn encode_with_crc<const N: usize>(
     for (place, number) in covered.as_chunks_mut::<8>().0.iter_mut().zip(numbers) {
         place.copy_from_slice(&number.to_be_bytes());
     }
-    head.copy_from_slice([magic, crc32c::crc32c(covered).to_be_bytes()].as_flattened());
+    head.copy_from_slice([magic, crc_fast::crc32_iscsi(covered).to_be_bytes()].as_flattened());
 }
 
 /// The numbers and the payload, if the magic number and the checksum match.
@@ -222,7 +222,7 @@ fn decode_with_crc<const N: usize>(
     let numbers = rest.as_chunks().0.first_chunk()?.map(u64::from_be_bytes);
     let payload_len = usize::try_from(payload_len(numbers)).ok()?;
     let covered = rest.get(..payload_len.checked_add(8 * N)?)?;
-    let crc_matches = crc32c::crc32c(covered) == u32::from_be_bytes(*crc);
+    let crc_matches = crc_fast::crc32_iscsi(covered) == u32::from_be_bytes(*crc);
     crc_matches.then_some((numbers, covered.get(8 * N..)?))
 }
 
