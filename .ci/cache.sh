@@ -59,7 +59,7 @@ enter_copy() {
 # was done in another folder.
 is_untouched() {
   [ -e "$cache_state/end" ] &&
-    [ -z "$(find "$CARGO_TARGET_DIR" -maxdepth 4 -type f -name '*.d' -newer "$cache_state/end" -print -quit)" ]
+    [ -z "$(find "$CARGO_TARGET_DIR" -maxdepth 6 -type f -name '*.d' -newer "$cache_state/end" -print -quit)" ]
 }
 
 invalidate_cache() {

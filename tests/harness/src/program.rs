@@ -54,7 +54,10 @@ pub fn example(name: &str) -> PathBuf {
 /// features that `cargo test --workspace` has compiled already.
 fn build(kind: &str, binary: &str) -> PathBuf {
     let test = env::current_exe().expect("a running program knows its file");
-    let folder = test.ancestors().nth(2).expect("a test is in PROFILE/deps");
+    let folder = test
+        .ancestors()
+        .nth(5)
+        .expect("a test is in PROFILE/build/PACKAGE/HASH/out");
     let mut build = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     build.args(["build", "--quiet", "--workspace", kind, binary]);
     if let Some(profile) = folder.file_name().filter(|name| *name != "debug") {

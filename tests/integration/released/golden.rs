@@ -254,8 +254,8 @@ fn check(broker: &Broker, clean: bool) {
     for ((batch, sent), codec) in found.iter().zip(&sent).zip(CODECS) {
         batch.verify_crc().unwrap();
         assert_eq!(batch.header().attributes.compression(), codec);
-        // After the offset and the leader epoch, all bytes are as they were sent.
-        assert_eq!(&batch.to_bytes()[16..61], &sent[16..61]);
+        // Today's codecs may compress differently, which changes the length and the CRC.
+        assert_eq!(&batch.to_bytes()[21..61], &sent[21..61]);
         let records = BatchRecords::read(batch).unwrap();
         let values: Vec<_> = records
             .iter()
