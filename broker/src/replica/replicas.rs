@@ -344,7 +344,24 @@ impl Replicas {
     pub(crate) fn disk_report(&self, metadata_wait: Duration, others: &[BrokerId]) -> DiskReport {
         let syncs = &self.services.syncs;
         let since = [syncs.busy_since(), self.hung_disk.stuck_since()];
-        let waits = since.into_iter().flatten().map(|it| it.elapsed());
+        // An append that hangs asks for no sync. An idle broker is spared the search.
+        let stuck = |slot: &Slot| match slot {
+            Slot::Online(partition) => partition.stuck_since(),
+            Slot::Offline(_) | Slot::NotHere => None,
+        };
+        let search = || {
+            self.catalog
+                .read()
+                .slots()
+                .filter_map(|it| stuck(it.2))
+                .min()
+        };
+        let append = (0 < self.unflushed_bytes()).then(search).flatten();
+        let waits = since
+            .into_iter()
+            .chain([append])
+            .flatten()
+            .map(|it| it.elapsed());
         let waited = waits.fold(metadata_wait, Duration::max);
         self.slow_disks.report(waited, syncs.round_since(), others)
     }
