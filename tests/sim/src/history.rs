@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 #[derive(Debug)]
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
-    /// Records are synced before they are acknowledged (`flush.messages=1`).
+    /// Records are synced before they are acknowledged (`write.caching=false`).
     pub(crate) is_flushed: bool,
     /// Whether it may be deleted.
     pub(crate) is_passing: bool,

@@ -11,6 +11,7 @@
 //! - [`cluster::blackouts`]: power losses that take committed records, with `--blackouts`.
 //! - [`cluster::relay`]: replication through the bucket, in a third of the seeds.
 //! - [`cluster::slow_store`]: the same under a long and steady load, with `--slow-store`.
+//! - [`cluster::sick_disk`]: a disk that takes seconds for each job, with `--sick-disk`.
 //! - [`cluster::slow_disk`]: a flood on disks of unequal [`bandwidth`], with `--slow-disk`.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`workloads`]: the clients that only some seeds have.
@@ -67,7 +68,7 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use cluster::{Cluster, blackouts, mirror, relay, slow_disk, slow_store};
+use cluster::{Cluster, blackouts, mirror, relay, sick_disk, slow_disk, slow_store};
 use faults::{AccidentKind, Event, RelayEvent};
 use outcome::Outcome;
 use simulation::Simulation;
@@ -121,6 +122,12 @@ struct Arguments {
         "slow_store",
     ])]
     slow_disk: bool,
+    /// The disk of one broker takes seconds for each job, and then all machines lose power.
+    #[arg(long, conflicts_with_all = [
+        "accidents", "workloads", "bucket", "controllers", "mirror", "blackouts", "relay",
+        "slow_store", "slow_disk",
+    ])]
+    sick_disk: bool,
     /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
@@ -155,8 +162,8 @@ impl Arguments {
         }
         let fits_mirror = |it: &AccidentKind| mirror::ACCIDENTS.contains(it);
         ensure!(
-            !self.slow_disk || self.brokers == 3,
-            "--slow-disk needs --brokers 3"
+            !(self.slow_disk || self.sick_disk) || self.brokers == 3,
+            "--slow-disk and --sick-disk need --brokers 3"
         );
         ensure!(
             !self.mirror || self.accidents().iter().all(fits_mirror),
@@ -177,13 +184,14 @@ impl Arguments {
             (self.no_relay, "--no-relay"),
             (self.slow_store, "--slow-store"),
             (self.slow_disk, "--slow-disk"),
+            (self.sick_disk, "--sick-disk"),
         ];
         flags.into_iter().filter(|it| it.0).map(|it| it.1)
     }
 
     /// Whether each seed is a long and steady load, without the usual faults.
     const fn is_load(&self) -> bool {
-        self.slow_store || self.slow_disk
+        self.slow_store || self.slow_disk || self.sick_disk
     }
 
     /// Whether seeds may add the relay to their other faults.
@@ -294,7 +302,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
         1 => Event::OF_ONE,
         _ if arguments.blackouts => blackouts::EVENTS,
         _ if arguments.slow_store => slow_store::EVENTS,
-        _ if arguments.slow_disk => &[],
+        _ if arguments.slow_disk || arguments.sick_disk => &[],
         _ if arguments.mirror => Event::OF_MIRROR,
         _ => Event::OF_SEVERAL,
     };
@@ -363,6 +371,8 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
                 slow_store::run(cluster)
             } else if arguments.slow_disk {
                 slow_disk::run(cluster)
+            } else if arguments.sick_disk {
+                sick_disk::run(cluster)
             } else if arguments.blackouts {
                 blackouts::run(cluster)
             } else {

@@ -61,7 +61,12 @@ impl Simulation {
     pub(crate) fn new(seed: u64, trace: Trace) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let budgets = Budgets::draw(&mut random);
-        let mut settings = vec!["listeners=PLAINTEXT://127.0.0.1:9092".to_owned()];
+        // The topics that promise durability have `write.caching=false`.
+        let settings = [
+            "listeners=PLAINTEXT://127.0.0.1:9092",
+            "log.write.caching=true",
+        ];
+        let mut settings = settings.map(str::to_owned).to_vec();
         settings.extend(budgets.lines());
         let mut host = Host::new(random.fork(), &settings, Network::System);
         host.budgets = budgets;

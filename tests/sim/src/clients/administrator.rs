@@ -47,7 +47,7 @@ impl Client for Administrator {
             let is_flushed = topics[index].is_flushed;
             // A new segment would sync the records of the previous one.
             let configs = if is_flushed {
-                [&[("flush.messages", "1")], world.tiered_keys()].concat()
+                [&[("write.caching", "false")], world.tiered_keys()].concat()
             } else {
                 vec![("segment.ms", "3600000")]
             };

@@ -52,7 +52,7 @@ impl Gambler {
             ),
             ("min.insync.replicas", &*MIN_IN_SYNC.to_string()),
             // Otherwise a power loss of the only in-sync replica would lose records, too.
-            ("flush.messages", "1"),
+            ("write.caching", "false"),
         ];
         administrator::create(TOPIC, PARTITIONS, REPLICATION_FACTOR, &configs)
     }

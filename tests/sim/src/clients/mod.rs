@@ -82,7 +82,7 @@ pub(crate) struct World {
     /// Whether some topics are tiered.
     pub(crate) has_bucket: bool,
     pub(crate) losable: Losable,
-    /// Whether the topic of the transactions has `flush.messages=1`.
+    /// Whether the topic of the transactions has `write.caching=false`.
     pub(crate) syncs_ledger: bool,
     /// The broker that the current client talks to.
     pub(crate) asked: usize,

@@ -120,7 +120,7 @@ impl Transactor {
                 PARTITIONS,
                 world.replication_factor,
                 if world.syncs_ledger {
-                    &[("flush.messages", "1")]
+                    &[("write.caching", "false")]
                 } else {
                     world.tiered_keys()
                 },

@@ -1,9 +1,9 @@
 //! One seed in which all machines lose power several times, with `--blackouts`.
 //!
-//! Only the transactional producers write. In a third of the seeds their topic has
-//! `flush.messages=1`, and nothing may be lost or reported. In the others each log loses its end
-//! independently. Then no uncommitted record may show, no transaction may hang, and each lost
-//! record is reported.
+//! Only the transactional producers write. In most seeds their topic is synced, by the brokers'
+//! default or by its own config, and nothing may be lost or reported. In the others it has
+//! `write.caching=true`, and each log loses its end independently. Then no uncommitted record may
+//! show, no transaction may hang, and each lost record is reported.
 
 use super::{
     Cluster, HEALING_MS_MAX, PATIENCE_MS, READING_MS_MAX, TRANSACTORS, TROUBLE_MS,

@@ -16,6 +16,7 @@ mod peers;
 pub(crate) mod relay;
 mod restore;
 mod settings;
+pub(crate) mod sick_disk;
 pub(crate) mod slow_disk;
 pub(crate) mod slow_store;
 mod stepping;

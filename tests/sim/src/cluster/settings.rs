@@ -52,8 +52,8 @@ pub(super) const BUCKET: &[&str] = &[
 #[derive(Debug, Clone, Copy)]
 #[allow(clippy::struct_excessive_bools)]
 pub(super) struct Settings {
-    /// All replicas sync records before they are acknowledged. So the power may fail on all
-    /// machines at once.
+    /// The brokers have the default, and sync records before they are acknowledged. So the power
+    /// may fail on all machines at once.
     pub(super) is_synced: bool,
     /// All topics start new segments often. So the internal topics are compacted, too.
     rolls_often: bool,
@@ -118,7 +118,7 @@ impl RelaySettings {
 impl Settings {
     pub(super) fn draw(random: &mut fastrand::Rng, has_bucket: bool, first_voter: usize) -> Self {
         Self {
-            is_synced: random.u32(..4) == 0,
+            is_synced: random.u32(..4) != 0,
             rolls_often: random.u32(..3) == 0,
             has_bucket,
             budgets: Budgets::draw(random),
@@ -141,10 +141,10 @@ impl Settings {
         }
     }
 
-    /// The same, with appends that end in the page cache and the lag time of a real cluster.
-    pub(super) fn for_slow_disk(self) -> Self {
+    /// The same, with the lag time of a real cluster.
+    pub(super) fn for_slow_disk(self, is_synced: bool) -> Self {
         Self {
-            is_synced: false,
+            is_synced,
             lag_ms_max: 30_000,
             ..self.for_long_run()
         }
@@ -180,8 +180,8 @@ impl Settings {
         if self.has_bucket {
             lines.push("tier.restore.hold.ms=1000".to_owned());
         }
-        if self.is_synced {
-            lines.push("log.flush.interval.messages=1".to_owned());
+        if !self.is_synced {
+            lines.push("log.write.caching=true".to_owned());
         }
         if self.rolls_often {
             lines.push("log.roll.ms=1000".to_owned());

@@ -35,7 +35,7 @@ const CALM_MS: u64 = 12_000;
 
 /// Runs the seed to its end, or until a check fails.
 pub(crate) fn run(mut cluster: Cluster) -> Outcome {
-    cluster.settings = cluster.settings.for_slow_disk();
+    cluster.settings = cluster.settings.for_slow_disk(false);
     cluster.configure_hosts();
     let random = &mut cluster.world.random;
     let slow_host = random.usize(..cluster.hosts.len());
