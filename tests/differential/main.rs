@@ -74,6 +74,10 @@ const SAMPLES: u64 = 300;
 
 /// How the oracle prints fields of versions that we do not speak. Each is at its default.
 const BEYOND_OURS: &[(ApiKey, &str)] = &[
+    (ApiKey::AddRaftVoter, ", ack_when_committed: true"),
+    (ApiKey::BrokerHeartbeat, ", cordoned_log_dirs: None"),
+    (ApiKey::DeleteGroups, ", error_message: None"),
+    (ApiKey::DescribeLogDirs, ", is_cordoned: false"),
     (ApiKey::Fetch, ", high_watermark: 9223372036854775807"),
     (ApiKey::ShareFetch, ", partition_max_bytes: 0"),
     (
@@ -94,9 +98,8 @@ const BEYOND_OURS: &[(ApiKey, &str)] = &[
     ),
 ];
 
-/// How we print fields of versions above the oracle's. Each is at its default.
+/// How we print the fields that the oracle lacks. Each is at its default.
 const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
-    (ApiKey::ApiVersions, ", cluster_id: None, node_id: -1"),
     (
         ApiKey::BrokerHeartbeat,
         ", busy_partitions: [], time_ms: -1, unreachable_brokers: [], is_responsive: false, \
@@ -132,13 +135,6 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     ),
     (ApiKey::Fetch, ", history_state: b\"\""),
     (ApiKey::Fetch, ", first_batch_epoch: -1, is_verified: false"),
-    (
-        ApiKey::ShareFetch,
-        ", share_acquire_mode: 0, is_renew_ack: false",
-    ),
-    (ApiKey::ShareAcknowledge, ", is_renew_ack: false"),
-    (ApiKey::ShareAcknowledge, ", acquisition_lock_timeout_ms: 0"),
-    (ApiKey::DescribeShareGroupOffsets, ", lag: -1"),
     (ApiKey::DescribeShareGroupOffsets, ", given_up: -1"),
     (ApiKey::ReadShareGroupState, ", given_up: -1"),
     (ApiKey::ReadShareGroupStateSummary, ", given_up: -1"),
@@ -150,19 +146,6 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     ),
     (ApiKey::ReadShareGroupState, ", due_ms: -1, failed_ms: -1"),
     (ApiKey::WriteShareGroupState, ", due_ms: -1, failed_ms: -1"),
-    (
-        ApiKey::WriteShareGroupState,
-        ", delivery_complete_count: -1",
-    ),
-    (
-        ApiKey::ReadShareGroupStateSummary,
-        ", delivery_complete_count: -1",
-    ),
-    (ApiKey::WriteTxnMarkers, ", transaction_version: 0"),
-    (
-        ApiKey::TxnOffsetCommit,
-        ", topic_id: 00000000-0000-0000-0000-000000000000",
-    ),
 ];
 
 /// Nullable fields with different defaults in versions that lack them: Kafka uses an empty value,
@@ -461,6 +444,9 @@ fn their_text(key: ApiKey, text: &str) -> String {
         .replace(" unknown_tagged_fields: {} ", "")
         // A keyword of Rust, which the oracle and we escape differently.
         .replace(" _match: ", " match: ");
+    if key == ApiKey::TxnOffsetCommit {
+        text = text.replace("generation_id_or_member_epoch", "generation_id");
+    }
     for (_, field) in BEYOND_OURS.iter().filter(|(of, _)| *of == key) {
         text = text.replace(field, "");
     }
