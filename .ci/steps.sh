@@ -14,7 +14,7 @@ step_shellcheck() {
     --exclude=SC1090,SC2120,SC2164 tests/e2e/scenarios/*/steps tests/e2e/lib/{logs,report,reset}
 }
 
-need_go() { from_conda go go-nocgo 1.26 || skip "install Go or micromamba"; }
+need_go() { from_conda go go-nocgo 1.27 || skip "install Go or micromamba"; }
 
 step_go() {
   need_go
@@ -27,9 +27,13 @@ step_go() {
   go test ./stress
 }
 
+need_python() { has_python || skip "install Python $(<.python-version) or micromamba"; }
+
 step_python() {
-  from_conda ruff ruff 0.16.9 || skip "install ruff or micromamba"
-  ruff check --no-cache xtask/clients/defaults
+  local folder=xtask/clients/defaults venv=$CARGO_TARGET_DIR/tools/ruff
+  need_python
+  scripts/venv "$venv" --constraint $folder/requirements.txt ruff
+  "$venv/bin/ruff" check --no-cache $folder
 }
 
 step_workflows() {
@@ -125,6 +129,7 @@ step_sim() {
   simulate $((seeds / 10)) 30 --brokers 3 --relay --allow-missing-events
   simulate 1 60 --brokers 3 --slow-store
   simulate 2 30 --brokers 3 --slow-disk
+  simulate 4 30 --brokers 3 --sick-disk
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
@@ -152,10 +157,10 @@ step_last_release() {
 # the presets `chaos` and `stress`.
 step_soak() {
   local faults=(kill-leader kill-coordinator kill-all wipe-disk dropped-connections power-cut
-    slow-disk full-disk stuck-log store-outage)
+    slow-disk sick-disk full-disk stuck-log store-outage)
   local flags=(--debug --minutes 0 --faults "$(IFS=,; echo "${faults[*]}")")
   need_s3_server
-  from_conda go go-nocgo 1.26 || true
+  from_conda go go-nocgo 1.27 || true
   has_release || flags+=(--no-upgrade)
   cargo xtask soak "${flags[@]}"
 }
@@ -191,8 +196,9 @@ step_image() {
 }
 
 step_console() {
-  [ "$(node --print 'parseInt(process.versions.node)')" -ge 20 ] ||
-    skip "Playwright needs Node.js 20, and this is $(node --version)"
+  [ "$(node --print 'parseInt(process.versions.node)')" -ge 26 ] ||
+    skip "the tests need Node.js 26, and this is $(node --version)"
+  need_python
   unpack_nginx
   cargo xtask console
 }

@@ -3,7 +3,7 @@
 # rustup, and other programs into the build directory.
 
 # The chaos run creates network partitions with ip and nft. Chromium and Node.js test the web
-# console. curl prepares the S3 server.
+# console. curl prepares the S3 server. One test runs on XFS.
 install_tools() {
   need_for_tests
   need openssl openssl
@@ -13,16 +13,25 @@ install_tools() {
   if [ "$(id -u)" = 0 ]; then
     need ip iproute2
     need nft nftables
+    need mkfs.xfs xfsprogs
     need_for_image
   fi
   # shellcheck disable=SC2154  # a flag of .ci/run
   if ! "$quick" && is_chosen console; then
     have chromium-browser || have google-chrome || need "${CHROMIUM:-chromium}" chromium
     need npm "nodejs npm"
-    python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
   fi
   provide
   cargo --version
+  provide_python
+}
+
+# Whether scripts/venv can work. A shim of pyenv is on the PATH also if its version is not chosen.
+has_python() { "python$(<.python-version)" -c 'import ensurepip' 2>/dev/null; }
+
+provide_python() {
+  if has_python || ! have micromamba; then return; fi
+  exactly_from_conda "python$(<.python-version)" python "$(<.python-version)"
 }
 
 # Puts a program on the PATH, or fails: from_conda PROGRAM PACKAGE VERSION

@@ -26,6 +26,7 @@ jobs:
           - sim --seconds 3600 --keep-going --brokers 3 --blackouts --allow-missing-events
           - sim --seconds 3600 --keep-going --brokers 3 --relay --allow-missing-events
           - sim --seconds 3600 --keep-going --brokers 3 --slow-disk
+          - sim --seconds 3600 --keep-going --brokers 3 --sick-disk
           - sim-quorum --minutes 60 --twice
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
@@ -59,6 +60,7 @@ jobs:
           persist-credentials: false
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lua5.1 strace zlib1g-dev
       - run: cargo xtask ${{ matrix.command }}
 
@@ -84,6 +86,7 @@ jobs:
           persist-credentials: false
           # The soak begins with the last release.
           fetch-depth: 0
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends nftables zlib1g-dev
       - name: Install the S3 server
         run: |

@@ -80,6 +80,7 @@ impl Injector {
             | Fault::DroppedConnections => drop_packets(rig, fault, id),
             Fault::SlowDns | Fault::FailingDns => break_dns(rig, fault, id),
             Fault::SlowDisk => storage::slow_disk(rig, id),
+            Fault::SickDisk => storage::sicken_disk(rig, features, id),
             Fault::FullDisk => storage::full_disk(rig, id),
             Fault::HungDisk => storage::hang_disk(rig, id, ISR_SHRINK_DELAY),
             Fault::FailingSyncs => storage::fail_syncs(rig, features, id),

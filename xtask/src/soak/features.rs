@@ -21,8 +21,14 @@ impl Features {
     pub(super) fn start(rig: &mut Rig<'_>) -> anyhow::Result<Self> {
         let mut on = BTreeSet::new();
         for &feature in &rig.plan.features {
-            let is_on = !matches!(feature, Feature::Sync | Feature::Relay | Feature::Quota);
-            set(rig, feature, is_on)?;
+            let is_on = !matches!(
+                feature,
+                Feature::WriteCaching | Feature::Relay | Feature::Quota
+            );
+            // That is the default, and the last release does not know the config.
+            if feature != Feature::WriteCaching {
+                set(rig, feature, is_on)?;
+            }
             on.extend(is_on.then_some(feature));
         }
         Ok(Self(on))
@@ -60,9 +66,10 @@ fn set(rig: &mut Rig<'_>, feature: Feature, is_on: bool) -> anyhow::Result<()> {
         rig.run_tool(&words).map(drop)
     };
     match feature {
-        Feature::Sync => {
-            let messages = choose("1", "9223372036854775807");
-            alter(ALL_BROKERS, "log.flush.interval.messages", messages)
+        Feature::WriteCaching if is_on => alter(ALL_BROKERS, "log.write.caching", "true"),
+        Feature::WriteCaching => {
+            let words = format!("configs --alter {ALL_BROKERS} --delete-config log.write.caching");
+            rig.run_tool(&words).map(drop)
         }
         Feature::Compaction => {
             let lag = choose("0", "600000");

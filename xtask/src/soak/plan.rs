@@ -105,6 +105,8 @@ pub(super) enum Fault {
     FailingDns,
     /// One disk writes 4 MB/s, while a producer sends as much as it can.
     SlowDisk,
+    /// Each sync of one disk takes 2 s.
+    SickDisk,
     /// Another program takes all free space of one disk.
     FullDisk,
     /// The disk of the active controller answers no sync, while a topic is created.
@@ -142,8 +144,8 @@ pub(super) enum Fault {
 /// Something that is turned on and off between the faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Feature {
-    /// `log.flush.interval.messages=1` for the cluster.
-    Sync,
+    /// `log.write.caching=true` for the cluster.
+    WriteCaching,
     /// The journal, from the next start of a broker. Only some brokers turn it off.
     Journal,
     Compaction,

@@ -70,7 +70,7 @@ pub(crate) struct Chaos {
     /// All brokers lose power this many times, while clients write in transactions.
     #[arg(long, conflicts_with_all = ["queues", "nemesis", "bucket", "transactions", "kills"])]
     power_cuts: Option<u32>,
-    /// All topics have `flush.messages=1`, so a power cut must lose nothing.
+    /// No topic has `write.caching=true`, so a power cut must lose nothing.
     #[arg(long, requires = "power_cuts")]
     synced: bool,
 }

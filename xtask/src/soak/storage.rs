@@ -10,7 +10,7 @@ use odradek_harness::process::Running;
 use serde::Deserialize;
 
 use super::{features::Features, plan::Feature, rig::Rig};
-use crate::{loop_disk::LoopDisk, memory_limit::BROKERS, slow_calls::Switch};
+use crate::{layout::Layout, loop_disk::LoopDisk, memory_limit::BROKERS, slow_calls::Switch};
 
 const SLOW_BYTES_PER_SECOND: u64 = 4_000_000;
 
@@ -62,6 +62,25 @@ pub(super) fn slow_disk(rig: &mut Rig<'_>, id: i32) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The broker must say that its disk is slow, and the others must go on without it.
+pub(super) fn sicken_disk(
+    rig: &mut Rig<'_>,
+    features: &mut Features,
+    id: i32,
+) -> anyhow::Result<()> {
+    features.turn(rig, Feature::WriteCaching, false)?;
+    rig.machines.set(&[id], Switch::SickDisk, true)?;
+    rig.until("the broker reports its disk", |rig, _| {
+        let metrics = rig.cluster.get(id, "/metrics").unwrap_or_default();
+        metrics.contains("\nodradek_storage_disk_slow 1")
+    })?;
+    rig.until("the broker leaves its ISRs", |rig, _| {
+        Layout::ask(&rig.programs.load.0, &rig.cluster).is_ok_and(|it| 0 < it.lagging())
+    })?;
+    rig.await_progress()?;
+    rig.machines.set(&[id], Switch::SickDisk, false)
+}
+
 pub(super) fn full_disk(rig: &mut Rig<'_>, id: i32) -> anyhow::Result<()> {
     let _ballast = disk(rig, id)?.fill()?;
     rig.watch(rig.plan.hold)?;
@@ -97,7 +116,7 @@ pub(super) fn fail_syncs(
         rig.machines.set(ids, Switch::FailingSyncs, false)
     };
     if rig.is_sparing() || rig.random.bool() {
-        features.turn(rig, Feature::Sync, true)?;
+        features.turn(rig, Feature::WriteCaching, false)?;
         return fail(rig, &[id]);
     }
     rig.monitor.note("the syncs of all brokers fail".to_owned());
@@ -137,7 +156,11 @@ fn lose_unsynced(
     features: &mut Features,
     fault: impl FnOnce(&mut Rig<'_>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    features.turn(rig, Feature::Sync, true)?;
+    features.turn(rig, Feature::WriteCaching, false)?;
+    if rig.plan.topics.contains(&UNSYNCED) {
+        let config = "--add-config write.caching=true";
+        rig.run_tool(&format!("configs --alter --topic {UNSYNCED} {config}"))?;
+    }
     rig.pause(2000..3000)?;
     rig.monitor.command("expect-loss")?;
     rig.without_majority(fault)?;

@@ -11,7 +11,7 @@ pub(super) enum Topic {
     Compacted,
     Tiered,
     Relayed,
-    /// It is never synced, so it is the only one that may lose records in a power cut.
+    /// It gets `write.caching=true` before a power cut, so it alone may lose records then.
     Unsynced,
 }
 
@@ -72,7 +72,7 @@ impl Topic {
                 ("local.retention.ms", "1000"),
             ],
             Self::Relayed => &[("segment.ms", "20000"), ("replication.path", "bucket")],
-            Self::Unsynced => &[("segment.ms", "60000"), ("flush.messages", "1000000000")],
+            Self::Unsynced => &[("segment.ms", "60000")],
         }
     }
 }
