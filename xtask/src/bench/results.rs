@@ -34,15 +34,17 @@ const BEGIN: &str = "<!-- Written by `cargo xtask docs` from docs/benchmarks.jso
 /// The lines of the README: title, row, figure and unit. They are the figures by which people
 /// choose a broker, and each one in which Kafka is better.
 #[rustfmt::skip]
-const HEADLINES: [(&str, &str, &str, &str); 8] = [
-    ("produce throughput, batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
+const HEADLINES: [(&str, &str, &str, &str); 10] = [
+    ("produce throughput, a burst that fits into the page cache, batches of 1 MB", LARGE_BATCHES, THROUGHPUT, "MB/s"),
+    ("sustained writes of all replicas under a memory limit, one run", sustained::TITLE, sustained::RATE, "MB/s"),
     ("produce throughput, TLS, 600 partitions, batches of 16 KiB", WIDE_BATCHES, THROUGHPUT, "MB/s"),
     ("produce latency of single records, p50", SINGLE_RECORDS, LATENCY, "ms"),
+    ("latency beside a topic that overloads a disk, p50 of one run", ONE_SLOW.title, LATENCY, "ms"),
     ("latency beside a topic that overloads a disk, p99.9 of one run", ONE_SLOW.title, sustained::TAIL, "ms"),
     ("pause of writes after a partition's leader is killed", LEADER_KILL, PAUSE, "ms"),
     ("pause of writes after the controller's machine freezes", FREEZE, PAUSE, "ms"),
     ("memory of an idle broker", NEW_CLUSTER, MEMORY, "MB"),
-    ("CPU with an fsync for each write, 600 partitions", synced::TITLE, CPU_SHARE, "% of a core"),
+    ("CPU if Kafka syncs each write too, 600 partitions", synced::TITLE, CPU_SHARE, "% of a core"),
 ];
 
 /// The figures of one command, and how they were measured.

@@ -316,7 +316,7 @@ mod tests {
     fn what_cannot_be_meant_is_told_as_kafkas_tool_does() {
         let told = |entities: &Entities| {
             let error = to_describe(entities).err();
-            error.map(|error| error.to_string()).unwrap_or_default()
+            error.map_or_default(|error| error.to_string())
         };
         assert_eq!(
             told(&Entities::default()),

@@ -76,10 +76,7 @@ fn states(
     present: &ByPartition<Vec<i32>>,
 ) -> Vec<String> {
     let each = plan.partitions.iter().map(|(partition, planned)| {
-        let replicas = present
-            .get(partition)
-            .map(Vec::as_slice)
-            .unwrap_or_default();
+        let replicas = present.get(partition).map_or_default(Vec::as_slice);
         if ongoing.contains_key(partition) {
             format!("Reassignment of partition {partition} is still in progress.")
         } else if replicas == planned.replicas {
