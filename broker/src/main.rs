@@ -17,7 +17,7 @@ use odradek_broker::{
     telemetry::{logging, probe},
 };
 use odradek_log_queue::{FlushAtExit, write_last_words};
-use rustix::{fs::Mode, process::umask};
+use rustix::process::umask;
 
 /// A Kafka-compatible broker. Without arguments it listens on 127.0.0.1:9092 and keeps its data in
 /// your home folder.
@@ -100,7 +100,8 @@ const LAST_PAUSE: Duration = Duration::from_mins(30);
 fn main() -> ExitCode {
     let _flush = FlushAtExit;
     // The files have records and passwords. The inherited umask still decides about the group.
-    umask(umask(Mode::RWXO) | Mode::RWXO);
+    let others = 0o007.into();
+    umask(umask(others) | others);
     match run(Instant::now(), Flags::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -15,10 +15,10 @@ use odradek_protocol::{LeaderEpoch, records::Batches};
 use crate::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError, IoError, LogError, OpenError},
-    flush::flush_for_writer,
+    flush::{LogFlusher, flush_for_writer},
     journal::{
-        Mark,
-        of_log::{Journaled, JournaledLog},
+        Copying, Journal, Mark,
+        of_log::{Journaled, JournaledLog, Uncopied},
     },
     log::Log,
     log_dir::PreviousStop,
@@ -34,11 +34,20 @@ pub(crate) struct Replayed {
     pub(crate) is_complete: bool,
 }
 
+impl Journal {
+    /// Queues the records of `log` that are not durable yet for the next sync, if they are few. For
+    /// many, a second write costs more than an fsync of their segment. May read the disk.
+    pub fn copy(&self, log: &LogFlusher) -> Copying {
+        self.copy_from(&log.state)
+    }
+}
+
 impl LogState {
-    /// The end offset of the records that are fsynced, or that the journal has accepted. The latter
-    /// may still be only in memory.
-    pub(crate) fn covered_end(&self) -> i64 {
-        self.durable.in_segments().max(self.journaled.end())
+    /// Shows readers and the journal that the batches `written` take the log to `end`.
+    pub(crate) fn publish_end(&self, end: i64, written: Uncopied) {
+        let offsets = self.log_end_offset()..end;
+        let publish = || self.set_log_end_offset(end);
+        self.journaled.note_written(self, offsets, written, publish);
     }
 
     /// Whether only the journal may have durable copies of some records below `offset`.
@@ -55,6 +64,10 @@ impl JournaledLog for LogState {
 
     fn journaled(&self) -> &Journaled {
         &self.journaled
+    }
+
+    fn covered_end(&self) -> i64 {
+        self.durable.in_segments().max(self.journaled.end())
     }
 
     fn flush_if_journaled_below(&self, offset: i64) -> Result<bool, LogError> {

@@ -64,7 +64,7 @@ struct State {
     round_since: Option<Instant>,
     /// When each unfinished sync of a partition's own file was scheduled, in that order.
     own_since: BTreeMap<u64, Instant>,
-    /// Those of them that wait for a thread, by topic id and that number.
+    /// The syncs among them that wait for a thread, by topic id and that number.
     own_waiting: BTreeMap<(Uuid, u64), Weak<Partition>>,
     /// The topic whose turn was last.
     last_topic: Uuid,

@@ -17,13 +17,16 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{Journal, Queue, format::EntryHead};
-use crate::{error::LogError, flush::LogFlusher, segment::Segment, state::LogState};
+use crate::{error::LogError, segment::Segment};
 
 /// The journal's view of a partition's log.
 pub(crate) trait JournaledLog: Send + Sync + 'static {
     /// The name of the log's directory, such as `clicks-0`.
     fn name(&self) -> &[u8];
     fn journaled(&self) -> &Journaled;
+    /// The end offset of the records that are fsynced, or that the journal has accepted. The latter
+    /// may still be only in memory.
+    fn covered_end(&self) -> i64;
     /// Flushes the log, if records below `offset` are durable only in the journal. Returns whether
     /// the journal may now drop their entries.
     fn flush_if_journaled_below(&self, offset: i64) -> Result<bool, LogError>;
@@ -36,7 +39,7 @@ pub enum Copying {
     Queued,
     /// The next [`Journal::sync`] makes room for them. Ask again afterwards.
     Later,
-    /// The log must [sync its own file](LogFlusher::sync).
+    /// The log must [sync its own file](crate::flush::LogFlusher::sync).
     Refused,
 }
 
@@ -133,29 +136,31 @@ impl Journaled {
         *progress = Progress::default();
         self.end.store(0, Ordering::Release);
     }
-}
 
-impl LogState {
-    /// Shows readers and the journal that the batches `written` take the log to `end`.
-    pub(crate) fn publish_end(&self, end: i64, written: Uncopied) {
-        let mut progress = self.journaled.progress.lock();
+    /// Notes the batches `written` of `log`, and calls `publish` before anybody can copy them.
+    pub(crate) fn note_written(
+        &self,
+        log: &impl JournaledLog,
+        offsets: Range<i64>,
+        written: Uncopied,
+        publish: impl FnOnce(),
+    ) {
+        let mut progress = self.progress.lock();
         match &mut progress.uncopied {
-            Some((offsets, earlier)) if self.covered_end() < offsets.end => {
-                offsets.end = end;
+            Some((earlier_offsets, earlier)) if log.covered_end() < earlier_offsets.end => {
+                earlier_offsets.end = offsets.end;
                 earlier.extend(&written);
             }
-            uncopied => *uncopied = Some((self.log_end_offset()..end, written)),
+            uncopied => *uncopied = Some((offsets, written)),
         }
-        self.set_log_end_offset(end);
+        publish();
     }
 }
 
 impl Journal {
-    /// Queues the records of `log` that are not durable yet for the next sync, if they are few. For
-    /// many, a second write costs more than an fsync of their segment. May read the disk.
-    pub fn copy(&self, log: &LogFlusher) -> Copying {
-        let state = &log.state;
-        let journaled = &state.journaled;
+    /// See [`copy`](Self::copy).
+    pub(crate) fn copy_from(&self, state: &Arc<impl JournaledLog>) -> Copying {
+        let journaled = state.journaled();
         let _copying = journaled.copying.lock();
         let mut progress = journaled.progress.lock();
         let Some((offsets, uncopied)) = &progress.uncopied else {
@@ -214,8 +219,13 @@ impl Journal {
             && !queue.is_file_lost
     }
 
-    fn add_entry(&self, log: &Arc<LogState>, head: EntryHead<'_>, batches: &[u8]) -> Option<()> {
-        let journaled = &log.journaled;
+    fn add_entry(
+        &self,
+        log: &Arc<impl JournaledLog>,
+        head: EntryHead<'_>,
+        batches: &[u8],
+    ) -> Option<()> {
+        let journaled = log.journaled();
         let mut progress = journaled.progress.lock();
         let queue = &mut *self.queue.lock();
         if !self.takes_entries(queue) {
