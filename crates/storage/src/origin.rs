@@ -97,11 +97,11 @@ mod tests {
         let sent = thread::scope(|scope| {
             origin.send_unless_cut(end, || {
                 let cut = scope.spawn(|| log.truncate_to(Offset(1), NOW_MS).unwrap());
-                // A writer that waits for the lock keeps ordinary readers out.
-                while origin.positions.sending.try_read().is_some() && !cut.is_finished() {
+                while !origin.was_cut_below(end) && !cut.is_finished() {
                     thread::yield_now();
                 }
                 assert_eq!(origin.send_unless_cut(end, || ()), None);
+                assert!(!cut.is_finished());
                 bytes_of(&slice)
             })
         });
