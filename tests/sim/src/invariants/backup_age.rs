@@ -23,7 +23,7 @@ impl BackupAge {
             return BTreeMap::new();
         };
         let then = self.0.range(..now_ms.saturating_sub(age_ms)).next_back();
-        let mut ends = then.map(|it| it.1.clone()).unwrap_or_default();
+        let mut ends = then.map_or_default(|it| it.1.clone());
         ends.retain(|id, _| now.contains_key(id));
         ends
     }
