@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use odradek_config::{Config, Offsets, Transactions, group::ShareGroups};
 use odradek_metadata::decide::{create_topics::NewTopic, internal_topics::InternalTopic};
-use odradek_protocol::{BrokerId, ErrorCode};
+use odradek_protocol::ErrorCode;
 
 use super::state_log::StateTopic;
 use crate::metadata::{ChangeError, MetadataHandle, request::TopicSettings};
@@ -140,24 +140,17 @@ fn configs(more: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
 }
 
 /// Creates the topic if it does not exist. If the cluster has fewer brokers than the replication
-/// factor, each broker gets one replica, so that a small cluster can have groups too. Voters that
-/// have not registered in any role yet count as brokers. Otherwise a new cluster would begin with a
-/// single replica.
+/// factor, each broker gets one replica, so that a small cluster can have groups too.
 async fn ensure(
     metadata: &MetadataHandle,
     internal: InternalTopic,
     mut topic: NewTopic,
     what: &str,
 ) -> Result<(), ChangeError> {
-    let image = metadata.image();
-    if image.topic(internal.name).is_some() {
+    if metadata.image().topic(internal.name).is_some() {
         return Ok(());
     }
-    let members = metadata.quorum().status().members;
-    let voters = members.iter().filter(|member| member.is_voter);
-    let voters = voters.filter(|it| !image.controllers.contains_key(&BrokerId(it.key.node_id)));
-    let brokers = image.brokers.len().max(voters.count());
-    let replicas = internal.replicas.min(brokers.max(1));
+    let replicas = internal.replicas.min(metadata.cluster_size());
     internal.name.clone_into(&mut topic.name);
     topic.replication_factor = replicas as i16;
     if let Some(min_in_sync) = internal.min_in_sync_with(replicas) {

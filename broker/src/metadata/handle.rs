@@ -29,6 +29,7 @@ use odradek_metadata::{
         update_features::FeatureUpdate,
     },
     records::ControllerRecord,
+    redundancy::DEFAULT_REPLICAS,
 };
 use odradek_protocol::{
     BrokerId, TopicPartition,
@@ -131,6 +132,26 @@ impl MetadataHandle {
     /// advances it.
     pub(crate) const fn acted(&self) -> &ActedIndex {
         &self.acted
+    }
+
+    /// The number of brokers, at least 1. Voters that have not registered in any role yet count
+    /// too, because the first topics of a new cluster would otherwise get a single replica.
+    pub(crate) fn cluster_size(&self) -> usize {
+        let image = self.image();
+        let members = self.quorum().status().members;
+        let voters = members.iter().filter(|member| member.is_voter);
+        let voters = voters.filter(|it| !image.controllers.contains_key(&BrokerId(it.key.node_id)));
+        image.brokers.len().max(voters.count()).max(1)
+    }
+
+    /// The defaults for new topics on a broker with these settings.
+    pub(crate) fn topic_settings(&self, topics: &odradek_config::Topics) -> TopicSettings {
+        let of_cluster = || self.cluster_size().min(DEFAULT_REPLICAS) as i16;
+        TopicSettings {
+            default_partitions: topics.partitions,
+            default_replication_factor: topics.replication_factor.unwrap_or_else(of_cluster),
+            validate_only: false,
+        }
     }
 
     /// Creates topics, and waits up to `timeout` until this broker serves them. Each topic has its

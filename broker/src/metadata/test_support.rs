@@ -39,7 +39,7 @@ pub(crate) async fn start_alone(
     voter: ReplicaKey,
 ) -> Result<Metadata, StartError> {
     let elections = ElectionRules {
-        min_insync_replicas: 1,
+        min_insync_replicas: odradek_metadata::redundancy::MinInSync::Set(1),
         allow_unclean: false,
     };
     let rules = ControllerRules {

@@ -9,7 +9,9 @@ use odradek_admin_api::cluster::ControllerSummary;
 use odradek_admin_api::cluster::PartitionCounts;
 use odradek_admin_api::cluster::Trouble;
 use odradek_admin_api::cluster::TroubledPartition;
-use odradek_metadata::{BrokerImage, MetadataImage, PartitionImage, TopicImage};
+use odradek_metadata::{
+    BrokerImage, MetadataImage, PartitionImage, TopicImage, redundancy::MinInSync,
+};
 use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_quorum::QuorumStatus;
 
@@ -27,7 +29,7 @@ pub(super) fn status(
     image: &MetadataImage,
     quorum: &QuorumStatus,
     unopened: &Unopened,
-    min_in_sync: impl Fn(&TopicImage) -> usize,
+    min_in_sync: impl Fn(&TopicImage) -> MinInSync,
 ) -> ClusterStatus {
     let mut leaders = BTreeMap::<BrokerId, usize>::new();
     let mut partitions = PartitionCounts::default();
@@ -120,12 +122,12 @@ pub(super) fn state(broker: &BrokerImage) -> BrokerState {
     }
 }
 
-fn trouble(partition: &PartitionImage, min_in_sync: usize) -> Option<Trouble> {
+fn trouble(partition: &PartitionImage, min_in_sync: MinInSync) -> Option<Trouble> {
     let replicas = partition.replication_factor();
     let in_sync = partition.isr.len();
     if partition.leader.is_none() {
         Some(Trouble::Offline)
-    } else if in_sync < min_in_sync.min(replicas) {
+    } else if in_sync < min_in_sync.needed_of(replicas) {
         Some(Trouble::UnderMinIsr)
     } else {
         (in_sync < replicas).then_some(Trouble::UnderReplicated)

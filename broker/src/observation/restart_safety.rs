@@ -1,7 +1,7 @@
 //! `/v1/restart-safety`: whether some brokers may be down at the same time. Pure.
 
 use odradek_admin_api::restart_safety::RestartSafety;
-use odradek_metadata::{MetadataImage, PartitionImage, TopicImage};
+use odradek_metadata::{MetadataImage, PartitionImage, TopicImage, redundancy::MinInSync};
 use odradek_protocol::BrokerId;
 use odradek_quorum::QuorumStatus;
 
@@ -24,7 +24,7 @@ pub(super) fn of(
     leaving: Vec<i32>,
     image: &MetadataImage,
     quorum: &QuorumStatus,
-    min_in_sync: impl Fn(&TopicImage) -> usize,
+    min_in_sync: impl Fn(&TopicImage) -> MinInSync,
 ) -> RestartSafety {
     let ids = BrokerId::list_from_wire(&leaving);
     let of_quorum = quorum_loss(&ids, image, quorum);
@@ -60,7 +60,7 @@ pub(super) fn of(
     safety
 }
 
-fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: usize) -> Option<Loss> {
+fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: MinInSync) -> Option<Loss> {
     let stays = |id: &&BrokerId| !leaving.contains(id);
     let others = partition.replicas.iter().filter(stays).count();
     let going = partition.replicas.len() - others;
@@ -68,7 +68,7 @@ fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: usize) ->
         return None;
     }
     let in_sync = partition.isr.iter().filter(stays).count();
-    let enough = min_in_sync.clamp(1, partition.replication_factor().max(1));
+    let enough = min_in_sync.needed_of(partition.replication_factor());
     if others < enough && going == 1 && in_sync == others {
         // Only for a single broker: several brokers could still restart one after the other.
         Some(Loss::Always)
@@ -165,14 +165,14 @@ mod tests {
             (&[1], &[1]),
             (&[2, 3], &[2, 3]),
         ]);
-        let safety = of(vec![1], &image, &quorum(), |_| 2);
+        let safety = of(vec![1], &image, &quorum(), |_| MinInSync::Set(2));
         assert_eq!(safety.under_min_isr, ["t-1"]);
         assert_eq!(safety.offline, ["t-2"]);
         assert_eq!(safety.never_safe, ["t-3"]);
         assert_eq!(safety.single_replica, ["t-3"]);
         assert!(safety.quorum_goes_on && !safety.is_safe);
         // Broker 3 is not in sync, but another partition needs it to accept writes again.
-        let safety = of(vec![3], &image, &quorum(), |_| 2);
+        let safety = of(vec![3], &image, &quorum(), |_| MinInSync::Set(2));
         assert_eq!(safety.under_min_isr, ["t-2"]);
         assert_eq!(safety.never_safe, ["t-4"]);
     }
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn what_would_be_safe_one_after_the_other_may_not_be_so_together() {
         let image = image(&[(&[1, 2, 3], &[1, 2, 3]), (&[1, 2], &[1, 2]), (&[1], &[1])]);
-        let safety = of(vec![1, 2], &image, &quorum(), |_| 2);
+        let safety = of(vec![1, 2], &image, &quorum(), |_| MinInSync::Set(2));
         assert_eq!(safety.under_min_isr, ["t-0"]);
         assert_eq!(safety.offline, ["t-1"]);
         assert_eq!(safety.never_safe, ["t-2"]);
@@ -193,9 +193,9 @@ mod tests {
         let mut quorum = quorum();
         for voters in [2, 1] {
             quorum.members.truncate(voters);
-            let safety = of(vec![1], &image, &quorum, |_| 1);
+            let safety = of(vec![1], &image, &quorum, |_| MinInSync::Set(1));
             assert!(!safety.is_safe && !safety.quorum_goes_on && safety.too_few_voters);
-            assert!(of(vec![3], &image, &quorum, |_| 1).is_safe);
+            assert!(of(vec![3], &image, &quorum, |_| MinInSync::Set(1)).is_safe);
         }
         image.brokers = MetadataImage::default().brokers;
         let alone = RegisterBrokerRecord {
@@ -203,7 +203,7 @@ mod tests {
             ..Default::default()
         };
         image.apply(alone.into(), 2).unwrap();
-        assert!(of(vec![1], &image, &quorum, |_| 1).is_safe);
+        assert!(of(vec![1], &image, &quorum, |_| MinInSync::Set(1)).is_safe);
     }
 
     #[test]
@@ -215,21 +215,21 @@ mod tests {
             ..Default::default()
         };
         image.apply(replaced.into(), 2).unwrap();
-        let safety = of(vec![1], &image, &quorum(), |_| 1);
+        let safety = of(vec![1], &image, &quorum(), |_| MinInSync::Set(1));
         assert!(!safety.is_safe && !safety.too_few_voters);
     }
 
     #[test]
     fn the_quorum_needs_a_majority_that_is_there() {
         let mut image = image(&[]);
-        assert!(of(vec![1], &image, &quorum(), |_| 1).is_safe);
+        assert!(of(vec![1], &image, &quorum(), |_| MinInSync::Set(1)).is_safe);
         let away = RegisterBrokerRecord {
             broker_id: 2,
             fenced: true,
             ..Default::default()
         };
         image.apply(away.into(), 2).unwrap();
-        let safety = of(vec![1], &image, &quorum(), |_| 1);
+        let safety = of(vec![1], &image, &quorum(), |_| MinInSync::Set(1));
         assert!(!safety.quorum_goes_on && !safety.is_safe);
     }
 
@@ -237,7 +237,7 @@ mod tests {
     fn the_only_replica_in_sync_waits_for_its_follower_whatever_the_minimum() {
         let image = image(&[(&[1, 2], &[1])]);
         for min_in_sync in [1, 2] {
-            let safety = of(vec![1], &image, &quorum(), |_| min_in_sync);
+            let safety = of(vec![1], &image, &quorum(), |_| MinInSync::Set(min_in_sync));
             assert_eq!(safety.offline, ["t-0"]);
         }
     }

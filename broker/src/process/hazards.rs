@@ -11,7 +11,6 @@ use crate::{machine::tasks::Tasks, node::Node};
 
 pub(super) fn warn_of_hazards(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     warn_of_strangers(&node.services.config);
-    warn_of_unreplicated_topics(&node.services.config);
     warn_of_unnamed_voters(node, tasks, runtime);
     warn_once(node, tasks, runtime, unreplicated_state);
     warn_once(node, tasks, runtime, relay::disagreement);
@@ -32,21 +31,6 @@ fn warn_of_strangers(config: &Config) {
         tracing::warn!(
             "brokers and clients share a listener without authentication: any client that can \
              connect to it can act as a broker"
-        );
-    }
-}
-
-/// Warns if a node of a cluster lacks the replication factor. People tend to forget it on
-/// controller-only nodes, and on nodes that they add later.
-fn warn_of_unreplicated_topics(config: &Config) {
-    let factor = config.settings.find("default.replication.factor");
-    let has_peers = 1 < odradek_config::quorum::controllers(&config.settings).len();
-    let is_unset = factor.is_some_and(|it| it.written().next().is_none());
-    if is_unset && (has_peers || config.is_controller_only()) {
-        tracing::warn!(
-            "default.replication.factor is not set on this node, so topics that it creates without \
-             a factor get 1 replica, whatever the others set. Set that key, num.partitions and \
-             min.insync.replicas alike on all nodes"
         );
     }
 }

@@ -30,7 +30,8 @@ as in Kafka. Sizes are in bytes. For times, the end of the key's name gives the 
   fix. For the keys of the consumer protocol and of share groups, it ignores such a number with a
   warning.
 - An unknown key is ignored with a warning. It is an error with `--check`, and if it looks like a
-  mistyped key for security or durability.
+  mistyped key for security or durability. A key for durability or retention that would have no
+  effect is an error too, such as the topic key `retention.ms`.
 - A Kafka key that has no effect in Odradek is accepted with one warning.
 - A key that lacks what the table says it *needs* has no effect. The broker warns in its log, in the
   console and in `/v1/broker`. It refuses to start only if a protection would be missing: with
@@ -76,6 +77,8 @@ Differences from Kafka:
   Kafka shows no source.
 - Client metrics cannot be changed or listed.
 ";
+
+const BY_CLUSTER_SIZE: [&str; 2] = ["default.replication.factor", "min.insync.replicas"];
 
 const TOPICS: &str = "
 ## Topic configuration
@@ -174,7 +177,9 @@ fn effective_row(out: &mut String, key: &Key) -> fmt::Result {
     };
     let separator = if range.is_empty() { "" } else { ", " };
     let default = match key.default {
-        None if crate::sizing::is_derived(key.name) => "auto".to_owned(),
+        None if crate::sizing::is_derived(key.name) || BY_CLUSTER_SIZE.contains(&key.name) => {
+            "auto".to_owned()
+        }
         None => "unset".to_owned(),
         Some("") => "empty".to_owned(),
         Some(value) => format!("`{value}`"),

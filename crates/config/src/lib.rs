@@ -218,8 +218,8 @@ pub struct Topics {
     pub described_partitions_max: usize,
     /// `num.partitions`.
     pub partitions: i32,
-    /// `default.replication.factor`.
-    pub replication_factor: i16,
+    /// `default.replication.factor`; `None` if it follows the size of the cluster.
+    pub replication_factor: Option<i16>,
 }
 
 /// The data folder and the work done on it in the background.

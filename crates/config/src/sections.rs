@@ -47,7 +47,7 @@ impl Topics {
             delete: settings.boolean("delete.topic.enable"),
             described_partitions_max: settings.number("max.request.partition.size.limit"),
             partitions: settings.number("num.partitions"),
-            replication_factor: settings.number("default.replication.factor"),
+            replication_factor: settings.optional_number("default.replication.factor"),
         }
     }
 }

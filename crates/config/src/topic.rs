@@ -13,6 +13,7 @@ use odradek_metadata::{
         election::ElectionRules,
         zone_configs::{BUCKET, DEFAULT_REPLICATION_PATH, LEADER_RACKS, REPLICATION_PATH},
     },
+    redundancy::MinInSync,
     topic_name::is_internal,
 };
 use odradek_protocol::records::{Compression, TimestampType, recompress::TargetCompression};
@@ -422,12 +423,12 @@ impl TopicDefaults {
     }
 
     /// The number of in-sync replicas that acks=all needs in a topic with these overrides.
-    pub fn min_insync_replicas(&self, overrides: &ConfigMap) -> usize {
-        Merged {
+    pub fn min_insync_replicas(&self, overrides: &ConfigMap) -> MinInSync {
+        let merged = Merged {
             defaults: self,
             overrides,
-        }
-        .number("min.insync.replicas")
+        };
+        merged.text("min.insync.replicas").parse().ok().into()
     }
 
     /// Whether a topic with these overrides asks for replication through the bucket. The caller
@@ -663,7 +664,7 @@ mod tests {
             (true, true)
         );
         assert_eq!(config.segment_bytes, 2_000_000);
-        assert_eq!(defaults.min_insync_replicas(&overrides), 2);
+        assert_eq!(defaults.min_insync_replicas(&overrides), MinInSync::Set(2));
     }
 
     #[test]

@@ -19,6 +19,7 @@
 //! - [`mirror`]: the records and the changes of mirrors
 //! - [`origin`]: where a restored topic came from
 //! - `preferred_leaders`: which replica should lead, with and without `leader.racks`
+//! - [`redundancy`]: the default replication factor and `min.insync.replicas`
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
 //! - `wire_enum`: declares the enums inside records
 //!
@@ -40,6 +41,7 @@ pub mod mirror;
 pub mod origin;
 mod preferred_leaders;
 pub mod records;
+pub mod redundancy;
 pub mod relay;
 pub mod tier_records;
 pub mod topic_name;

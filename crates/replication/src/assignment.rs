@@ -1,6 +1,8 @@
 //! The state of a partition in the metadata, for one of its replicas.
 
-use odradek_metadata::{Duty, MetadataImage, log_start::LogStart, loss::Loss};
+use odradek_metadata::{
+    Duty, MetadataImage, log_start::LogStart, loss::Loss, redundancy::MinInSync,
+};
 use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -73,9 +75,10 @@ impl Assignment {
         image: &MetadataImage,
         (topic_id, index): (Uuid, i32),
         me: FollowerIdentity,
-        min_in_sync: usize,
+        min_in_sync: MinInSync,
     ) -> Option<Self> {
         let partition = image.topic_by_id(topic_id)?.partition(index)?;
+        let min_in_sync = min_in_sync.with_replicas(partition.replication_factor());
         // Another process with another disk may have registered under this broker's id. Then that
         // process leads the partitions, not this one.
         let registered = image.brokers.get(&me.broker);

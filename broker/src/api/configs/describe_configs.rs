@@ -68,7 +68,9 @@ fn describe(
     }
     let in_force = config.overlaid(&image.configs).with_defaults_of(&image);
     if described.kind == ResourceKind::Broker {
-        let mut configs = effective_config::of_broker(&in_force);
+        let new_topic = ctx.services.metadata.topic_settings(&in_force.topics);
+        let replicas = new_topic.default_replication_factor.unsigned_abs().into();
+        let mut configs = effective_config::of_broker(&in_force, replicas);
         configs.extend(effective_config::of_listeners(&own));
         return Ok(configs);
     }
@@ -91,11 +93,15 @@ fn describe(
     }
     topic_name::check(name)
         .map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error.to_string()))?;
-    if image.topic(name).is_none() {
+    let Some(topic) = image.topic(name) else {
         let message = format!("There is no topic named {name}.");
         return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
-    }
-    Ok(effective_config::of_topic(&in_force, &own))
+    };
+    Ok(effective_config::of_topic(
+        &in_force,
+        &own,
+        topic.replication_factor(),
+    ))
 }
 
 fn dead_letter_owner(value: Option<String>) -> EffectiveConfig {

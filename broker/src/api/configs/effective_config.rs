@@ -15,7 +15,7 @@ use odradek_config::{
     table::{Key, Kind, Status, Update, accepted},
     topic::{TOPIC_KEYS, TopicKey},
 };
-use odradek_metadata::ConfigMap;
+use odradek_metadata::{ConfigMap, redundancy::MinInSync};
 
 /// Kafka's numbers for config sources.
 const SOURCE_TOPIC: i8 = 1;
@@ -51,11 +51,36 @@ pub(in crate::api) struct Synonym {
     pub(in crate::api) source: i8,
 }
 
-/// Every key of a topic that has these overrides, sorted by name.
-pub(in crate::api) fn of_topic(config: &Config, overrides: &ConfigMap) -> Vec<EffectiveConfig> {
+impl EffectiveConfig {
+    /// Fills in a default that depends on the replication factor. Tools parse these values.
+    fn with_replicas(mut self, replicas: usize) -> Self {
+        let default = match &*self.name {
+            "default.replication.factor" => replicas,
+            "min.insync.replicas" => MinInSync::Unset.with_replicas(replicas),
+            _ => return self,
+        };
+        let default = Some(default.to_string());
+        if self.synonyms.iter().all(|it| it.value.is_none()) && !self.is_sensitive {
+            self.value.clone_from(&default);
+        }
+        self.synonyms.push(Synonym {
+            name: self.name.clone(),
+            value: default,
+            source: SOURCE_DEFAULT,
+        });
+        self
+    }
+}
+
+/// Every key of a topic that has these overrides and this replication factor, sorted by name.
+pub(in crate::api) fn of_topic(
+    config: &Config,
+    overrides: &ConfigMap,
+    replicas: usize,
+) -> Vec<EffectiveConfig> {
     TOPIC_KEYS
         .iter()
-        .map(|key| of_topic_key(config, overrides, key))
+        .map(|key| of_topic_key(config, overrides, key).with_replicas(replicas))
         .collect()
 }
 
@@ -154,8 +179,9 @@ fn stand_ins(name: &'static str) -> Vec<&'static str> {
     [&[name], others].concat()
 }
 
-/// Every key of this broker, sorted by name. `config` is the effective configuration.
-pub(in crate::api) fn of_broker(config: &Config) -> Vec<EffectiveConfig> {
+/// Every key of this broker, sorted by name. `config` is the effective configuration, and a new
+/// topic gets this many `replicas`.
+pub(in crate::api) fn of_broker(config: &Config, replicas: usize) -> Vec<EffectiveConfig> {
     let settings = config.settings.iter().filter(|setting| !is_gone(setting));
     settings
         .map(|setting| {
@@ -171,6 +197,7 @@ pub(in crate::api) fn of_broker(config: &Config) -> Vec<EffectiveConfig> {
                 is_sensitive: setting.is_secret(),
                 ..of_key(setting.key, source_of(&setting.origin))
             }
+            .with_replicas(replicas)
         })
         .collect()
 }
@@ -286,7 +313,7 @@ mod tests {
             .iter()
             .map(|(key, value)| (Arc::from(*key), Arc::from(*value)))
             .collect();
-        of_topic(&config, &overrides)
+        of_topic(&config, &overrides, 1)
             .into_iter()
             .find(|found| found.name == name)
             .unwrap()
@@ -376,7 +403,7 @@ mod tests {
     #[test]
     fn a_broker_shows_every_key_and_no_secret() {
         let config = Config::for_test(Path::new("/data"), "num.partitions=3");
-        let found = of_broker(&config);
+        let found = of_broker(&config, 1);
         let partitions = found
             .iter()
             .find(|found| found.name == "num.partitions")

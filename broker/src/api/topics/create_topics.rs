@@ -48,7 +48,7 @@ pub(in crate::api) async fn handle(
     let config = &ctx.services.config;
     let settings = TopicSettings {
         validate_only: request.validate_only,
-        ..settings(config)
+        ..services.metadata.topic_settings(&config.topics)
     };
     let timeout = wait(request.timeout_ms);
     let names: Vec<_> = request
@@ -103,15 +103,6 @@ pub(in crate::api) async fn handle(
     })
 }
 
-/// The defaults for new topics, from the broker's configuration.
-pub(in crate::api) fn settings(config: &Config) -> TopicSettings {
-    TopicSettings {
-        default_partitions: config.topics.partitions,
-        default_replication_factor: config.topics.replication_factor,
-        validate_only: false,
-    }
-}
-
 /// Converts a request's timeout. A negative value counts as zero.
 pub(in crate::api) fn wait(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
@@ -142,7 +133,8 @@ fn new_topic(topic: CreatableTopic) -> NewTopic {
 }
 
 fn succeeded(config: &Config, created: CreatedTopic, validate_only: bool) -> CreatableTopicResult {
-    let configs = effective_config::of_topic(config, &created.configs)
+    let replicas = created.replication_factor.unsigned_abs().into();
+    let configs = effective_config::of_topic(config, &created.configs, replicas)
         .into_iter()
         .map(described);
     CreatableTopicResult {

@@ -27,7 +27,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{
-    create_topics, election_wait,
+    election_wait,
     reachability::{Reachability, SeenPartition, controller_for_clients},
 };
 use crate::api::{
@@ -192,7 +192,7 @@ async fn create_missing(
         replication_factor: -1,
         ..NewTopic::default()
     });
-    let settings = create_topics::settings(&services.config);
+    let settings = services.metadata.topic_settings(&services.config.topics);
     let metadata = &services.metadata;
     let create = |topics| metadata.create_topics(topics, settings, AUTO_CREATION_WAIT);
     let created = throttle::mutate(ctx, Excess::Accept, topics.collect(), create).await;

@@ -298,13 +298,13 @@ impl Round {
         let source_epochs: Vec<_> = source.partitions.iter().map(|it| it.leader_epoch).collect();
         let configs = difference.changes;
         let Some(copy) = stored.topic(name) else {
+            let defaults = ctx.parts.metadata.topic_settings(&config.topics);
             let mut topic = mirror::SourceTopic {
                 name: name.clone(),
                 source_topic_id: source.id,
                 source_epochs,
-                replication_factor: config
-                    .topics
-                    .replication_factor
+                replication_factor: defaults
+                    .default_replication_factor
                     .max(source.replication_factor),
                 configs,
             };

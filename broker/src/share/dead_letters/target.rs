@@ -149,9 +149,8 @@ pub(crate) async fn create_dead_letter_topic(
     source: Option<&ConfigMap>,
 ) -> Result<(), String> {
     let settings = TopicSettings {
-        default_partitions: config.topics.partitions,
-        default_replication_factor: config.topics.replication_factor,
         validate_only: source.is_none(),
+        ..metadata.topic_settings(&config.topics)
     };
     let limit = |configs| config.topic_defaults.log_config(configs).max_message_bytes;
     let no_configs = ConfigMap::new();

@@ -375,15 +375,17 @@ const TOPICS: &[Key] = &[
     key(
         "default.replication.factor",
         POSITIVE,
-        Some("1"),
-        "The default replication factor for new topics.",
+        None,
+        "The default replication factor for new topics. Unset, it is 3, or the number of brokers \
+         in a smaller cluster.",
     ),
     key(
         "min.insync.replicas",
         POSITIVE,
-        Some("1"),
+        None,
         "The minimum number of in-sync replicas for a produce request with acks=all. With fewer, \
-         the request is refused. Topic key: `min.insync.replicas`.",
+         the request is refused. Unset, it is 2 for a partition with three or more replicas, and \
+         otherwise 1. Topic key: `min.insync.replicas`.",
     )
     .while_running(),
     key(

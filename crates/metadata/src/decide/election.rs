@@ -28,6 +28,7 @@ use crate::{
     image::{ConfigMap, ConfigResource, MetadataImage, PartitionImage},
     preferred_leaders::racks_in,
     records::ReplicaLog,
+    redundancy::MinInSync,
 };
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -74,8 +75,8 @@ impl<'a> Brokers<'a> {
 /// nor the cluster sets. The defaults must be the same on every broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElectionRules {
-    /// `min.insync.replicas`, at least 1.
-    pub min_insync_replicas: usize,
+    /// `min.insync.replicas`.
+    pub min_insync_replicas: MinInSync,
     /// `unclean.leader.election.enable`: whether a replica that lacks committed records may lead
     /// if no other one can.
     pub allow_unclean: bool,
@@ -84,7 +85,7 @@ pub struct ElectionRules {
 /// The [`ElectionRules`] in force for one topic, and its `leader.racks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TopicElections<'a> {
-    pub(super) min_insync_replicas: usize,
+    pub(super) min_insync_replicas: MinInSync,
     pub(super) allow_unclean: bool,
     pub(super) leader_racks: LeaderRacks<'a>,
 }
@@ -94,14 +95,13 @@ impl ElectionRules {
     pub(super) fn of_topic<'a>(self, image: &'a MetadataImage, topic: &str) -> TopicElections<'a> {
         let of_topic = image.configs.get(&ConfigResource::topic(topic));
         let of_cluster = image.configs.of(&ConfigResource::all_brokers());
-        let own = of_topic.and_then(|it| value(it, MIN_INSYNC_REPLICAS));
-        let min_insync_replicas = own.unwrap_or_else(|| {
-            let everywhere = value(&of_cluster, MIN_INSYNC_REPLICAS);
-            let everywhere = everywhere.unwrap_or(self.min_insync_replicas);
+        let set = |configs| value(configs, MIN_INSYNC_REPLICAS).map(MinInSync::Set);
+        let min_insync_replicas = of_topic.and_then(set).unwrap_or_else(|| {
+            let everywhere = set(&of_cluster).unwrap_or(self.min_insync_replicas);
             // A broker may have a lower minimum of its own, and use it as a leader.
             let of_brokers = image.configs.of_brokers();
             let lowest = of_brokers.filter_map(|configs| value(configs, MIN_INSYNC_REPLICAS));
-            lowest.fold(everywhere, usize::min)
+            lowest.fold(everywhere, MinInSync::at_most)
         });
         let allow_unclean = of_topic
             .and_then(|it| value(it, UNCLEAN_LEADER_ELECTION))
@@ -183,7 +183,7 @@ fn follow_up(
     let mut next = after_event(partition, event, brokers, rules.leader_racks);
     let enough = rules
         .min_insync_replicas
-        .clamp(1, partition.replication_factor().max(1));
+        .needed_of(partition.replication_factor());
     if next.leader.is_none() {
         let unclean = match event {
             Event::UncleanElection => Unclean::ByPerson,
@@ -285,7 +285,7 @@ fn arrive(
         .iter()
         .all(|id| moving.from.contains(id) || is_in_sync(id));
     let isr: Vec<_> = moving.to.iter().copied().filter(is_in_sync).collect();
-    let enough = rules.min_insync_replicas.clamp(1, moving.to.len());
+    let enough = rules.min_insync_replicas.needed_of(moving.to.len());
     if !have_all_come || isr.len() < enough {
         return false;
     }

@@ -124,7 +124,7 @@ mod tests {
         assert_eq!(cluster.state(0), (Some(1), vec![1], vec![2]));
         assert_eq!(review_all(&cluster.image, RULES), []);
         let lower = ElectionRules {
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::redundancy::MinInSync::Set(1),
             ..RULES
         };
         let records = review_all(&cluster.image, lower);

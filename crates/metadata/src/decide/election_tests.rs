@@ -149,7 +149,10 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
 /// Whether enough replicas are in sync for a produce request.
 fn has_enough(cluster: &Cluster, index: i32) -> bool {
     let partition = cluster.partition(index);
-    let min_isr = RULES.of_topic(&cluster.image, "t").min_insync_replicas;
+    let min_isr = RULES
+        .of_topic(&cluster.image, "t")
+        .min_insync_replicas
+        .with_replicas(3);
     min_isr.min(partition.replication_factor()) <= partition.isr.len()
 }
 
@@ -166,7 +169,10 @@ struct Observer {
 impl Observer {
     /// Compares the new state with the previous one, and commits a record if possible.
     fn observe(&mut self, partition: &PartitionImage, step: Step, image: &MetadataImage) {
-        let min_isr = RULES.of_topic(image, "t").min_insync_replicas;
+        let min_isr = RULES
+            .of_topic(image, "t")
+            .min_insync_replicas
+            .with_replicas(3);
         self.lose_records(step);
         if let Step::Join(_, replica) = step
             && partition.isr.contains(&BrokerId(replica))

@@ -154,7 +154,7 @@ fn an_unreadable_log_is_irreplaceable_once_the_election_has_found_no_other() {
         })
     };
     let mut cluster = Cluster::new(2, &[&[1, 2]]);
-    cluster.rules.min_insync_replicas = 1;
+    cluster.rules.min_insync_replicas = crate::redundancy::MinInSync::Set(1);
     assert_eq!(irreplaceable(&cluster), [false, false]);
     cluster.fence(2);
     assert_eq!(irreplaceable(&cluster), [true, false]);
@@ -168,7 +168,7 @@ fn an_unreadable_log_is_irreplaceable_once_the_election_has_found_no_other() {
 #[test]
 fn an_outdated_replica_does_not_replace_a_lost_disk_by_itself() {
     let mut cluster = Cluster::new(2, &[&[1, 2]]);
-    cluster.rules.min_insync_replicas = 1;
+    cluster.rules.min_insync_replicas = crate::redundancy::MinInSync::Set(1);
     cluster.fence(2);
     cluster.restart_without_disk(1);
     cluster.unfence(1);

@@ -149,13 +149,12 @@ fn check_target(
             "Broker {away} is not active and cannot get a new replica."
         ));
     }
-    let least = rules.min_insync_replicas.min(from.len());
-    if to.len() < least {
+    let min_in_sync = rules.min_insync_replicas.with_replicas(to.len());
+    if to.len() < min_in_sync.min(from.len()) {
         return refuse(format!(
-            "The partition would have {} replica(s), fewer than min.insync.replicas={}: lower \
-             min.insync.replicas first.",
-            to.len(),
-            rules.min_insync_replicas
+            "The partition would have {} replica(s), fewer than \
+             min.insync.replicas={min_in_sync}: lower min.insync.replicas first.",
+            to.len()
         ));
     }
     Ok(())

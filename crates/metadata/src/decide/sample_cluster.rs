@@ -28,7 +28,7 @@ use crate::{
 
 /// Two replicas must be in sync, and no leader may lack records.
 pub(crate) const RULES: ElectionRules = ElectionRules {
-    min_insync_replicas: 2,
+    min_insync_replicas: crate::redundancy::MinInSync::Set(2),
     allow_unclean: false,
 };
 

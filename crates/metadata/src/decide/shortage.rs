@@ -31,7 +31,7 @@ pub fn falling_short(
         let topic = image.topic_by_id(next.topic_id)?;
         let present = topic.partition(next.partition)?;
         let asked_for = rules.of_topic(image, &topic.name).min_insync_replicas;
-        let enough = asked_for.min(present.replication_factor());
+        let enough = asked_for.needed_of(present.replication_factor());
         let falls = next.isr.len() < enough && enough <= present.isr.len();
         falls.then(|| (Arc::clone(topic), next.partition))
     });

@@ -107,7 +107,7 @@ mod tests {
         assert!(refusal.message.contains("t-0"), "{}", refusal.message);
         cluster.reassign(0, Some(&[1])).unwrap_err();
         let rules = crate::decide::election::ElectionRules {
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::redundancy::MinInSync::Set(1),
             ..cluster.rules
         };
         cluster.rules = rules;

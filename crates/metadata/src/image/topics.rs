@@ -210,6 +210,15 @@ impl TopicImage {
             .and_then(|index| self.partitions.get(index))
     }
 
+    /// The highest replication factor among the partitions.
+    pub fn replication_factor(&self) -> usize {
+        let factors = self
+            .partitions
+            .iter()
+            .map(PartitionImage::replication_factor);
+        factors.max().unwrap_or(1)
+    }
+
     /// Whether this is an internal topic, which subscriptions to `*` do not include.
     pub fn is_internal(&self) -> bool {
         crate::topic_name::is_internal(&self.name)

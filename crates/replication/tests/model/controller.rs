@@ -17,6 +17,7 @@ use odradek_metadata::{
     },
     features,
     records::{PartitionRecord, Record, RegisterBrokerRecord, TopicRecord},
+    redundancy::MinInSync,
 };
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -73,7 +74,7 @@ pub(crate) struct Controller {
 impl Controller {
     pub(crate) fn new(min_insync_replicas: usize) -> Self {
         let rules = ElectionRules {
-            min_insync_replicas,
+            min_insync_replicas: MinInSync::Set(min_insync_replicas),
             allow_unclean: false,
         };
         let mut image = MetadataImage::default();

@@ -114,7 +114,7 @@ impl Plan {
         setup.launch_on(|log_dir| broker::format(log_dir, &properties, &self.cluster_id, &[]))
     }
 
-    /// The settings of a node: three replicas, few internal partitions, and a rack for each node.
+    /// The settings of a node: few internal partitions, and a rack for each node.
     pub fn setup(&self, node: i32) -> Setup {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         let common = self
@@ -125,8 +125,6 @@ impl Plan {
                 "controller.quorum.bootstrap.servers",
                 &self.controllers(HOST),
             )
-            .set("default.replication.factor", "3")
-            .set("min.insync.replicas", "2")
             .set("offsets.topic.num.partitions", "3")
             .set("transaction.state.log.num.partitions", "3")
             .set("group.initial.rebalance.delay.ms", "0")

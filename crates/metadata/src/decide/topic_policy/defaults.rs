@@ -8,6 +8,7 @@ use odradek_protocol::BrokerId;
 use crate::{
     decide::tier::configs::is_tiered,
     image::{ConfigMap, ConfigResource, ConfigsImage},
+    redundancy::MinInSync,
 };
 
 /// The topic keys that policies depend on, each with the broker key of its default.
@@ -45,8 +46,8 @@ impl Defaults {
         Self(defaults)
     }
 
-    /// The values of a topic with the configs `own`.
-    pub(super) fn values(&self, own: &ConfigMap) -> Values {
+    /// The values of a topic with the configs `own`, and this replication factor.
+    pub(super) fn values(&self, own: &ConfigMap, replicas: usize) -> Values {
         let [min_in_sync, retention, cleanup] = INHERITED_KEYS.map(|(key, _)| {
             let value = own.get(key).or_else(|| self.0.get(key));
             value.map_or("", |it| &**it)
@@ -60,8 +61,9 @@ impl Defaults {
             // Nothing cleans this log. A tiered topic ignores a default of `compact`.
             FOREVER
         };
+        let min_in_sync = MinInSync::from(min_in_sync.parse().ok()).with_replicas(replicas);
         Values {
-            min_in_sync: min_in_sync.parse().unwrap_or(1),
+            min_in_sync: i64::try_from(min_in_sync).unwrap_or(i64::MAX),
             retention_ms,
         }
     }

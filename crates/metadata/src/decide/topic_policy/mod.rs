@@ -64,7 +64,13 @@ impl<'a> TopicPolicy<'a> {
         self.check_partitions(name, topic.partitions)?;
         for broker in self.scopes(&self.configs) {
             let defaults = Defaults::of(self.file, &self.configs, broker);
-            self.check_values(name, broker, None, defaults.values(&topic.configs))?;
+            let replicas = topic.replication_factor.unsigned_abs().into();
+            self.check_values(
+                name,
+                broker,
+                None,
+                defaults.values(&topic.configs, replicas),
+            )?;
         }
         Ok(())
     }
@@ -128,8 +134,12 @@ impl<'a> TopicPolicy<'a> {
                 ResourceKind::Broker | ResourceKind::Group => continue,
             };
             for name in names.into_iter().filter(|it| !topic_name::is_internal(it)) {
-                let was = old.values(&before.of_topic(name));
-                let is = new.values(&self.configs.of_topic(name));
+                let replicas = self
+                    .image
+                    .topic(name)
+                    .map_or(1, |it| it.replication_factor());
+                let was = old.values(&before.of_topic(name), replicas);
+                let is = new.values(&self.configs.of_topic(name), replicas);
                 self.check_values(name, broker, Some(was), is)?;
             }
         }
