@@ -363,7 +363,8 @@ impl Replicas {
             .flatten()
             .map(|it| it.elapsed());
         let waited = waits.fold(metadata_wait, Duration::max);
-        self.slow_disks.report(waited, syncs.round_since(), others)
+        self.slow_disks
+            .report(waited, syncs.round_since(), syncs.late(), others)
     }
 
     /// How much there is to compact.

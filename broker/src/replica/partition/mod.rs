@@ -19,7 +19,8 @@
 //! - [`watcher`]: notifies fetches when the partition changes.
 //! - [`parked`]: appends that wait for a slow disk; [`space`]: the free disk space.
 //! - [`wakeups`], [`flush_deadlines`]: tell the flusher of work.
-//! - `unsynced`: the records that wait for a sync; [`syncs`]: the syncs of all partitions.
+//! - `unsynced`: the records that wait for a sync; [`syncs`]: the syncs of all partitions;
+//!   [`late_syncs`]: their times.
 //! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
 //! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
@@ -43,6 +44,7 @@ pub(super) mod examination;
 pub(super) mod flush_deadlines;
 pub(super) mod following;
 mod guarded_log;
+pub(super) mod late_syncs;
 mod leading;
 pub(super) mod losses;
 mod meter;

@@ -28,7 +28,11 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{Partition, PartitionServices, wakeups::Wake};
+use super::{
+    Partition, PartitionServices,
+    late_syncs::{LateSync, SyncTimes},
+    wakeups::Wake,
+};
 use crate::{diagnostics::error_chain::ErrorChain, disk::Work};
 
 /// The maximum delay of a round, however long the last one took.
@@ -66,6 +70,8 @@ struct State {
     own_since: BTreeMap<u64, Instant>,
     /// The syncs among them that wait for a thread, by topic id and that number.
     own_waiting: BTreeMap<(Uuid, u64), Weak<Partition>>,
+    /// The times of all syncs that have reached the disk.
+    times: SyncTimes,
     /// The topic whose turn was last.
     last_topic: Uuid,
     /// The delay of the next round for producers.
@@ -167,6 +173,20 @@ impl Syncs {
         let state = self.state.lock();
         let own = state.own_since.values().next().copied();
         own.into_iter().chain(state.round_since).min()
+    }
+
+    /// The oldest sync that is under way, if it is late.
+    pub(crate) fn late(&self) -> Option<LateSync> {
+        self.state.lock().times.late(Instant::now())
+    }
+
+    /// Runs a sync, and notes its time for [`late`](Self::late).
+    pub(super) fn timed<T>(&self, sync: impl FnOnce() -> T) -> T {
+        let began = Instant::now();
+        self.state.lock().times.begin(began);
+        let synced = sync();
+        self.state.lock().times.end(began, Instant::now());
+        synced
     }
 
     /// Puts a partition on the list for the next round.
@@ -287,7 +307,7 @@ impl PartitionServices {
         let journal = &self.syncs.journal;
         let has_work = journal.has_work();
         let began = Instant::now();
-        let synced = journal.sync();
+        let synced = self.syncs.timed(|| journal.sync());
         match &synced {
             Ok(()) if has_work => {
                 self.flow.journal_synced(began.elapsed());

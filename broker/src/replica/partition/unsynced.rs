@@ -136,7 +136,9 @@ impl Partition {
         let work = self.begin_sync();
         let bytes = work.dirty.iter().map(DirtyRange::bytes).sum();
         let sync = || self.counted_flush(|| self.flusher.sync(self.services.clock.now_ms()));
-        self.services.flow.sync(bytes, sync)
+        self.services
+            .flow
+            .sync(bytes, || self.services.syncs.timed(sync))
     }
 
     /// Lets the high watermark advance, and sends the answers. After a sync that `has_failed`, the

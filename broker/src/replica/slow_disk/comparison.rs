@@ -3,16 +3,20 @@
 //!
 //! The evidence is the time of *probes*: one small write with its sync, the same on every broker.
 //! A broker probes while its own syncs are late, and while another broker reports late probes or
-//! a slow disk. A sync of the journal that is under way counts like a probe.
+//! a slow disk. A sync of the journal that is under way counts like a probe. While the probes are
+//! fast, a [late sync](LateSync) of records takes their place.
 //!
 //! **Invariant:** a disk counts as slow only after it has been so for [`SLOW_FOR`] without a break,
-//! while most other brokers have shown a faster one. That ends only when it is fast, or half of
-//! them have shown one that is as slow. A broker that reports nothing shows nothing.
+//! or its late syncs have that backlog, while most other brokers have shown a faster one. That ends
+//! only when it is fast, or half of them have shown one that is as slow. A broker that reports
+//! nothing shows nothing.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use odradek_protocol::BrokerId;
 use tokio::time::Instant;
+
+use crate::replica::partition::late_syncs::LateSync;
 
 /// A sync that takes this long makes the brokers probe their disks.
 pub(super) const LATE: Duration = Duration::from_millis(125);
@@ -119,6 +123,7 @@ impl Comparison {
         &mut self,
         others: &[BrokerId],
         journal_since: Option<Instant>,
+        late: Option<LateSync>,
         now: Instant,
     ) -> DiskReport {
         let running = self.probing_since.into_iter().chain(journal_since).min();
@@ -128,14 +133,18 @@ impl Comparison {
         let slow_until = running.map(|_| now).or_else(|| Some(self.last?.ended));
         let slow = self.slow_since().into_iter().chain(running).min();
         let slow = slow.zip(slow_until);
-        let is_lasting = slow.is_some_and(|(since, until)| SLOW_FOR <= until - since);
+        let is_lasting = slow.is_some_and(|(since, until)| SLOW_FOR <= until - since)
+            || late.is_some_and(|it| SLOW_FOR <= it.backlog);
+        // A slow probe is the better measure, because it is the same work on every broker.
+        let late = late.filter(|_| sync_time < Some(SLOW));
+        let sync_time = late.map(|it| it.age).or(sync_time);
         let reports = others.iter().filter_map(|id| self.others.get(id));
         let times = reports.filter_map(|it| it.0.sync_time);
         let (faster, as_slow): (Vec<_>, Vec<_>) =
             times.partition(|it| Some(*it * FACTOR) <= sync_time);
         let is_slow = match self.verdict {
             None => is_lasting && others.len() < 2 * faster.len(),
-            Some(_) => slow.is_some() && 2 * as_slow.len() < others.len(),
+            Some(_) => (slow.is_some() || late.is_some()) && 2 * as_slow.len() < others.len(),
         };
         if is_slow {
             self.verdict = Some((self.verdict.map_or(now, |it| it.0), now));
@@ -195,7 +204,7 @@ mod tests {
                 // The heartbeats of the brokers take turns.
                 if ms / STEP_MS % 5 == id.0 as u64 {
                     let others: Vec<_> = ids.iter().copied().filter(|it| it != id).collect();
-                    let report = disk.judge(&others, None, now);
+                    let report = disk.judge(&others, None, None, now);
                     reports.insert(*id, report);
                     let theirs = others
                         .iter()
@@ -263,12 +272,30 @@ mod tests {
             is_slow: false,
         };
         disk.note(others.map(|it| (it, fast)).into_iter(), start);
-        assert!(!disk.judge(&others, Some(start), at(2)).is_slow);
+        assert!(!disk.judge(&others, Some(start), None, at(2)).is_slow);
         for second in 3..60 {
             disk.note([].into_iter(), at(second));
-            assert!(disk.judge(&others, Some(start), at(second)).is_slow);
+            assert!(disk.judge(&others, Some(start), None, at(second)).is_slow);
         }
-        assert!(!disk.judge(&others, None, at(70)).is_slow);
+        assert!(!disk.judge(&others, None, None, at(70)).is_slow);
+    }
+
+    #[test]
+    fn late_syncs_name_a_disk_unless_the_others_have_them_too() {
+        let now = Instant::now();
+        let age = Duration::from_secs(2);
+        let backlog = Duration::from_secs(3);
+        let others = [BrokerId(1), BrokerId(2)];
+        for (of_others, is_slow) in [(Duration::from_millis(1), true), (age, false)] {
+            let mut disk = Comparison::default();
+            let report = DiskReport {
+                sync_time: Some(of_others),
+                is_slow: false,
+            };
+            disk.note(others.map(|it| (it, report)).into_iter(), now);
+            let late = Some(LateSync { age, backlog });
+            assert_eq!(disk.judge(&others, None, late, now).is_slow, is_slow);
+        }
     }
 
     #[test]

@@ -19,7 +19,7 @@ use tokio::{
 
 pub(crate) use self::comparison::DiskReport;
 use self::comparison::{Comparison, LATE};
-use super::log_dirs::Logs;
+use super::{log_dirs::Logs, partition::late_syncs::LateSync};
 use crate::disk::{DiskPool, Work};
 
 /// See the module's documentation.
@@ -39,6 +39,7 @@ impl SlowDisks {
         &self,
         waited: Duration,
         journal_since: Option<Instant>,
+        late: Option<LateSync>,
         others: &[BrokerId],
     ) -> DiskReport {
         let mut comparison = self.comparison.lock();
@@ -46,7 +47,7 @@ impl SlowDisks {
             self.probe_wanted.notify_one();
         }
         let was_slow = comparison.found_slow_at().is_some();
-        let report = comparison.judge(others, journal_since, Instant::now());
+        let report = comparison.judge(others, journal_since, late, Instant::now());
         if report.is_slow && !was_slow {
             tracing::warn!(
                 sync_ms = report.sync_time.map(|it| it.as_millis() as u64),

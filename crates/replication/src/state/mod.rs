@@ -263,6 +263,7 @@ impl ReplicaState {
             return;
         }
         let waited_for = self.leading().and_then(Leader::reassignment_waits_for);
+        let awaited_join = self.leading().is_some_and(Leader::waits_for_join);
         self.in_bucket.clone_from(&assignment.in_bucket);
         self.access = assignment.access;
         self.promotion = assignment.promotion;
@@ -297,7 +298,10 @@ impl ReplicaState {
             (Some(_), None) => self.effects.push(Effect::CheckIsr),
             _ => {}
         }
-        if self.leading().is_some_and(Leader::can_spare_slow_disk) {
+        // Only a check of the ISR ends the wait for a follower that has stalled outside of it.
+        let needs_check =
+            |it: &Leader| it.can_spare_slow_disk() || it.waits_for_join() && !awaited_join;
+        if self.leading().is_some_and(needs_check) {
             self.effects.push(Effect::CheckIsr);
         }
         self.settle();

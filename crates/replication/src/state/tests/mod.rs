@@ -231,6 +231,22 @@ fn a_new_replica_joins_an_unconfirmed_leader_only_if_a_person_gives_the_old_ones
 }
 
 #[test]
+fn a_leader_checks_a_follower_for_which_it_waits_again_after_a_slow_disk() {
+    let mut assignment = led_by(1);
+    assignment.min_in_sync = 1;
+    assignment.others[0].is_unverified = false;
+    assignment.others[0].has_slow_disk = true;
+    let mut state = replica(&assignment);
+    state.epoch_began(EPOCH, 120);
+    fetch_all(&mut state, 2);
+    assert!(!state.leading().unwrap().waits_for_join());
+    assignment.others[0].has_slow_disk = false;
+    state.assign(&assignment, &Log, Instant::now());
+    assert!(state.leading().unwrap().waits_for_join());
+    assert!(state.take_effects().contains(&Effect::CheckIsr));
+}
+
+#[test]
 fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_one() {
     for (live_epoch, yields) in [(1, true), (2, false)] {
         let mut assignment = Assignment {
