@@ -5,14 +5,14 @@
 use std::{io::ErrorKind, path::Path, sync::atomic::Ordering};
 
 use odradek_logged_errors as logged_errors;
-use odradek_metadata::records::{PartitionRecord, RemoveTopicRecord};
+use odradek_metadata::records::{ConfigRecord, PartitionRecord, RemoveTopicRecord};
 use uuid::Uuid;
 
 use super::*;
 use crate::replica::{
-    DeleteBelow, DeleteRecordsError, PartitionError,
+    DeleteBelow, DeleteRecordsError, PartitionError, apply,
     background::housekeeping,
-    test_support::{TestBroker, append, enqueue, records},
+    test_support::{TestBroker, append, enqueue, records, until},
 };
 
 #[tokio::test]
@@ -315,6 +315,30 @@ async fn configuration_changes_apply_to_the_next_append() {
         .await
         .unwrap();
     assert!(refused.is_err());
+}
+
+#[tokio::test]
+async fn a_new_configuration_does_not_wait_for_the_logs_of_another_topic() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[("write.caching", "true")]).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_directories(true);
+    broker.create_in_memory("large", 1, &[]);
+    let applier = Arc::clone(&broker.manager.applier);
+    let creating =
+        tokio::spawn(async move { applier.settle_logs(&apply::StoredByPartition::new()).await });
+    until(|| 0 < broker.disk.waiting_syncs()).await;
+    let record = ConfigRecord {
+        resource_type: 2,
+        resource_name: "t".to_owned(),
+        key: "write.caching".to_owned(),
+        value: Some("false".to_owned()),
+    };
+    broker.take_over(vec![record.into()]);
+    until(|| partition.config().syncs_each_append()).await;
+    broker.disk.hold_directories(false);
+    let _ = creating.await.unwrap();
+    assert!(partition.config().syncs_each_append());
 }
 
 #[tokio::test]

@@ -4,14 +4,15 @@
 //! - [`Applier::take_over`] changes only memory: leaders, epochs, in-sync sets, the list of topics.
 //!   It never waits for a disk.
 //! - [`Applier::settle_logs`] then changes the logs on the disk pool. It first completes all
-//!   deletions, including the entries in the checkpoint files. Then it creates logs and applies new
-//!   configurations. So a topic that is deleted and created again starts with an empty log.
+//!   deletions, including the entries in the checkpoint files. Then it creates logs. So a topic that
+//!   is deleted and created again starts with an empty log.
 //!
 //! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
 //! if another replica leads, and salvaged if none can. A log that lacked disk space is opened when
 //! there is space. After any other failure, the broker tries again at intervals.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
+//! - [`configuring`]: applies new configs, also while other logs are created or deleted.
 //! - [`local_log`]: opens, creates and deletes one log directory; [`opening`]: makes it a replica.
 //! - [`path`]: whether a replica uses the relay.
 //! - [`pointers`]: tells partitions about their records in the bucket.
@@ -25,6 +26,7 @@
 //! first becomes visible in the catalog, and then takes its role from the latest image.
 
 mod changes;
+mod configuring;
 pub(super) mod inventory;
 mod local_log;
 mod opening;
@@ -73,6 +75,8 @@ pub(super) struct Applier {
     state: Mutex<State>,
     /// Notified when [`Applier::settle_logs`] has work.
     work: Notify,
+    /// Notified when a topic has new configs.
+    new_configs: Notify,
     acted: ActedIndex,
 }
 
@@ -110,6 +114,7 @@ impl Applier {
             replicas,
             state: Mutex::default(),
             work: Notify::new(),
+            new_configs: Notify::new(),
             acted,
         }
     }
@@ -179,6 +184,7 @@ impl Applier {
         }
         state.logs.arriving.extend(arriving);
         state.logs.reconfigured.extend(reconfigured);
+        self.new_configs.notify_one();
         self.work.notify_one();
     }
 
@@ -247,12 +253,18 @@ impl Applier {
         if replicas.checkpoints.may_list_deleted() && work.ended.is_empty() && stored.is_empty() {
             replicas.forget_deleted().await;
         }
-        self.release_kept(&image).await;
-        self.keep(work.damaged).await;
-        self.delete(work.ended).await;
-        let recovery = self.open(work.arriving, stored).await;
-        self.resume_journal().await;
-        self.configure(&image, &work.reconfigured).await;
+        let is_long = !work.ended.is_empty() || !work.arriving.is_empty();
+        let changing_logs = async {
+            self.release_kept(&image).await;
+            self.keep(work.damaged).await;
+            self.delete(work.ended).await;
+            let recovery = self.open(work.arriving, stored).await;
+            self.resume_journal().await;
+            recovery
+        };
+        let at_once = if is_long { &work.reconfigured[..] } else { &[] };
+        let recovery = self.configuring_beside(at_once, changing_logs).await;
+        self.configure(&work.reconfigured).await;
         self.acted.advance(image.applied_index);
         recovery
     }
@@ -536,26 +548,6 @@ impl Applier {
                 state.logs.end(&topic.name, *index, slot, &reason);
                 self.work.notify_one();
             }
-        }
-    }
-
-    /// Gives open logs the configuration of their topics.
-    async fn configure(&self, image: &MetadataImage, topics: &[Arc<TopicImage>]) {
-        let turns = self.turns();
-        let mut updating = Vec::new();
-        for topic in topics {
-            let config = self.log_config(image, topic);
-            for index in 0..topic.partitions.len() as i32 {
-                let partition = self.replicas.catalog.read().open(&topic.name, index);
-                if let Some(partition) = partition {
-                    let config = config.clone();
-                    updating.push(turns.submit(move || partition.update_config(config)).await);
-                }
-            }
-        }
-        for updated in updating {
-            // Fails only when the broker is stopping.
-            let _ = updated.await;
         }
     }
 }
