@@ -164,7 +164,9 @@ fn admin_port(config: &Config, problems: &mut Vec<Problem>) -> Option<AdminPort>
         socket: socket.ok()?,
         tls: tls.ok()?,
         permission: permission.ok()?,
-        is_private: config.authorization.is_some(),
+        is_private: config.is_admin_port_private(),
+        local_name: (is_loopback && !config.allows_anonymous_admins())
+            .then(|| address.host.clone()),
     })
 }
 

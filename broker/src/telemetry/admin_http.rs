@@ -347,6 +347,24 @@ mod tests {
     }
 
     #[test]
+    fn a_web_page_that_points_its_name_at_this_machine_reads_only_the_probes() {
+        let server = start(&Arc::default());
+        let status = |path: &str, host: &str| {
+            let mut stream = StdStream::connect(server.address()).unwrap();
+            write!(stream, "GET {path} HTTP/1.0\r\n{host}\r\n").unwrap();
+            let mut answer = String::new();
+            stream.read_to_string(&mut answer).unwrap();
+            answer.split(' ').nth(1).unwrap().to_owned()
+        };
+        for path in ["/metrics", "/v1/broker", "/v1/groups/a%2Fb"] {
+            assert_eq!(status(path, "host: evil.example:9644\r\n"), "421", "{path}");
+            assert_eq!(status(path, "host: localhost:9644\r\n"), "200", "{path}");
+            assert_eq!(status(path, ""), "200", "{path}");
+        }
+        assert_eq!(status("/livez", "host: evil.example\r\n"), "200");
+    }
+
+    #[test]
     fn the_broker_document_is_json() {
         let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/v1/broker");

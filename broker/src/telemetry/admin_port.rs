@@ -16,7 +16,7 @@ use std::{
 
 use axum::{
     Router,
-    http::{Request, StatusCode, header},
+    http::{HeaderMap, Request, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use hyper::{
@@ -37,7 +37,10 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use super::{admin_audit, permission::Permission};
+use super::{
+    admin_audit,
+    permission::{Permission, host_name, is_loopback},
+};
 use crate::audit::AuditLog;
 use crate::authentication::{
     certificates::{LOOK_INTERVAL, Renewed},
@@ -46,6 +49,9 @@ use crate::authentication::{
 
 /// The paths that need neither TLS nor the token.
 const OPEN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+
+/// The paths among them that show no names.
+const PROBES: [&str; 2] = ["/livez", "/readyz"];
 
 /// The most connections at the same time. Probes, a scraper and a few people need fewer.
 const CONNECTIONS_MAX: usize = 64;
@@ -66,8 +72,10 @@ pub(crate) struct AdminPort {
     /// `None` without `admin.ssl.enable`.
     pub(crate) tls: Option<Renewed<ServerTls>>,
     pub(crate) permission: Permission,
-    /// Whether reading needs the token too. It does if there is an authorizer.
+    /// Whether reading needs the token too. It does if clients log in, or have ACLs.
     pub(crate) is_private: bool,
+    /// The configured host of a port on loopback, which serves no other name of this machine.
+    pub(crate) local_name: Option<String>,
 }
 
 /// The content of the port. A node that waits for its cluster serves other routes than a broker.
@@ -191,7 +199,12 @@ impl AdminPort {
         is_encrypted: bool,
         site: &Site,
     ) -> Option<Response> {
-        if OPEN_PATHS.contains(&request.uri().path()) {
+        let path = request.uri().path();
+        if !PROBES.contains(&path) && !is_encrypted && self.may_be_web_page(request.headers()) {
+            let reason = "this port is on loopback: ask for it as localhost, or send the token\n";
+            return Some((StatusCode::MISDIRECTED_REQUEST, reason).into_response());
+        }
+        if OPEN_PATHS.contains(&path) {
             return None;
         }
         if self.tls.is_some() && !is_encrypted {
@@ -201,12 +214,23 @@ impl AdminPort {
             return None;
         }
         if !matches!(self.permission, Permission::Token(_)) {
-            let reason = "this broker has an authorizer, so this path needs admin.token.file\n";
+            let reason = "this broker has logins or ACLs, so this path needs admin.token.file\n";
             return Some((StatusCode::FORBIDDEN, reason).into_response());
         }
         let refusal = self.permission.check(request.headers()).err()?;
         let challenge = format!("Bearer realm=\"{}\"", site.cluster_id);
         Some(([(header::WWW_AUTHENTICATE, challenge)], *refusal).into_response())
+    }
+
+    /// A web page can point its own name at this machine, and then read the responses.
+    fn may_be_web_page(&self, headers: &HeaderMap) -> bool {
+        let has_token = || {
+            matches!(self.permission, Permission::Token(_))
+                && self.permission.check(headers).is_ok()
+        };
+        let names = self.local_name.as_deref().zip(host_name(headers));
+        names.is_some_and(|(own, named)| !own.eq_ignore_ascii_case(named) && !is_loopback(named))
+            && !has_token()
     }
 
     /// A free port on loopback, without TLS.
@@ -217,6 +241,7 @@ impl AdminPort {
             tls: None,
             permission,
             is_private: false,
+            local_name: Some("a".to_owned()),
         })
     }
 }

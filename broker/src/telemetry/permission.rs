@@ -54,7 +54,10 @@ impl Permission {
                 StatusCode::UNAUTHORIZED,
                 "send the secret of admin.token.file in the header Authorization: Bearer SECRET\n",
             ),
-            Self::Local if !names_this_machine(headers) || headers.contains_key(header::ORIGIN) => {
+            Self::Local
+                if !host_name(headers).is_some_and(is_loopback)
+                    || headers.contains_key(header::ORIGIN) =>
+            {
                 (
                     StatusCode::FORBIDDEN,
                     "without admin.token.file, changes are accepted only from this machine\n",
@@ -131,17 +134,18 @@ fn has_token(headers: &HeaderMap, file: &TokenFile) -> bool {
         .is_some_and(|given| file.holds(given))
 }
 
-/// Whether the client used a name that always means this machine. A web page can make any other
-/// name point to this machine (DNS rebinding).
-fn names_this_machine(headers: &HeaderMap) -> bool {
-    let host = headers
-        .get(header::HOST)
-        .and_then(|host| host.to_str().ok());
-    let Some(host) = host else { return false };
-    let name = host.rsplit_once(':').map_or(host, |(name, port)| {
+/// The name in the header `Host`, without its port.
+pub(super) fn host_name(headers: &HeaderMap) -> Option<&str> {
+    let host = headers.get(header::HOST)?.to_str().unwrap_or_default();
+    Some(host.rsplit_once(':').map_or(host, |(name, port)| {
         let is_port = port.bytes().all(|digit| digit.is_ascii_digit());
         if is_port { name } else { host }
-    });
+    }))
+}
+
+/// Whether a name always means this machine. A web page can make any other name point to this
+/// machine (DNS rebinding).
+pub(super) fn is_loopback(name: &str) -> bool {
     let address = name.trim_start_matches('[').trim_end_matches(']').parse();
     name.eq_ignore_ascii_case("localhost")
         || address.is_ok_and(|address: std::net::IpAddr| address.is_loopback())

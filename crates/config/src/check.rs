@@ -15,7 +15,7 @@ use crate::{
     security,
     settings::Settings,
     table::{Key, Kind, Status, accepted, effective},
-    unknown::UnknownKey,
+    unknown::{UnknownKey, misplaced},
 };
 
 /// The result of checking the entries one by one.
@@ -54,6 +54,14 @@ impl Checked {
     pub(super) fn apply(&mut self, entry: Entry) {
         self.settings.note_provided(&entry);
         let place = place(&entry.origin, &entry.key);
+        if let Some(meant) = misplaced(&entry.key, &entry.value) {
+            self.problems.push(Problem {
+                place,
+                what: "this is no key of a broker, so it would have no effect".to_owned(),
+                remedy: format!("did you mean {meant}?"),
+            });
+            return;
+        }
         let Some(key) = Key::find(&entry.key) else {
             self.unknown(&entry, place);
             return;

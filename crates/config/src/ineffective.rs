@@ -4,14 +4,13 @@
 //! protection that its file asks for.
 
 use odradek_metadata::{MetadataImage, features::METADATA_VERSION};
-use odradek_security::tls::{crl, server::ClientAuth};
+use odradek_security::tls::crl;
 
 use crate::{
     Config,
     console::CONSOLE_LISTENER,
-    listeners::{self, Listener, Listeners},
+    listeners::{self, Listeners},
     problem::{Problem, Warning},
-    quorum::QuorumRole,
     security::{self, ADMIN_LISTENER},
     security_protocol::SecurityProtocol,
     settings::Settings,
@@ -20,6 +19,16 @@ use crate::{
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+
+/// The beginnings of the keys by which people believe that their records are in a bucket.
+const DURABILITY: [&str; 2] = ["tier.backup.", "log.local.retention."];
+
+/// The keys of the retention with their units in milliseconds, the strongest first.
+const RETENTIONS: [(&str, u64); 3] = [
+    ("log.retention.ms", 1),
+    ("log.retention.minutes", 60_000),
+    ("log.retention.hours", 3_600_000),
+];
 
 /// A listener, the admin port or the console.
 #[derive(Debug, Clone)]
@@ -91,6 +100,8 @@ impl Config {
         let mut problems = Vec::from_iter(self.misplaced_crl());
         problems.extend(self.misplaced_client_auth());
         problems.extend(self.open_controller_port());
+        problems.extend(self.idle_durability_keys());
+        problems.extend(self.overruled_retention());
         if self.audit.is_none() && self.settings.text("audit.failure") == Some("refuse-changes") {
             problems.push(self.settings.problem(
                 "audit.failure",
@@ -101,42 +112,35 @@ impl Config {
         problems
     }
 
-    /// A controller listener that only the default map leaves without a login, while it is easier
-    /// to reach than each such listener for clients. Anybody can create a user through it.
-    fn open_controller_port(&self) -> Option<Problem> {
-        let Listeners {
-            open,
-            controller,
-            of_controllers: (name, protocol),
-            ..
-        } = &self.listeners;
-        let is_local = match controller {
-            Some(listener) => listener.bind.is_loopback(),
-            None if self.quorum == QuorumRole::Alone => return None,
-            None => false,
+    /// The keys for a backup or for retention that would not do what they say.
+    fn idle_durability_keys(&self) -> Vec<Problem> {
+        let is_durability = |it: &Warning| DURABILITY.iter().any(|key| it.place.starts_with(key));
+        let idle = self
+            .ineffective_keys(None)
+            .into_iter()
+            .filter(is_durability);
+        let problem = |it: Warning| {
+            let remedy = "add what it needs, or remove this key";
+            self.settings.problem(&it.place, it.what, remedy)
         };
-        let is_default =
-            *protocol == SecurityProtocol::Plaintext && !self.settings.is_written(PROTOCOL_MAP);
-        let needs_login = |it: &&Listener| {
-            let security = self.security.get(&it.name);
-            let tls = security.and_then(|it| it.tls.as_ref());
-            it.protocol.uses_sasl() || tls.is_some_and(|it| it.client_auth == ClientAuth::Required)
-        };
-        let (guarded, free): (Vec<_>, Vec<_>) = open.iter().partition(needs_login);
-        let is_as_open = free.iter().any(|it| is_local || !it.bind.is_loopback());
-        let guarded = guarded.first().filter(|_| is_default && !is_as_open)?;
-        Some(self.settings.problem(
-            PROTOCOL_MAP,
-            format!(
-                "the listener {} demands a login, but anybody could create users and ACLs through \
-                 the listener {name}",
-                guarded.name
-            ),
-            &format!(
-                "list all listeners here, with {name}:SSL and client certificates or with \
-                 {name}:SASL_SSL; write {name}:PLAINTEXT only if a firewall protects that port"
-            ),
-        ))
+        idle.map(problem).collect()
+    }
+
+    /// A retention that another unit's key cuts short. Milliseconds win over minutes and hours.
+    fn overruled_retention(&self) -> Option<Problem> {
+        let changed: Vec<_> = self.settings.changed_keys().map(|it| it.name).collect();
+        let mut asked = RETENTIONS.into_iter().filter_map(|(key, unit_ms)| {
+            let value = self.settings.optional_number::<i64>(key)?;
+            let ms = u64::try_from(value).map_or(u64::MAX, |it| it.saturating_mul(unit_ms));
+            Some((key, ms))
+        });
+        let (winner, in_force) = asked.next()?;
+        let (key, _) = asked.find(|(key, ms)| in_force < *ms && changed.contains(key))?;
+        let what = format!("no effect, because {winner} deletes the records sooner");
+        Some(
+            self.settings
+                .problem(key, what, "remove one of the two keys"),
+        )
     }
 
     /// CRLs for a listener that the cluster does not have, while a listener for clients has none.
@@ -323,30 +327,30 @@ mod tests {
     }
 
     #[test]
-    fn no_default_leaves_the_controller_port_weaker_than_the_listeners_for_clients() {
-        const SASL: &str = "SASL_PLAINTEXT://h:1";
-        const CHOSEN: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,\
-            SASL_PLAINTEXT:SASL_PLAINTEXT";
-        for (others, more, is_refused) in [
-            ("", "", false),
-            (",CONTROLLER://h:2", "", true),
-            (",CONTROLLER://localhost:2", "", true),
-            (",CONTROLLER://h:2", CHOSEN, false),
-            (",CONTROLLER://h:2,PLAINTEXT://h:3", "", false),
-            (",CONTROLLER://h:2,PLAINTEXT://localhost:3", "", true),
+    fn a_key_for_durability_or_retention_without_effect_prevents_the_start() {
+        for (text, part) in [
+            ("retention.ms=-1", Some("log.retention.ms")),
+            ("cleanup.policy=compact", Some("log.cleanup.policy")),
+            ("cleanup.policy=delete", None),
+            ("flush.messages=1", Some("log.flush.interval.messages")),
+            ("replication.factor=3", Some("default.replication.factor")),
+            ("replication.factor=1", None),
+            ("log.retention.size=1000", Some("log.retention.bytes")),
+            ("log.write.cacheing=false", Some("log.write.caching")),
+            ("tier.backup.interval.ms=1000", Some("tier.url")),
+            ("log.local.retention.ms=1000", Some("tier.url")),
             (
-                ",CONTROLLER://localhost:2,PLAINTEXT://localhost:3",
-                "",
-                false,
+                "log.retention.hours=-1\nlog.retention.minutes=5",
+                Some("sooner"),
             ),
+            ("log.retention.hours=168\nlog.retention.ms=5000", None),
+            ("log.retention.hours=1\nlog.retention.ms=-1", None),
+            ("max.message.bytes=5000", None),
         ] {
-            let text = format!(
-                "listeners={SASL}{others}\ninter.broker.listener.name=SASL_PLAINTEXT\n\
-                 sasl.enabled.mechanisms=SCRAM-SHA-512\n{more}"
-            );
-            let problem = build(&text).err();
-            assert_eq!(problem.is_some(), is_refused, "{others}: {problem:?}");
-            assert!(problem.is_none_or(|it| it.contains("anybody could create users")));
+            match (build(text).err(), part) {
+                (Some(problem), Some(part)) => assert!(problem.contains(part), "{problem}"),
+                (problem, part) => assert_eq!(problem.as_deref(), part, "{text}"),
+            }
         }
     }
 

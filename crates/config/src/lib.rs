@@ -13,6 +13,8 @@
 //! - `sizing`: the defaults that depend on cores and memory; `machine_size` reads these.
 //! - [`load`]: reads the file, applies the rules between keys, and fills [`Config`].
 //! - `ineffective`: finds the keys that lack another key, a listener or a feature level.
+//! - `open_ports`: keeps each port as closed as the listeners for clients.
+//! - `safer_defaults`: names the defaults that differ from Kafka's.
 //! - `sections`: the parts of [`Config`] that need no rules.
 //! - [`listeners`]: the rules that tie the listener keys together.
 //! - [`security`]: the TLS and SASL settings of each listener.
@@ -54,11 +56,13 @@ pub mod mask;
 pub mod mirror;
 pub mod monitoring;
 mod oauth_keys;
+mod open_ports;
 pub mod problem;
 pub mod quorum;
 pub mod raw;
 pub mod relay;
 mod roles;
+mod safer_defaults;
 pub mod schema;
 mod secrets;
 mod sections;
@@ -186,6 +190,8 @@ pub struct Network {
     pub newcomer_request_bytes_max: usize,
     /// `connection.failed.authentication.delay.ms`.
     pub failed_login_delay: Duration,
+    /// `sasl.changed.password.grace.ms`.
+    pub changed_password_grace: Duration,
     /// `queued.max.request.bytes`: bytes of clients' Produce requests in memory; `None` for no
     /// bound.
     pub request_bytes_budget: Option<usize>,

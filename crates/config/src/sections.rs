@@ -23,6 +23,7 @@ impl Network {
             request_bytes_max: settings.number("socket.request.max.bytes"),
             newcomer_request_bytes_max: settings.number("sasl.server.max.receive.size"),
             failed_login_delay: settings.milliseconds("connection.failed.authentication.delay.ms"),
+            changed_password_grace: settings.milliseconds("sasl.changed.password.grace.ms"),
             request_bytes_budget: settings.text("queued.max.request.bytes").and_then(|text| {
                 // "-1" is the only legal value that does not parse as `usize`. It means no limit.
                 text.parse().ok()

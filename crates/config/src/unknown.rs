@@ -37,6 +37,7 @@ const GUARDED: &[&str] = &[
     "log.retention.bytes",
     "log.retention.hours",
     "log.retention.m",
+    "log.write.",
     "min.insync.",
     "offsets.retention.minutes",
     "offsets.topic.replication.",
@@ -50,6 +51,46 @@ const GUARDED: &[&str] = &[
     "transaction.state.log.min.",
     "transaction.state.log.replication.",
     "unclean.",
+];
+
+/// The keys of topics, of other programs and of old brokers that decide how long and how safely
+/// records are kept. Each has the broker key that was meant, and the value that asks for nothing.
+const MISPLACED: &[(&str, &str, Option<&str>)] = &[
+    ("cleanup.policy", "log.cleanup.policy", Some("delete")),
+    (
+        "delete.retention.ms",
+        "log.cleaner.delete.retention.ms",
+        Some("86400000"),
+    ),
+    ("flush.messages", "log.flush.interval.messages", None),
+    ("flush.ms", "log.flush.interval.ms", None),
+    (
+        "local.retention.bytes",
+        "log.local.retention.bytes",
+        Some("-2"),
+    ),
+    ("local.retention.ms", "log.local.retention.ms", Some("-2")),
+    ("log.flush.interval", "log.flush.interval.messages", None),
+    ("log.retention.size", "log.retention.bytes", Some("-1")),
+    (
+        "max.compaction.lag.ms",
+        "log.cleaner.max.compaction.lag.ms",
+        None,
+    ),
+    (
+        "min.compaction.lag.ms",
+        "log.cleaner.min.compaction.lag.ms",
+        Some("0"),
+    ),
+    (
+        "replication.factor",
+        "default.replication.factor",
+        Some("1"),
+    ),
+    ("retention.bytes", "log.retention.bytes", Some("-1")),
+    ("retention.hours", "log.retention.hours", Some("168")),
+    ("retention.ms", "log.retention.ms", Some("604800000")),
+    ("write.caching", "log.write.caching", Some("false")),
 ];
 
 /// Kafka has no other keys with these beginnings than we do, so each unknown one is a mistake.
@@ -110,6 +151,13 @@ impl UnknownKey {
             None => "remove it, or look it up in docs/reference/configuration.md".to_owned(),
         }
     }
+}
+
+/// The broker key that was meant, if this entry asks for a durability or a retention in vain.
+pub(super) fn misplaced(name: &str, value: &str) -> Option<&'static str> {
+    let (_, meant, harmless) = MISPLACED.iter().find(|it| it.0 == name)?;
+    let is_harmless = value.is_empty() || harmless.is_some_and(|it| it.eq_ignore_ascii_case(value));
+    (!is_harmless).then_some(*meant)
 }
 
 fn is_guarded(name: &str) -> bool {

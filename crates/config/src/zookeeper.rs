@@ -2,6 +2,7 @@
 //! ZooKeeper.
 
 use crate::{
+    Config,
     problem::{Problem, Warning, place},
     quorum::QuorumRole,
     settings::Settings,
@@ -9,6 +10,16 @@ use crate::{
 
 const AUTHORIZER: &str = "authorizer.class.name";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
+/// The keys that a single broker does not set above 1.
+const SIGNS_OF_SIBLINGS: [&str; 6] = [
+    "broker.id",
+    "node.id",
+    "default.replication.factor",
+    "min.insync.replicas",
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+];
 
 /// Without the ACLs from ZooKeeper, the resources that they protected would be open to all.
 pub(super) fn problem(settings: &Settings) -> Option<Problem> {
@@ -24,13 +35,35 @@ pub(super) fn problem(settings: &Settings) -> Option<Problem> {
     ))
 }
 
+impl Config {
+    /// A problem if the file expects other brokers in ZooKeeper. Each of them would form a cluster
+    /// of its own, and clients would spread their records over these clusters.
+    pub fn zookeeper_siblings(&self) -> Option<Problem> {
+        let settings = &self.settings;
+        settings.text("zookeeper.connect")?;
+        let is_above_one = |key: &&str| {
+            let written = settings.optional_number::<i64>(key);
+            settings.is_written(key) && Some(1) < written
+        };
+        let key = SIGNS_OF_SIBLINGS.into_iter().find(is_above_one)?;
+        Some(settings.problem(
+            "zookeeper.connect",
+            format!(
+                "by its {key}, this broker is one of several, but without ZooKeeper it would form \
+                 a cluster of its own"
+            ),
+            "give all brokers the same controller.quorum.voters, or remove this key if there is \
+             only one broker",
+        ))
+    }
+}
+
 pub(super) fn warnings(settings: &Settings, quorum: &QuorumRole) -> Vec<Warning> {
     let warning = |key, what| Warning {
         place: place(settings.origin(key), key),
         what,
     };
     let mut warnings = Vec::new();
-    // Several brokers with such files would each start, and each form a cluster.
     if settings.text("zookeeper.connect").is_some() && *quorum == QuorumRole::Alone {
         let what = "this broker forms a cluster of its own; for several brokers, set \
                     controller.quorum.voters";
@@ -64,6 +97,28 @@ mod tests {
             format!("allow.everyone.if.no.acl.found={allows_everyone}"),
         ];
         load(None, &settings, &Surroundings::default()).map_err(|it| it.to_string())
+    }
+
+    #[test]
+    fn a_file_for_several_brokers_and_zookeeper_is_told_from_one_for_a_single_broker() {
+        for (more, has_siblings) in [
+            ("broker.id=0", false),
+            ("broker.id=1", false),
+            ("offsets.topic.replication.factor=1", false),
+            ("broker.id=2", true),
+            ("offsets.topic.replication.factor=3", true),
+            ("min.insync.replicas=2", true),
+        ] {
+            let settings = ["log.dirs=/data", "zookeeper.connect=z:1", more].map(String::from);
+            let config = load(None, &settings, &Surroundings::default())
+                .unwrap()
+                .config;
+            assert_eq!(
+                config.zookeeper_siblings().is_some(),
+                has_siblings,
+                "{more}"
+            );
+        }
     }
 
     #[test]

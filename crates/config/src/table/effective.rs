@@ -185,9 +185,17 @@ const LISTENERS: &[Key] = &[
         None,
         "Odradek only: a file with the secret of the admin port. Requests that change something \
          must send it as `Authorization: Bearer SECRET`. Without this file, only programs on the \
-         same machine can make changes, and only if the port listens on loopback. With an \
-         authorizer, every path except `/livez`, `/readyz` and `/metrics` needs the secret, also \
-         for reading.",
+         same machine can make changes, and only if the port listens on loopback. If clients \
+         must log in, or with an authorizer, every path except `/livez`, `/readyz` and `/metrics` \
+         needs the secret, also for reading.",
+    ),
+    key(
+        "admin.anonymous",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: whether anybody who reaches the admin port may read it under any host name, \
+         although clients must log in or there is an authorizer. Without `admin.token.file`, each \
+         account of this machine can then also make changes.",
     ),
     key(
         "admin.ssl.enable",

@@ -226,6 +226,14 @@ pub(super) const KEYS: &[Key] = &[
          closes its connection. `0` means forever.",
     ),
     key(
+        "sasl.changed.password.grace.ms",
+        DURATION_MS,
+        Some("10000"),
+        "Odradek only: how long a connection stays open after the SCRAM or PLAIN password with \
+         which it logged in has changed, in milliseconds. A deleted user loses its connections at \
+         once.",
+    ),
+    key(
         "connection.failed.authentication.delay.ms",
         COUNT,
         Some("100"),
