@@ -36,6 +36,7 @@ use super::{
     EncodedResponse, Outcome,
     context::{
         Principal, RequestContext,
+        passwords::StoredPassword,
         sasl_session::{SaslRules, SaslSession},
         token_groups,
     },
@@ -196,13 +197,14 @@ async fn advance(
             let of_token = token_ms.map(|ms| Duration::from_millis(ms.cast_unsigned()));
             let of_listener = rules.config.session_max.get(&mechanism).copied();
             let lifetime = of_token.into_iter().chain(of_listener).min();
+            let password = StoredPassword::of(&user, mechanism, &rules, &users.image);
             let principal = Principal::user(user);
             let first = ctx.connection.principal.get_or_init(|| principal.clone());
             if *first != principal || session.mechanism().is_some_and(|it| it != mechanism) {
                 return Err(Failure::Changed);
             }
             ctx.connection.set_groups(groups);
-            session.log_in(mechanism, lifetime);
+            session.log_in(mechanism, password, lifetime);
             services
                 .audit
                 .record(Event::login(ctx.actor(), mechanism.name(), None));

@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::OptionFuture;
 use odradek_protocol::frame::FrameError;
 use tokio::{
     runtime::Handle,
@@ -25,7 +26,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{self, CloseConnection, EncodedResponse, ProduceWait, Request, context::ConnectionInfo},
+    api::{
+        self, CloseConnection, EncodedResponse, ProduceWait, Request,
+        context::{ConnectionInfo, passwords::Revocation},
+    },
     authentication::newcomers::LoginSlot,
     diagnostics::error_chain::ErrorChain,
     network::{
@@ -83,6 +87,8 @@ enum Closed {
     OverLimit(Limit),
     #[error("the client could not log in")]
     LoginFailed,
+    #[error(transparent)]
+    Revoked(Revocation),
     #[error("a request stopped arriving, or came too slowly")]
     RequestStalled,
     #[error(transparent)]
@@ -184,6 +190,11 @@ impl Connection {
         let network = Arc::clone(&self.network);
         let mut stopping = pin!(closing.cancelled());
         let mut stale = pin!(network.services.staleness.becomes_stale());
+        let info = Arc::clone(&self.info);
+        let mut revoked = info
+            .sasl
+            .is_some()
+            .then(|| Box::pin(info.revoked(&network.services)));
         let mut alarm = pin!(sleep_until(self.last_active + NEVER));
         loop {
             let is_broker = matches!(self.admission, Admission::Broker);
@@ -215,6 +226,7 @@ impl Connection {
             tokio::select! {
                 biased; // Stop first, then make room by answering before taking more in.
                 () = &mut stopping => return self.drain(resources).await.and(Err(Closed::Stopping)),
+                Some(why) = OptionFuture::from(revoked.as_mut()) => return Err(Closed::Revoked(why)),
                 answered = self.pipeline.next() => self.answer(answered?, resources).await?,
                 () = turn_ends(resources), if is_polling => self.info.end_poll.notify_waiters(),
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),
@@ -399,6 +411,10 @@ impl Connection {
         let connection = self.info.id;
         match closed {
             Closed::OverLimit(limit) => self.network.refuse(peer, *limit),
+            Closed::Revoked(why) => {
+                let principal = self.info.principal();
+                tracing::info!(%peer, %principal, "closed a connection: {why}");
+            }
             Closed::Write(error) if error.is_peer_gone() => {
                 tracing::debug!(%peer, connection, "the client left before its answer");
             }

@@ -144,6 +144,7 @@ pub(super) fn start(
         fetch_sessions: fetch_sessions(config, machine),
         authorizer: config.authorization.as_ref().map(Authorizer::new),
         audit,
+        password_changes: tokio::sync::watch::Sender::new(()),
         failed_logins: LogLimiter::default(),
         refused_transactions: KeyedLogLimiter::default(),
         refused_peers: LogLimiter::default(),

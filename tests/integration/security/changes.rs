@@ -10,7 +10,7 @@ use odradek_harness::{broker::Broker, certificates::Authority, http, port, wait}
 
 use super::{
     admin, keys, refusal,
-    sasl::{self, choose, connect, is_served, say},
+    sasl::{self, choose, connect, say},
     tls::{self, trusting},
 };
 use crate::{broker::quotas::configs, raw::wire::Wire};
@@ -48,8 +48,7 @@ async fn plain_users_are_added_and_removed_and_their_passwords_stay_hidden() {
     set(&broker, USERS, &format!("{users};")).await.unwrap();
     wait::until("carol is known", || is_known(carol).then_some(()));
     assert!(!is_known(alice));
-    assert!(is_served(&mut old), "a session stays");
-    assert!(!logs_in(&mut old, alice), "a session is not renewed");
+    assert!(old.is_closed(), "a removed user loses its connection");
 
     let described = configs(&broker, "--describe --broker 1");
     assert!(

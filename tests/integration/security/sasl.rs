@@ -238,6 +238,37 @@ fn a_session_ends_unless_the_same_user_logs_in_again_in_the_same_way() {
 }
 
 #[test]
+fn a_session_lasts_only_as_long_as_its_password_and_the_grace_period() {
+    let logged_in = |port, user, password| {
+        let mut wire = connect(port);
+        let proof = prove(&mut wire, user, password);
+        assert_eq!(say(&mut wire, &proof).error_code, ErrorCode::None);
+        wire
+    };
+    for (grace_ms, outlasts_change) in [("0", false), ("600000", true)] {
+        let port = port::unused();
+        let broker = broker(port, &[("sasl.changed.password.grace.ms", grace_ms)]);
+        for user in ["alice", "bob", "carol"] {
+            set_password(&broker, user, "old");
+        }
+        let [mut alice, mut bob, mut carol] =
+            ["alice", "bob", "carol"].map(|user| logged_in(port, user, "old"));
+        set_password(&broker, "bob", "new");
+        let removal = "configs --alter --entity-type users --entity-name alice \
+                       --delete-config SCRAM-SHA-256";
+        assert_eq!(said(&broker, removal, "").0, 0);
+        // These clients send nothing, like one that waits in a long fetch.
+        assert!(alice.is_closed());
+        assert!(if outlasts_change {
+            is_served(&mut bob)
+        } else {
+            bob.is_closed()
+        });
+        assert!(is_served(&mut carol));
+    }
+}
+
+#[test]
 fn a_proof_counts_only_in_its_own_exchange_and_for_the_present_password() {
     let port = port::unused();
     let broker = broker(port, &[]);

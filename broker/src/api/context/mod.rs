@@ -4,10 +4,12 @@
 //! there are no globals.
 //!
 //! - [`authorizer`]: the ACLs with this broker's defaults; [`sasl_session`]: the state of a login.
+//! - [`passwords`]: ends the sessions of deleted users and changed passwords.
 //! - [`token_groups`]: admits the groups of an OAuth token.
 //! - [`turns`], [`sequence_gaps`]: keep the produce requests of a connection in order.
 
 pub(crate) mod authorizer;
+pub(crate) mod passwords;
 pub(crate) mod sasl_session;
 pub(super) mod sequence_gaps;
 pub(crate) mod token_groups;
@@ -119,6 +121,8 @@ pub(crate) struct Services {
     pub(crate) audit: AuditLog,
     /// The clients' quota usage.
     pub(crate) quotas: Arc<Quotas>,
+    /// Notifies when a SCRAM credential has changed.
+    pub(crate) password_changes: tokio::sync::watch::Sender<()>,
     /// Limits the rate of log lines about failed logins.
     pub(crate) failed_logins: LogLimiter,
     /// Limits the rate of log lines about refused transactional ids.

@@ -6,8 +6,12 @@ use odradek_config::security::ListenerSasl;
 use odradek_protocol::{Api, ApiKey};
 use odradek_security::{exchange::Exchange, mechanism::Mechanism};
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 
+use super::passwords::StoredPassword;
 use crate::{api::CloseConnection, authentication::token_keys::TokenKeys};
 
 /// The maximum number of ApiVersions requests before the login. A client needs a second one if it
@@ -27,6 +31,7 @@ pub(crate) struct SaslRules {
 pub(crate) struct SaslSession {
     rules: watch::Receiver<Arc<SaslRules>>,
     state: Mutex<State>,
+    login: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +42,8 @@ struct State {
     is_bare: bool,
     /// The mechanism of the last successful login.
     mechanism: Option<Mechanism>,
+    /// The password of that login, unless it had a token.
+    password: Option<StoredPassword>,
     /// The end of the session, if it has one.
     ends_at: Option<Instant>,
     early_api_versions: u8,
@@ -53,13 +60,31 @@ impl SaslRules {
 impl SaslSession {
     /// The session of a new connection.
     pub(crate) fn new(rules: watch::Receiver<Arc<SaslRules>>) -> Self {
-        let state = Mutex::default();
-        Self { rules, state }
+        Self {
+            rules,
+            state: Mutex::default(),
+            login: Notify::new(),
+        }
     }
 
     /// The listener's current rules, so that a removed user cannot log in on an old connection.
     pub(in crate::api) fn rules(&self) -> Arc<SaslRules> {
         Arc::clone(&self.rules.borrow())
+    }
+
+    pub(super) fn watch_rules(&self) -> watch::Receiver<Arc<SaslRules>> {
+        self.rules.clone()
+    }
+
+    /// The mechanism and the password of the last successful login.
+    pub(super) fn password(&self) -> Option<(Mechanism, StoredPassword)> {
+        let state = self.state.lock();
+        state.mechanism.zip(state.password.clone())
+    }
+
+    /// Resolves after each login, for one caller. Cancellation safe.
+    pub(super) async fn logged_in(&self) {
+        self.login.notified().await;
     }
 
     /// Whether a login has failed. Then the connection must be closed.
@@ -123,10 +148,17 @@ impl SaslSession {
     }
 
     /// Begins a session. Without a lifetime it lasts as long as the connection.
-    pub(in crate::api) fn log_in(&self, mechanism: Mechanism, lifetime: Option<Duration>) {
+    pub(in crate::api) fn log_in(
+        &self,
+        mechanism: Mechanism,
+        password: Option<StoredPassword>,
+        lifetime: Option<Duration>,
+    ) {
         let mut state = self.state.lock();
         state.mechanism = Some(mechanism);
+        state.password = password;
         state.ends_at = lifetime.and_then(|time| Instant::now().checked_add(time));
+        self.login.notify_one();
     }
 
     /// Refuses all further requests.

@@ -53,6 +53,12 @@ impl ScramImage {
         all.find(|it| it.0.1 == mechanism).map(|it| it.1.iterations)
     }
 
+    /// Whether no credential has changed between two images. Takes no time if one is a clone of
+    /// the other, as is usual.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.credentials.ptr_eq(&other.credentials) || self.credentials == other.credentials
+    }
+
     /// All credentials, sorted by user and mechanism.
     pub fn iter(&self) -> impl Iterator<Item = (&str, i8, &ScramCredential)> {
         let all = self.credentials.iter();
