@@ -59,7 +59,7 @@ pub mod telemetry;
 mod tier;
 
 pub use metadata::{initial_users, voters};
-pub use node::{format, recover_quorum, start_error};
+pub use node::{format, new_cluster, recover_quorum, start_error};
 pub use odradek_config as config;
 #[cfg(feature = "process")]
 pub use process::broker;

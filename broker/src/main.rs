@@ -10,8 +10,9 @@ use std::{
 use clap::{Parser, Subcommand, ValueEnum};
 use odradek_broker::{
     broker::{Broker, End},
-    config::{self, Config, Loaded, Surroundings},
+    config::{self, Config, Loaded, Surroundings, problem::Problems},
     format::{self, FormatOptions},
+    new_cluster,
     recover_quorum::{Timing, recover_quorum},
     start_error::StartError,
     telemetry::{logging, probe},
@@ -152,9 +153,13 @@ fn run_loaded(
     for warning in config::Warning::lines(&loaded.warnings) {
         tracing::warn!("{warning}");
     }
+    new_cluster::check(&loaded.config).map_err(|problem| Problems(vec![problem]))?;
     if flags.check {
         for warning in loaded.config.ineffective_keys(None) {
             tracing::warn!("{warning}");
+        }
+        for default in loaded.config.safer_defaults() {
+            tracing::info!("{default}");
         }
         return Ok(());
     }
@@ -242,6 +247,12 @@ fn serve(config: &Config, mut began: Instant, is_image: bool) -> anyhow::Result<
         if end == End::Wanted {
             return Ok(());
         }
+        let folder = &config.storage.directory;
+        anyhow::ensure!(
+            format::info(config).is_ok(),
+            "{} has lost its meta.properties: check that its volume is mounted",
+            folder.display()
+        );
         pause = (pause * 2).min(LAST_PAUSE);
         began = Instant::now();
     }

@@ -222,6 +222,9 @@ impl Controller {
         let records = &mut decided.records;
         if image.cluster_id.is_none() {
             self.initial_levels.apply(records);
+            if let Some(records::Record::ClusterId(first)) = records.first_mut() {
+                first.history_id = self.random.uuid();
+            }
         }
         if let Some(broker) = registering.filter(|_| !records.is_empty()) {
             records.extend(internal_topics::extend_to(

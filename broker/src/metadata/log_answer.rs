@@ -82,7 +82,8 @@ fn known(voter: &Quorum) -> MetadataLogResponse {
     }
 }
 
-fn refused(error_code: ErrorCode) -> MetadataLogResponse {
+/// An answer with nothing but this error.
+pub(crate) fn refused(error_code: ErrorCode) -> MetadataLogResponse {
     MetadataLogResponse {
         error_code,
         ..Default::default()

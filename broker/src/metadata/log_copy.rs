@@ -147,6 +147,7 @@ impl LogCopy {
             max_bytes: ANSWER_BYTES_MAX,
             snapshot: encode_id(snapshot),
             snapshot_position: i64::try_from(position).unwrap_or(i64::MAX),
+            ..MetadataLogRequest::default()
         }
     }
 

@@ -11,8 +11,11 @@
 use std::{convert::Infallible, mem, time::Duration};
 
 use odradek_connection::{Address, CallError};
-use odradek_protocol::messages::peer_hello;
-use odradek_quorum::{LogId, QuorumHealth};
+use odradek_protocol::{
+    ErrorCode,
+    messages::{metadata_log::MetadataLogRequest, peer_hello},
+};
+use odradek_quorum::QuorumHealth;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +23,7 @@ use super::{
     Images,
     known_voters::KnownVoters,
     log_copy::{CopyError, LogCopy, check_history},
-    read_position::last_applied,
+    read_position::{SeenEntry, latest},
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -54,7 +57,7 @@ pub(super) struct LogReader {
     copy: LogCopy,
     images: Images,
     /// The last entry that an earlier process has read.
-    read_before: Option<LogId>,
+    read_before: Option<SeenEntry>,
     /// Set to failed when the metadata cannot be read any more.
     health: QuorumHealth,
     pause: Duration,
@@ -71,6 +74,12 @@ enum ReadError {
     Call(#[from] CallError),
     #[error(transparent)]
     Copy(#[from] CopyError),
+    #[error(
+        "the controller at {0} has this cluster id, but belongs to another cluster than this data \
+         folder: one of the two was created on an empty disk. Check that the volumes of the \
+         controllers are mounted. If their cluster is the right one, empty this data folder"
+    )]
+    OtherHistory(Address),
 }
 
 impl LogReader {
@@ -80,7 +89,7 @@ impl LogReader {
         known: KnownVoters,
         copy: LogCopy,
         images: Images,
-        read_before: Option<LogId>,
+        read_before: Option<SeenEntry>,
         health: QuorumHealth,
     ) -> Self {
         Self {
@@ -122,7 +131,7 @@ impl LogReader {
                     self.health.supersede();
                     return std::future::pending().await;
                 }
-                ReadError::Dial(DialError::Refused { .. }) => {
+                ReadError::Dial(DialError::Refused { .. }) | ReadError::OtherHistory(_) => {
                     if let Some(left_out) = self.complaints.permit() {
                         tracing::warn!("{error}{left_out}");
                     }
@@ -170,13 +179,23 @@ impl LogReader {
             .setup_timeout
             .clamp(ANSWER_TIME_MIN, ANSWER_TIME_MAX);
         let time_max = silence + Duration::from_millis(WAIT_MS.unsigned_abs().into());
-        let seen = last_applied(&self.images.borrow()).max(self.read_before);
-        if let Some(seen) = seen {
+        let seen = latest(self.read_before, &self.images.borrow());
+        if let Some(SeenEntry { id, history_id }) = seen {
             let connection = &peer.connection;
             let call = |request| async move {
-                Ok::<_, ReadError>(connection.call_within(&request, time_max).await?)
+                let request = MetadataLogRequest {
+                    history_id,
+                    ..request
+                };
+                let answer = connection.call_within(&request, time_max).await?;
+                match answer.error_code {
+                    ErrorCode::InconsistentClusterId => {
+                        Err(ReadError::OtherHistory(address.clone()))
+                    }
+                    _ => Ok(answer),
+                }
             };
-            check_history(seen, call).await?;
+            check_history(id, call).await?;
         }
         let mut is_new = true;
         loop {

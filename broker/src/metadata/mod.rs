@@ -63,6 +63,7 @@ pub mod voters;
 use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures_util::future::join;
 use odradek_metadata::decide::{election::ElectionRules, internal_topics::InternalTopic};
 use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey, recovery};
 use tokio::sync::watch;
@@ -75,7 +76,7 @@ use crate::{
     },
     peer::{
         dial::Dialler, identity::PeerIdentity, known_quorum::KnownQuorum,
-        quorum_transport::QuorumTransport,
+        quorum_transport::QuorumTransport, static_quorum::StaticQuorum,
     },
 };
 use handle::LocalController;
@@ -140,6 +141,9 @@ pub(crate) enum Founders {
     Alone,
     /// These voters. This node is one of them, unless it waits to be added to the quorum.
     Voters(InitialVoters),
+    /// These voters, with directory ids that their empty folders have just drawn. That proves that
+    /// none of them has a history, so this node need not ask them.
+    JustDrawn(InitialVoters),
 }
 
 /// The configured addresses of a voter.
@@ -184,9 +188,11 @@ impl Metadata {
         let servers = addresses.bootstrap_servers.into_iter();
         config.bootstrap_servers = servers.map(Bytes::from).collect();
         let mut voters = BTreeMap::new();
-        match founders {
+        match &founders {
             Founders::Alone => config.standalone = true,
-            Founders::Voters(initial) => voters = initial.described(),
+            Founders::Voters(initial) | Founders::JustDrawn(initial) => {
+                voters = initial.described()
+            }
         }
         let (quorum, images) = match start_voter(machine, &config, &dialler).await {
             Err(odradek_quorum::StartError::Superseded { generation }) => {
@@ -212,15 +218,11 @@ impl Metadata {
             InitialLevels::read(&*machine.disk, log_directory),
             machine.random.clone(),
         );
-        let voter = quorum.clone();
         let stopped = stop.clone();
+        let founding = found_quorum(quorum.clone(), dialler.clone(), founders, voters);
+        let founding = stop.clone().run_until_cancelled_owned(founding);
         let controlling = async move {
-            if !voters.is_empty()
-                && let Err(error) = voter.bootstrap(voters).await
-            {
-                tracing::error!(%error, "this node does not belong to the metadata quorum");
-            }
-            controller.run(queue, stopped).await;
+            join(founding, controller.run(queue, stopped)).await;
         };
         let thread = machine.threads.start("controller", controlling);
         let thread = thread.map_err(StartError::Thread)?;
@@ -310,6 +312,24 @@ async fn start_voter(
         }
     };
     Ok((quorum, images))
+}
+
+/// Creates the quorum of `voters`, unless it may exist already.
+async fn found_quorum(
+    quorum: Quorum,
+    dialler: Dialler,
+    founders: Founders,
+    voters: BTreeMap<ReplicaKey, Bytes>,
+) {
+    if voters.is_empty() || !quorum.view().status().members.is_empty() {
+        return;
+    }
+    if !matches!(founders, Founders::JustDrawn(_)) {
+        let listed = StaticQuorum::of_listed(dialler.me.node_id.0, &voters);
+        listed.create_if_new(&dialler, &quorum).await;
+    } else if let Err(error) = quorum.bootstrap(voters).await {
+        tracing::error!(%error, "this node does not belong to the metadata quorum");
+    }
 }
 
 /// Makes a superseded voter a node that waits to be added to the quorum. It keeps its partitions.

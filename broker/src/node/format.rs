@@ -16,6 +16,7 @@ use odradek_storage::{
     uuid_text,
 };
 
+use super::new_cluster;
 use crate::{
     machine::Machine,
     metadata::{
@@ -220,7 +221,10 @@ pub enum FormatError {
 
 /// Formats the data folder that `config` names. Returns a message for the user.
 pub fn format(config: &Config, options: FormatOptions) -> Result<String, FormatError> {
-    format_on(&Machine::real(), config, options)
+    let cluster_id = options.cluster_id.clone();
+    let done = format_on(&Machine::real(), config, options)?;
+    new_cluster::note_formatting(config, &cluster_id);
+    Ok(done)
 }
 
 /// Formats the data folder if it is empty, for a broker that starts from environment variables.
@@ -232,11 +236,10 @@ pub fn format_if_empty(
     wanted: &FirstStart,
 ) -> Result<Option<String>, FormatError> {
     let cluster_id = wanted.cluster_id.as_deref();
-    let machine = Machine::real();
     let folder = &config.storage.directory;
     if let Some(DirIdentity {
         cluster_id: found, ..
-    }) = identity(&*machine.disk, folder)?
+    }) = identity(&RealDisk, folder)?
     {
         return match cluster_id.filter(|wanted| *wanted != found) {
             Some(wanted) => Err(FormatError::OtherCluster {
@@ -257,7 +260,7 @@ pub fn format_if_empty(
         add_scram: users.ok_or(FormatError::UserOfVariable)?,
         ..FormatOptions::default()
     };
-    format_on(&machine, config, options).map(Some)
+    format(config, options).map(Some)
 }
 
 /// The output of `kafka-storage.sh info`, in Kafka's form. It is an error if it names a problem.

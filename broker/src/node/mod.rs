@@ -9,11 +9,13 @@
 //! so that the next start has nothing to recover.
 //!
 //! [`format`](mod@format) prepares the data folder; [`start_error`] says why a start failed.
+//! [`new_cluster`] decides whether an empty folder may become a cluster.
 //! [`recover_quorum`] makes a stopped controller the only voter.
 //! [`quorum`] has the steps for the controller role. A controller-only node opens no logs.
 //! [`services`] builds the parts that handle requests.
 
 pub mod format;
+pub mod new_cluster;
 mod quorum;
 pub mod recover_quorum;
 mod services;
@@ -120,7 +122,7 @@ impl Node {
             let (known, position) = reader_files.insert((known, ReadPosition::read(&dir)));
             Metadata::follow(machine, dialler.clone(), known.clone(), position)
         } else {
-            let founders = founders(machine, &dir)?;
+            let founders = founders(config, machine, &dir)?;
             if matches!(&founders, Founders::Voters(voters) if voters.is_static()) {
                 static_quorum = StaticQuorum::of(config);
             }
@@ -230,6 +232,13 @@ impl Node {
             authorizer.metadata_is_loaded();
         }
         self.follow_audit_events();
+        let announcing = Arc::clone(services).announce_password_changes();
+        background.tracker.spawn(
+            background
+                .stop
+                .clone()
+                .run_until_cancelled_owned(announcing),
+        );
         let tiering = Arc::clone(&services.tier).run(background.stop.clone());
         background.tracker.spawn(tiering);
         background.tracker.spawn(initial_users::add(
@@ -463,12 +472,13 @@ fn voter_addresses(config: &Config, own: String) -> VoterAddresses {
 }
 
 /// The first voters of the metadata quorum.
-fn founders(machine: &Machine, dir: &LogDir) -> Result<Founders, StartError> {
+fn founders(config: &Config, machine: &Machine, dir: &LogDir) -> Result<Founders, StartError> {
     let voters = InitialVoters::read(&*machine.disk, dir.path());
     let voters = voters.map_err(StartError::state(
         "determine the voters of the metadata quorum",
     ))?;
     Ok(match voters {
+        Some(voters) if config.admin_bootstrap && !voters.is_empty() => Founders::JustDrawn(voters),
         Some(voters) => Founders::Voters(voters),
         None => Founders::Alone,
     })

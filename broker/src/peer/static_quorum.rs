@@ -1,5 +1,6 @@
 //! Creates or joins a static quorum: `controller.quorum.voters` names the voters, and nobody knows
-//! their directory ids in advance (ADR 0028).
+//! their directory ids in advance (ADR 0028). A quorum of `--initial-controllers` is created in
+//! the same way, because a script can format an empty volume with that list again.
 //!
 //! **Invariant:** only the voter with the lowest node id creates the quorum, and only after every
 //! listed voter has answered that it has neither a log nor a vote. So all first entries are equal,
@@ -49,6 +50,15 @@ impl StaticQuorum {
         voters.contains_key(&me).then_some(Self { me, voters })
     }
 
+    /// The quorum of these voters, of which `me` is one.
+    pub(crate) fn of_listed(me: i32, voters: &BTreeMap<ReplicaKey, Bytes>) -> Self {
+        let listed = |(key, address): (&ReplicaKey, &Bytes)| {
+            (key.node_id, String::from_utf8_lossy(address).into_owned())
+        };
+        let voters = voters.iter().map(listed).collect();
+        Self { me, voters }
+    }
+
     /// The address at which the other voters look for this node.
     pub(crate) fn own_address(&self) -> &str {
         &self.voters[&self.me]
@@ -60,8 +70,8 @@ impl StaticQuorum {
         join(self.create_if_new(dialler, quorum), claiming).await;
     }
 
-    /// Returns when the quorum exists.
-    async fn create_if_new(&self, dialler: &Dialler, quorum: &Quorum) {
+    /// Returns when the quorum exists. May be cancelled.
+    pub(crate) async fn create_if_new(&self, dialler: &Dialler, quorum: &Quorum) {
         let transport = QuorumTransport::new(dialler.clone());
         let mut reported = Vec::new();
         loop {
@@ -79,7 +89,7 @@ impl StaticQuorum {
                 QuorumDiscovery::Awaited(silent) if silent != reported => {
                     tracing::info!(
                         "this node has no metadata yet, and waits for the voters {silent:?}: a new \
-                         quorum needs every node of controller.quorum.voters"
+                         quorum needs all its voters"
                     );
                     reported = silent;
                 }

@@ -36,6 +36,8 @@ message! {
     pub struct ClusterIdRecord {
         /// 22 characters of URL-safe base64.
         pub cluster_id: String;
+        /// See [`MetadataImage::history_id`](crate::MetadataImage::history_id).
+        pub history_id: Uuid, tag 0 in 0..;
     }
 
     /// A feature was finalized at a level (KIP-584).

@@ -253,6 +253,24 @@ async fn a_restored_voter_catches_up_from_entries_or_a_snapshot_without_an_elect
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_empty_disk_with_an_old_identity_elects_nobody_until_it_has_the_log() {
+    let _errors = ErrorCheck::begin();
+    let (world, leader) = World::three().await;
+    let [emptied, behind] = others(leader);
+    let stale = world.kill(behind).await;
+    world.commit(&[leader, emptied], 1..5).await;
+    let complete = world.kill(leader).await;
+    world.kill(emptied).await;
+    world.start(emptied, disk(), &OLD).await;
+    world.start(behind, stale, &OLD).await;
+    sleep(3 * LONG).await;
+    assert_eq!(world.leader(&[emptied, behind]), None);
+    world.start(leader, complete, &OLD).await;
+    world.commit(&OLD, 5..6).await;
+    assert!(!world.abstains(emptied).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restored_leader_catches_up() {
     let _errors = ErrorCheck::begin();
     let (world, leader) = World::three().await;

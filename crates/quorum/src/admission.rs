@@ -97,7 +97,7 @@ impl Admission {
             address: self.address.clone(),
             last: self.memory.last().filter(|_| is_voter),
             leader: leader.map(|leader| (leader.key, reached(leader))),
-            is_blank: self.memory.last().is_none() && self.memory.vote().epoch == 0,
+            is_blank: self.memory.is_blank(),
         })
     }
 }

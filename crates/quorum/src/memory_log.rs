@@ -85,6 +85,11 @@ impl MemoryLog {
         self.state.lock().last()
     }
 
+    /// Whether this voter has neither an entry nor a vote.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.last().is_none() && self.vote().epoch == 0
+    }
+
     /// Whether the log has this entry.
     pub(crate) fn contains(&self, id: LogId) -> bool {
         let state = self.state.lock();

@@ -284,7 +284,6 @@ async fn a_node_changes_its_roles_unless_its_partitions_would_be_offline() {
     site.relaunch(&mut node, 0, "controller");
     node.wait_until_ready();
     document(&node, "/v1/cluster", |it| it["brokers"][0].is_null());
-    node.wait_for_line("default.replication.factor is not set on this node");
     node.kill();
     site.relaunch(&mut node, 0, BOTH);
     node.wait_until_ready();
@@ -497,4 +496,33 @@ async fn a_restored_controller_stops_until_it_is_recovered_and_no_producer_id_re
     broker.wait_until_ready();
     write(&broker).await;
     assert_eq!(read_to_end(&broker, "t", 0, &[]).len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_stays_out_of_a_second_cluster_that_has_the_id_of_its_own() {
+    let site = Site::new(0, &[]);
+    let mut real = site.start(0, "controller", STANDALONE);
+    let mut first = site.start(1, "broker", &[]);
+    create_on(&first, "kept", &[1]).await;
+    let has_position = |it: &Broker| it.log_dir().join("metadata-position").exists();
+    wait::until("the position is stored", || {
+        has_position(&first).then_some(())
+    });
+    assert!(first.stop().success() && real.stop().success());
+
+    let mut empty = site.start(0, "controller", STANDALONE);
+    let mut second = site.start(2, "broker", &[]);
+    for number in 0..30 {
+        create_on(&second, &format!("other-{number}"), &[2]).await;
+    }
+    first.launch_again();
+    first.wait_for_line("belongs to another cluster than this data folder");
+    assert!(second.stop().success() && empty.stop().success());
+
+    real.start_again();
+    second.launch_again();
+    second.wait_for_line("belongs to another cluster than this data folder");
+    first.wait_until_ready();
+    assert!(first.log_dir().join("kept-0").exists());
+    create_on(&first, "next", &[1]).await;
 }

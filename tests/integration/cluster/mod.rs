@@ -47,6 +47,7 @@ mod controllers;
 mod coordination;
 mod copies;
 mod damaged_coordinators;
+mod defaults;
 mod degraded;
 mod disks;
 mod encryption;

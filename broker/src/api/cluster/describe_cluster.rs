@@ -161,7 +161,14 @@ mod tests {
         let mut image = MetadataImage::default();
         let cluster_id = "cluster".to_owned();
         image
-            .apply(ClusterIdRecord { cluster_id }.into(), 1)
+            .apply(
+                ClusterIdRecord {
+                    cluster_id,
+                    ..Default::default()
+                }
+                .into(),
+                1,
+            )
             .unwrap();
         for (broker_id, listener, fenced) in [(1, "A", false), (2, "A", true), (3, "B", false)] {
             let host = format!("host-{broker_id}");

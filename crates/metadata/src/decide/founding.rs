@@ -27,8 +27,12 @@ pub(super) fn found_cluster(
                 let name = name.to_owned();
                 FeatureLevelRecord { name, level }.into()
             });
-            let cluster = ClusterIdRecord { cluster_id }.into();
-            Ok(iter::once(cluster).chain(levels).collect())
+            // The controller draws the id of the history.
+            let cluster = ClusterIdRecord {
+                cluster_id,
+                ..Default::default()
+            };
+            Ok(iter::once(cluster.into()).chain(levels).collect())
         }
         Some(found) if found != cluster_id => {
             let message = format!(

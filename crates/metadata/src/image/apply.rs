@@ -72,7 +72,10 @@ impl MetadataImage {
     pub fn apply(&mut self, record: Record, index: u64) -> Result<(), ApplyError> {
         self.tier.count_change();
         match record {
-            Record::ClusterId(record) => self.cluster_id = Some(record.cluster_id.into()),
+            Record::ClusterId(record) => {
+                self.cluster_id = Some(record.cluster_id.into());
+                self.history_id = record.history_id;
+            }
             Record::FeatureLevel(FeatureLevelRecord { name, level: 0 }) => {
                 self.features.remove(name.as_str());
             }
@@ -124,8 +127,11 @@ impl MetadataImage {
     /// Records that lead from the empty image to this one.
     pub fn to_records(&self) -> Vec<Record> {
         let cluster_id = self.cluster_id.iter().map(|id| {
-            let cluster_id = id.to_string();
-            ClusterIdRecord { cluster_id }.into()
+            ClusterIdRecord {
+                cluster_id: id.to_string(),
+                history_id: self.history_id,
+            }
+            .into()
         });
         let features = self.features.iter().map(|(name, level)| {
             FeatureLevelRecord {

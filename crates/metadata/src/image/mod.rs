@@ -53,6 +53,9 @@ pub struct MetadataImage {
     pub applied_epoch: u64,
     /// The cluster's id, 22 characters of URL-safe base64; absent only before the first start.
     pub cluster_id: Option<Arc<str>>,
+    /// Drawn when the cluster is created. It tells two clusters apart that were given the same
+    /// cluster id. Nil is the id of each cluster whose first controller drew none.
+    pub history_id: uuid::Uuid,
     /// Finalized feature levels by feature name (KIP-584), such as `metadata.version`.
     pub features: OrdMap<Arc<str>, i16>,
     /// Registered brokers by id.

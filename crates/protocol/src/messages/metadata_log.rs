@@ -6,8 +6,11 @@
 //! chunks, and then for the entries after the snapshot.
 
 use super::quorum_log::{Entry, LogId, SnapshotChunk};
-use crate::ErrorCode;
 use crate::message::message;
+use crate::{ErrorCode, Uuid};
+
+/// The `history_id` of a reader that has read no metadata yet.
+pub const ANY_HISTORY: Uuid = Uuid::max();
 
 message! {
     /// A request for entries, or for the next chunk of a snapshot.
@@ -22,13 +25,15 @@ message! {
         pub snapshot: LogId, tag 0 in 0..;
         /// The position in that snapshot at which to continue, in bytes.
         pub snapshot_position: i64, tag 1 in 0..;
+        /// The id of the history that the reader has followed.
+        pub history_id: Uuid = ANY_HISTORY, tag 2 in 0..;
     }
 
     /// Entries, or a part of a snapshot, or nothing new.
     pub struct MetadataLogResponse for MetadataLog, versions 0..=0, flexible 0.. {
         /// `SNAPSHOT_NOT_FOUND` if there is a newer snapshot: the reader starts again.
         /// `NOT_LEADER_OR_FOLLOWER` if this broker is not a voter or knows no leader: the reader
-        /// asks another voter.
+        /// asks another voter. `INCONSISTENT_CLUSTER_ID` if this voter has another history.
         pub error_code: ErrorCode;
         /// The active controller as far as the voter knows, or -1.
         pub controller_id: i32 = -1;

@@ -320,6 +320,7 @@ fn a_snapshot_for_a_broker_without_a_vote() {
             index: 90,
         },
         snapshot_position: 8,
+        ..Default::default()
     };
     check_request(
         0,

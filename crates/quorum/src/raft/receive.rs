@@ -221,7 +221,11 @@ impl Receiver {
         if !candidacy.is_transfer && Instant::now() < self.votes_from {
             return Err(PeerRefusal::JustStarted);
         }
-        if !self.lost.allow_vote_for(candidacy.last) {
+        // An empty disk may stand in for one that has acknowledged entries. So it helps only to
+        // elect the first leader, whose log has nothing but the founding entry.
+        let may_have_forgotten =
+            self.memory.is_blank() && candidacy.last.is_some_and(|it| 0 < it.index);
+        if may_have_forgotten || !self.lost.allow_vote_for(candidacy.last) {
             return Err(PeerRefusal::CatchingUp);
         }
         Ok(VoteRequest {
