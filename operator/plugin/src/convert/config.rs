@@ -65,11 +65,23 @@ pub(super) fn convert(config: &Field<'_>, brokers: usize) -> Value {
              for speed, set write.caching=true on a topic",
         );
     }
+    for (key, default) in [
+        (
+            "default.replication.factor",
+            "three replicas, or one for each broker if there are fewer",
+        ),
+        ("min.insync.replicas", "2 from three replicas up"),
+    ] {
+        if !config.get(key).is_set() {
+            config.get(key).note(&format!(
+                "the default is {default}. Kafka's 1 can lose records with one disk; set it in \
+                 config if you want it"
+            ));
+        }
+    }
     // The operator has other defaults than Kafka.
     for (key, value) in [
         ("auto.create.topics.enable", json!(true)),
-        ("default.replication.factor", json!(1)),
-        ("min.insync.replicas", json!(1)),
         (
             "offsets.topic.replication.factor",
             json!(brokers.clamp(1, 3)),

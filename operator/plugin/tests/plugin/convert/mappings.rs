@@ -111,7 +111,7 @@ fn zookeeper_becomes_a_quorum_of_the_same_size_and_kafkas_defaults_stay() {
                        oauth: {issuer: 'https://id.example.com', audiences: [kafka],
                                jwksUrl: 'https://id.example.com/keys'}}],
           config: {
-            auto.create.topics.enable: true, default.replication.factor: 1, min.insync.replicas: 1,
+            auto.create.topics.enable: true,
             offsets.topic.replication.factor: 3,
             listener.name.sso.oauthbearer.connections.max.reauth.ms: 600000,
             listener.name.sso.oauthbearer.sasl.oauthbearer.jwks.endpoint.refresh.ms: 300000}}",
