@@ -1,4 +1,4 @@
-# A cluster with an audit log, a topic policy, revocation, and ACLs for a group of your directory.
+# A cluster with an audit log, a topic policy, and ACLs for a group of your directory.
 # docs/kubernetes/security.md explains each part.
 apiVersion: kafka.odradek.io/v1alpha1
 kind: KafkaCluster
@@ -10,7 +10,6 @@ spec:
   # The events are deleted with their pod, unless a log collector runs.
   audit: {enabled: true}
   topicPolicy: {namePattern: '[a-z]+\..+', minReplicationFactor: 3, minInSyncReplicas: 2, maxPartitions: 100}
-  certificates: {revocation: true}
   listeners:
     - {name: apps, port: 9092, tls: true, authentication: tls}
     - name: people

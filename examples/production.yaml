@@ -1,5 +1,5 @@
-# A cluster as one would run it for others: resources, a class of disks, nodes of its own, and volumes that
-# are kept. `kubectl explain kafkacluster.spec` tells more about each field.
+# A cluster as one would run it for others: resources, a class of disks, and nodes of its own.
+# `kubectl explain kafkacluster.spec` tells more about each field.
 #
 # chart/production.yaml confines the operator to this cluster's namespace, and to that of an application:
 #
@@ -13,7 +13,7 @@ kind: KafkaCluster
 metadata: {name: events}
 spec:
   replicas: 5
-  storage: {size: 500Gi, class: fast, retainPersistentVolumes: true}
+  storage: {size: 500Gi, class: fast}
   resources:
     requests: {cpu: 2, memory: 8Gi}
     limits: {memory: 8Gi}
@@ -23,10 +23,8 @@ spec:
   config:
     log.retention.hours: 72
   topicDefaults: {partitions: 12, replicationFactor: 3, minInSyncReplicas: 2}
-  topicDeletion: {gracePeriodSeconds: 86400, confirmAbove: 10}
-  deletionPolicy: Retain
+  topicDeletion: {confirmAbove: 10}
   allowedNamespaces: {topics: [shop], users: [shop]}
-  networkPolicy: true
   metrics: {namespaces: [monitoring]}
 ---
 apiVersion: kafka.odradek.io/v1alpha1

@@ -9,7 +9,6 @@ data:
     auto.create.topics.enable=false
     controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=demo-brokers.streams.svc:9093
-    default.replication.factor=1
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.controller.ssl.client.auth=required
@@ -23,7 +22,6 @@ data:
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:SSL,CONTROLLER:SSL
     listeners=PLAINTEXT://:9092,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
-    min.insync.replicas=1
     node.id=0
     num.partitions=1
     offsets.topic.replication.factor=1

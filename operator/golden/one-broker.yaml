@@ -28,7 +28,6 @@ data:
     auto.create.topics.enable=false
     controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=demo-brokers.streams.svc:9093
-    default.replication.factor=1
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.controller.ssl.client.auth=required
@@ -42,7 +41,6 @@ data:
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:SSL,CONTROLLER:SSL
     listeners=PLAINTEXT://:9092,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
-    min.insync.replicas=1
     node.id=0
     num.partitions=1
     offsets.topic.replication.factor=1
@@ -172,6 +170,58 @@ spec:
     matchLabels:
       kafka.odradek.io/cluster: demo
   unhealthyPodEvictionPolicy: AlwaysAllow
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: demo
+  name: demo-brokers
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: demo
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchExpressions:
+        - key: kafka.odradek.io/set
+          operator: Exists
+        - key: statefulset.kubernetes.io/pod-name
+          operator: Exists
+        matchLabels:
+          kafka.odradek.io/cluster: demo
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: odradek-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: odradek-operator
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: streams
+    ports:
+    - port: 9092
+      protocol: TCP
+  podSelector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
+    matchLabels:
+      kafka.odradek.io/cluster: demo
+  policyTypes:
+  - Ingress
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -34,6 +34,7 @@ data:
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.crl.location=/etc/odradek-tls/replication/ca.crl
     listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.principal.mapping.rules=DEFAULT
     listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
@@ -73,6 +74,7 @@ data:
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.crl.location=/etc/odradek-tls/replication/ca.crl
     listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.principal.mapping.rules=DEFAULT
     listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
@@ -112,6 +114,7 @@ data:
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.crl.location=/etc/odradek-tls/replication/ca.crl
     listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.principal.mapping.rules=DEFAULT
     listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
@@ -151,6 +154,7 @@ data:
     inter.broker.listener.name=REPLICATION
     listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.crl.location=/etc/odradek-tls/replication/ca.crl
     listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
     listener.name.apps.ssl.principal.mapping.rules=DEFAULT
     listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
@@ -566,7 +570,7 @@ spec:
     metadata:
       annotations:
         kafka.odradek.io/namespace: streams
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"revocation":true,"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -778,7 +782,7 @@ spec:
     metadata:
       annotations:
         kafka.odradek.io/namespace: streams
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"revocation":true,"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -990,7 +994,7 @@ spec:
     metadata:
       annotations:
         kafka.odradek.io/namespace: streams
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"revocation":true,"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

@@ -317,7 +317,8 @@ spec:
                   revocation:
                     description: |-
                       Revokes the certificates of a deleted KafkaUser, with a CRL for the mTLS listeners. A change
-                      restarts the brokers, one at a time.
+                      restarts the brokers, one at a time. If unset, it is on, but running brokers that lack it
+                      get it only with their next image.
                     type: boolean
                   trustPeriod:
                     description: |-
@@ -765,7 +766,9 @@ spec:
                       pattern: ^[a-z][a-z0-9]*$
                       type: string
                     networkPolicyPeers:
-                      description: The only clients that may connect, as in `from` of a NetworkPolicy. Needs `networkPolicy`.
+                      description: |-
+                        The only clients that may connect, as in `from` of a NetworkPolicy. It replaces the default
+                        that `networkPolicy` describes, and that field must not be false.
                       items:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -987,10 +990,12 @@ spec:
                     type: array
                 type: object
               networkPolicy:
-                default: false
                 description: |-
-                  Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
-                  for clients. `metrics.namespaces` admits Prometheus.
+                  Whether the cluster has a NetworkPolicy. Only the brokers and the operator then reach the
+                  ports that are not for clients, and `metrics.namespaces` admits Prometheus. A listener
+                  inside Kubernetes without authentication admits this namespace and `allowedNamespaces`. If
+                  unset, it is on, unless another policy already selects the brokers. A cluster from an
+                  earlier operator keeps its clients, and its status names the open ports.
                 type: boolean
               paused:
                 default: false
@@ -1425,11 +1430,11 @@ spec:
                             its pod. The field cannot change.
                           type: boolean
                         retainPersistentVolumes:
-                          default: false
                           description: |-
-                            Sets the reclaim policy of the PVs to `Retain` in advance, so that they also survive a
-                            deletion while no operator runs. You then delete PVs and disks yourself, with any
-                            `deletionPolicy`. Needs the chart's `volumes.replace`.
+                            Whether the PVs get the reclaim policy `Retain` in advance, so that they also survive a
+                            deletion while no operator runs. If unset, they do unless `deletionPolicy` is `Delete`. With
+                            `true`, you delete PVs and disks yourself with any policy. Needs the chart's
+                            `volumes.replace`.
                           type: boolean
                         size:
                           description: |-
@@ -1891,11 +1896,11 @@ spec:
                       its pod. The field cannot change.
                     type: boolean
                   retainPersistentVolumes:
-                    default: false
                     description: |-
-                      Sets the reclaim policy of the PVs to `Retain` in advance, so that they also survive a
-                      deletion while no operator runs. You then delete PVs and disks yourself, with any
-                      `deletionPolicy`. Needs the chart's `volumes.replace`.
+                      Whether the PVs get the reclaim policy `Retain` in advance, so that they also survive a
+                      deletion while no operator runs. If unset, they do unless `deletionPolicy` is `Delete`. With
+                      `true`, you delete PVs and disks yourself with any policy. Needs the chart's
+                      `volumes.replace`.
                     type: boolean
                   size:
                     description: |-
@@ -1913,14 +1918,14 @@ spec:
                 - message: 'storage.ephemeral cannot change: create another KafkaCluster or pool'
                   rule: (has(self.ephemeral) && self.ephemeral) == (has(oldSelf.ephemeral) && oldSelf.ephemeral)
                 - message: 'ephemeral storage has no PVCs: remove class, autoGrow and retainPersistentVolumes'
-                  rule: '!has(self.ephemeral) || !self.ephemeral || !has(self.class) && !has(self.autoGrow) && !self.retainPersistentVolumes'
+                  rule: '!has(self.ephemeral) || !self.ephemeral || !has(self.class) && !has(self.autoGrow) && !(has(self.retainPersistentVolumes) && self.retainPersistentVolumes)'
               topicDefaults:
                 description: Defaults for topics that do not set these values.
                 properties:
                   minInSyncReplicas:
                     description: |-
                       Replicas that must have a record before it is acknowledged with `acks=all`. The default is
-                      the replication factor minus 1, but at least 1.
+                      `replicationFactor` minus 1, but at least 2 for a topic with three or more replicas.
                     format: int32
                     maximum: 9.0
                     minimum: 1.0
@@ -1944,8 +1949,8 @@ spec:
                   rule: '!has(self.minInSyncReplicas) || !has(self.replicationFactor) || self.minInSyncReplicas == 1 || self.minInSyncReplicas < self.replicationFactor'
               topicDeletion:
                 description: |-
-                  A grace period and a limit for the deletion of topics. If unset, a topic is deleted a few
-                  seconds after its KafkaTopic.
+                  A grace period and a limit for the deletion of topics. If unset, a topic is deleted a day
+                  after its KafkaTopic.
                 properties:
                   confirmAbove:
                     description: |-
@@ -1956,7 +1961,7 @@ spec:
                     minimum: 0.0
                     type: integer
                   gracePeriodSeconds:
-                    default: 60
+                    default: 86400
                     description: |-
                       How long the topic stays and serves clients. Applying its KafkaTopic again cancels the
                       deletion. A lower value applies only to later deletions.

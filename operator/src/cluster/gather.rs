@@ -40,11 +40,12 @@ pub(super) async fn gather<B: Brokers>(
     let security = prepare(context, resource, names, &mut observed).await?;
     let context = &context.for_cluster(resource);
     let protection = protection::step(context, resource, names, &mut observed).await?;
+    let warnings = of_backup.into_iter().chain(protection.warning.clone());
     Ok(Gathered {
         observed,
         security,
         protection,
         recreating,
-        warnings: of_backup.into_iter().collect(),
+        warnings: warnings.collect(),
     })
 }

@@ -10,11 +10,12 @@ use super::{
     decide::{Decision, decide},
     gather::{Gathered, gather},
     input::StageInput,
-    model::{names::Names, obstacle::Obstacle},
+    model::{names::Names, obstacle::Obstacle, validate::origin},
     observe::{
         objects,
         resource::{self, Parsed},
         services,
+        stored_defaults::Doubt,
     },
     operate::{self, replace::gate},
     protection::{self, Protection},
@@ -23,6 +24,7 @@ use super::{
         apply::apply,
         checks, copies, deletion_policy,
         plan::{Plan, startup},
+        vintage,
         write::Write,
     },
     status::{conditions::StatusInput, outcome::Outcome, publish},
@@ -46,12 +48,17 @@ pub async fn reconcile<B: Brokers>(
 ) -> Result<Action, ReconcileError> {
     let names = &Names::new(name, namespace);
     let parsed = resource::read(&context.client, names).await;
-    let Some(Parsed { resource, mistake }) = parsed.map_err(ReconcileError::read)? else {
+    let Some(Parsed {
+        resource,
+        mistake,
+        doubt,
+    }) = parsed.map_err(ReconcileError::read)?
+    else {
         // The cluster is deleted. Kubernetes deletes its objects.
         return Ok(Action::await_change());
     };
     let result = match mistake {
-        None => confined(Box::pin(stages(context, &resource, names))).await,
+        None => confined(Box::pin(stages(context, &resource, names, doubt))).await,
         Some(mistake) => Err(ReconcileError::Unreadable(mistake)),
     };
     if let Err(error) = &result {
@@ -65,19 +72,23 @@ async fn stages<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,
     names: &Names,
+    doubt: Option<Box<Doubt>>,
 ) -> Result<Action, ReconcileError> {
     let client = &context.client;
     if !context.lifetimes.admit(names, resource) {
         return Ok(Action::requeue(PREDECESSOR_POLL));
     }
     Box::pin(protection::end_predecessor(context, names, resource)).await?;
-    let overridden = deletion_policy::overridden(client, resource).await;
-    let (overridden, of_override) = overridden.map_err(ReconcileError::read)?.unzip();
-    let resource = overridden.as_ref().unwrap_or(resource);
-
     let observed = objects::observe(client, names)
         .await
         .map_err(ReconcileError::read)?;
+    let doubt = doubt.filter(|_| vintage::is_older(&origin(resource, names), &observed));
+    let (resolved, of_doubt) = doubt.map(|it| it.resolve(resource)).unzip();
+    let resource = resolved.as_deref().unwrap_or(resource);
+    let overridden = deletion_policy::overridden(client, resource).await;
+    let (overridden, of_override) = overridden.map_err(ReconcileError::read)?.unzip();
+    let resource = overridden.as_ref().unwrap_or(resource);
+    let of_overrides: Vec<_> = of_override.into_iter().chain(of_doubt).collect();
     // The cluster may be deleted by now, and its PVCs must keep the owner that they have got.
     if !context.lifetimes.admit(names, resource) {
         return Ok(Action::requeue(PREDECESSOR_POLL));
@@ -88,7 +99,7 @@ async fn stages<B: Brokers>(
     let gathered = gather(context, resource, names, observed).await?;
     tokio::select! {
         biased; // The work first.
-        action = Box::pin(converge(context, resource, names, &gathered, of_override)) => action,
+        action = Box::pin(converge(context, resource, names, &gathered, &of_overrides)) => action,
         // Every stage can be interrupted, as by the death of the operator.
         () = services::deleted(client, names, &gathered.observed) => {
             Ok(Action::requeue(Duration::ZERO))
@@ -102,7 +113,7 @@ async fn converge<B: Brokers>(
     resource: &KafkaCluster,
     names: &Names,
     gathered: &Gathered,
-    of_override: Option<Warning>,
+    of_overrides: &[Warning],
 ) -> Result<Action, ReconcileError> {
     let client = &context.client;
     let observed = &gathered.observed;
@@ -143,7 +154,7 @@ async fn converge<B: Brokers>(
     };
     let mut outcome = work_on_brokers(&input, &plan, written.is_ok(), protection).await?;
     let of_upkeep = outcome.upkeep.as_ref().map_or(&[][..], |it| &it.warnings);
-    let of_stages = [of_override.as_slice(), &gathered.warnings, of_upkeep].concat();
+    let of_stages = [of_overrides, &gathered.warnings, of_upkeep].concat();
     outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
     outcome.awaited = awaited;
     outcome.failed_write = written.err();

@@ -14,7 +14,8 @@ use super::{
     operate::{replace, scale},
     quorum,
     resources::{
-        checks, copies, disruption_budget, ephemeral, maintenance, members, old_services,
+        checks, copies, disruption_budget, ephemeral, firewall, late_revocation, maintenance,
+        members, old_services,
         placement::{self, Placement},
         relay_support,
     },
@@ -58,7 +59,11 @@ pub(super) async fn survey<B: Brokers>(
         Err(mistake) => return Ok(Err(mistake)),
     };
     let bad_secret = read_bucket_secrets(context, &mut cluster).await?;
+    let holds_revocation = late_revocation::hold(&mut cluster, &resource.spec, observed);
     let mut cluster = maintenance::deferred(&cluster, observed, (context.now)()).unwrap_or(cluster);
+    if holds_revocation {
+        late_revocation::release(&mut cluster, observed, security.lacks_crl_key());
+    }
     cluster.evictions = disruption_budget::evictions(context, &cluster.names, observed).await;
     let placement = placement::decide(context, resource, &cluster, observed).await;
     let placement = placement.map_err(ReconcileError::read)?;
@@ -71,6 +76,8 @@ pub(super) async fn survey<B: Brokers>(
     cluster.voters = quorum::survey(context, &cluster, observed).await;
     let (held, held_brokers) = scale::hold(context, &cluster, observed).await.unzip();
     cluster.roster = members::roster(&cluster, observed, layout, held.unwrap_or_default());
+    let decided = firewall::decide(&context.client, &mut cluster, &resource.spec, observed).await;
+    decided.map_err(ReconcileError::read)?;
     let checked = old_services::check_new_brokers(&cluster, observed)
         .and_then(|()| old_services::check_node_ports(&cluster, observed));
     if let Err(obstacle) = checked {

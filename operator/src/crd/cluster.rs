@@ -238,8 +238,8 @@ pub struct KafkaClusterSpec {
     /// Limits for new and changed topics, whoever asks for them. A change restarts no broker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_policy: Option<TopicPolicy>,
-    /// A grace period and a limit for the deletion of topics. If unset, a topic is deleted a few
-    /// seconds after its KafkaTopic.
+    /// A grace period and a limit for the deletion of topics. If unset, a topic is deleted a day
+    /// after its KafkaTopic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_deletion: Option<TopicDeletion>,
     /// Other namespaces that may have KafkaTopics or KafkaUsers for this cluster. By default, only
@@ -274,10 +274,13 @@ pub struct KafkaClusterSpec {
     /// the deletion decides. If no operator runs at that time, the volumes are retained.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
-    /// Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
-    /// for clients. `metrics.namespaces` admits Prometheus.
-    #[serde(default)]
-    pub network_policy: bool,
+    /// Whether the cluster has a NetworkPolicy. Only the brokers and the operator then reach the
+    /// ports that are not for clients, and `metrics.namespaces` admits Prometheus. A listener
+    /// inside Kubernetes without authentication admits this namespace and `allowedNamespaces`. If
+    /// unset, it is on, unless another policy already selects the brokers. A cluster from an
+    /// earlier operator keeps its clients, and its status names the open ports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_policy: Option<bool>,
     /// Creates a PodMonitor for the Prometheus operator, which must be installed.
     #[serde(default)]
     pub pod_monitor: bool,
@@ -317,7 +320,7 @@ pub struct TopicDefaults {
     #[schemars(range(min = 1, max = 9))]
     pub replication_factor: Option<i32>,
     /// Replicas that must have a record before it is acknowledged with `acks=all`. The default is
-    /// the replication factor minus 1, but at least 1.
+    /// `replicationFactor` minus 1, but at least 2 for a topic with three or more replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,

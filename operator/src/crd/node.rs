@@ -29,7 +29,8 @@ use super::{
     ),
     validation = (
         "!has(self.ephemeral) || !self.ephemeral || \
-         !has(self.class) && !has(self.autoGrow) && !self.retainPersistentVolumes",
+         !has(self.class) && !has(self.autoGrow) && \
+         !(has(self.retainPersistentVolumes) && self.retainPersistentVolumes)",
         "ephemeral storage has no PVCs: remove class, autoGrow and retainPersistentVolumes"
     )
 )]
@@ -44,11 +45,12 @@ pub struct Storage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class: Option<String>,
-    /// Sets the reclaim policy of the PVs to `Retain` in advance, so that they also survive a
-    /// deletion while no operator runs. You then delete PVs and disks yourself, with any
-    /// `deletionPolicy`. Needs the chart's `volumes.replace`.
-    #[serde(default)]
-    pub retain_persistent_volumes: bool,
+    /// Whether the PVs get the reclaim policy `Retain` in advance, so that they also survive a
+    /// deletion while no operator runs. If unset, they do unless `deletionPolicy` is `Delete`. With
+    /// `true`, you delete PVs and disks yourself with any policy. Needs the chart's
+    /// `volumes.replace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain_persistent_volumes: Option<bool>,
     /// Expands the volumes beyond `size` before they are full. Their StorageClass needs
     /// `allowVolumeExpansion`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -189,7 +189,8 @@ pub struct Listener {
     #[schemars(extend("maxProperties" = 32))]
     #[schemars(extend("additionalProperties" = super::scalar::visible_schema()))]
     pub labels: BTreeMap<String, Scalar>,
-    /// The only clients that may connect, as in `from` of a NetworkPolicy. Needs `networkPolicy`.
+    /// The only clients that may connect, as in `from` of a NetworkPolicy. It replaces the default
+    /// that `networkPolicy` describes, and that field must not be false.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub network_policy_peers: Vec<Open>,
@@ -228,6 +229,12 @@ impl Listener {
     /// Whether KafkaUsers log in here with their certificates.
     pub fn has_tls_users(&self) -> bool {
         self.authentication == Authentication::Tls && self.trusts_cluster_authority()
+    }
+
+    /// Whether it can check the certificates of KafkaUsers against CRLs. It would then refuse the
+    /// clients of a foreign CA without a CRL.
+    pub fn may_revoke(&self) -> bool {
+        self.has_tls_users() && (self.client_authority.is_none() || self.foreign_crl().is_some())
     }
 
     /// The CRLs of the CAs in `clientAuthority`.
@@ -356,9 +363,10 @@ pub struct Certificates {
     #[schemars(length(max = 5), regex(pattern = "^[0-9]+[hms]$"))]
     pub trust_period: Option<String>,
     /// Revokes the certificates of a deleted KafkaUser, with a CRL for the mTLS listeners. A change
-    /// restarts the brokers, one at a time.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub revocation: bool,
+    /// restarts the brokers, one at a time. If unset, it is on, but running brokers that lack it
+    /// get it only with their next image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revocation: Option<bool>,
 }
 
 impl Default for Certificates {
@@ -369,7 +377,7 @@ impl Default for Certificates {
             renew_authority_at: None,
             authority_secret: None,
             trust_period: None,
-            revocation: false,
+            revocation: None,
         }
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub const CONFIRMATION: &str = "kafka.odradek.io/confirm-topic-deletion";
 
 /// When the topic of a deleted KafkaTopic is deleted.
-#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicDeletion {
     /// How long the topic stays and serves clients. Applying its KafkaTopic again cancels the
@@ -22,7 +22,16 @@ pub struct TopicDeletion {
     pub confirm_above: Option<i32>,
 }
 
-/// Long enough to count the waves of a prune together.
+impl Default for TopicDeletion {
+    fn default() -> Self {
+        Self {
+            grace_period_seconds: default_grace_period(),
+            confirm_above: None,
+        }
+    }
+}
+
+/// A day is long enough for somebody to notice a wrong prune.
 fn default_grace_period() -> i32 {
-    60
+    86_400
 }

@@ -2,6 +2,7 @@
 //!
 //! - [`manifest`]: one object that the operator wants, with its owner
 //! - [`difference`]: whether an existing object differs from it
+//! - [`authorship`]: whether a value is a stored default
 //! - [`definition`]: whether a resource went with its CRD
 //! - [`events`]: publishes events
 //! - [`lease`]: leader election between several operators
@@ -13,6 +14,7 @@
 //! - [`strict`]: reads parts of a specification that the API server has not checked
 //! - [`strimzi`]: whether a deletion may have been meant for a resource of Strimzi
 
+pub mod authorship;
 pub mod definition;
 pub mod difference;
 pub mod events;

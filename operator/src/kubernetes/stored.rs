@@ -17,8 +17,10 @@ const DEPTH_MAX: usize = 32;
 /// A resource of the kind `K` that is not parsed yet.
 #[derive(Debug, Clone)]
 pub struct Stored<K> {
-    /// Its metadata, without `managedFields`: they are large, and nobody reads them.
+    /// Its metadata, without `managedFields`: they are large, and caches keep the metadata.
     pub metadata: ObjectMeta,
+    /// Its `managedFields`, or `null`.
+    pub managed_fields: Value,
     /// Its specification.
     pub spec: Value,
     /// Its status, or `null`.
@@ -30,8 +32,8 @@ impl<'de, K> Deserialize<'de> for Stored<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut document = Shallow(DEPTH_MAX).deserialize(deserializer)?;
         let mut take = |path| document.pointer_mut(path).map_or(Value::Null, Value::take);
-        take("/metadata/managedFields");
         Ok(Self {
+            managed_fields: take("/metadata/managedFields"),
             metadata: serde_json::from_value(take("/metadata")).map_err(de::Error::custom)?,
             spec: take("/spec"),
             status: take("/status"),

@@ -8,7 +8,7 @@ use std::{
     ops::ControlFlow,
 };
 
-use kube::{Api, Client, Resource, ResourceExt, api::ListParams};
+use kube::{Client, Resource, ResourceExt, api::ListParams};
 use odradek_client::{Uuid, parse_uuid, uuid_text};
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
@@ -21,7 +21,10 @@ use super::{
 };
 use crate::{
     brokers::{Brokers, topics::Existing},
-    cluster::observe::objects::namespaces,
+    cluster::{
+        model::names::Names,
+        observe::{objects::namespaces, resource},
+    },
     crd::{
         admission::{Kind, admit},
         cluster::KafkaCluster,
@@ -196,7 +199,8 @@ pub(crate) async fn present(
     if home.is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {
         return Ok(None);
     }
-    let api: Api<KafkaCluster> = Api::namespaced(client.clone(), &namespace);
-    let present = api.get_opt(&cluster.name_any()).await?;
-    Ok(present.filter(|it| it.uid() == cluster.uid() && it.metadata.deletion_timestamp.is_none()))
+    let present = resource::read(client, &Names::new(&cluster.name_any(), &namespace)).await?;
+    Ok(present
+        .map(|it| it.resource)
+        .filter(|it| it.uid() == cluster.uid()))
 }

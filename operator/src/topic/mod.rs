@@ -169,6 +169,7 @@ impl<B> Sync<'_, B> {
         let notice = match (&*finding.reason, self.cluster.spec.topic_deletion) {
             (status::CONFIRMATION_REQUIRED, _) => Notice::Event,
             (_, Some(_)) => Notice::Condition,
+            (_, None) if !self.state.lock().queue.is_empty() => Notice::Condition,
             (_, None) => Notice::UpdateOnly,
         };
         let told = self.publisher.tell_cluster(self.cluster, finding, notice);

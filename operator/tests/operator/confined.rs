@@ -49,6 +49,7 @@ fn topics(world: &World) -> Vec<String> {
 /// A cluster in `default`, and a topic and a user in each of three other namespaces.
 async fn tenants() -> World {
     let world = shared(json!([])).await;
+    world.change(json!({ "topicDeletion": { "gracePeriodSeconds": 0 } }));
     for namespace in ["shop", "bank", "stranger"] {
         put_topic(&world, &format!("{namespace}/of-{namespace}"));
         put_tenant(&world, &format!("{namespace}/app"), json!({}));

@@ -72,6 +72,10 @@ impl ApiServer {
         self.put("", groups(&["kafka.odradek.io", "kafka.strimzi.io"]));
     }
 
+    pub(crate) fn install_cilium(&self) {
+        self.put("", groups(&["kafka.odradek.io", "cilium.io"]));
+    }
+
     pub(crate) fn remove_strimzi(&self) {
         self.delete("/apis");
     }

@@ -54,6 +54,8 @@ fn selected_by(world: &World, pod: &Value) -> Vec<&'static str> {
     };
     let bootstrap = spec(world, BOOTSTRAP);
     let policy = spec(world, POLICY);
+    let mut rules = policy["ingress"].as_array().unwrap().iter();
+    let for_brokers = rules.find(|it| it["ports"].is_null());
     let headless = spec(world, &format!("{CORE}/services/demo-brokers"));
     let ports = bootstrap["ports"].as_array().unwrap();
     let all = [
@@ -67,7 +69,7 @@ fn selected_by(world: &World, pod: &Value) -> Vec<&'static str> {
         ("policy", matches(&policy["podSelector"])),
         (
             "peer",
-            matches(&policy["ingress"][1]["from"][0]["podSelector"]),
+            matches(&for_brokers.unwrap()["from"][0]["podSelector"]),
         ),
     ];
     all.iter().filter(|it| it.1).map(|it| it.0).collect()

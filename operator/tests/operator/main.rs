@@ -35,6 +35,7 @@
 //! - `identity`, `copies`: accidents with generated Secrets, and restores into another namespace
 //! - `secret_backups`: generated Secrets last as long as the PVs
 //! - `revocation`: the CRLs, and the certificates of deleted users
+//! - `firewall`: who may connect; `older_clusters`: new defaults harm no running cluster
 //! - `policies`: the audit log and the topic policy
 //! - `handshakes`: TLS in memory, for these
 //! - `user_secrets`, `user_namespaces`: the Secrets of users, and users of other namespaces
@@ -62,6 +63,7 @@ mod definitions;
 mod deletion_policy;
 mod ephemeral;
 mod failures;
+mod firewall;
 mod growth;
 mod handshakes;
 mod identity;
@@ -78,6 +80,7 @@ mod memory_mirrors;
 mod memory_quorum;
 mod memory_topics;
 mod mirrors;
+mod older_clusters;
 mod openshift_routes;
 mod own_authority;
 mod permissions;

@@ -207,7 +207,11 @@ async fn a_running_cluster_uses_the_authority_only_after_clients_had_time_to_tru
     assert!(is_accepted(&world.presented("apps"), &new_files, BEGIN));
 
     let written = reconcile_at(&world, switch).await.1;
-    assert_eq!(written, ["demo-kafka-certificate"]);
+    // The first one has the CRL, which is a day old by now.
+    assert_eq!(
+        written,
+        ["demo-brokers-certificate", "demo-kafka-certificate"]
+    );
     assert!(is_accepted(&world.presented("apps"), &new_files, switch));
     assert!(is_accepted(
         &world.presented("apps"),
@@ -299,7 +303,13 @@ async fn brokers_keep_working_while_the_secret_is_missing_wrong_or_expired() {
     world.assert_says("Stalled", "InvalidAuthority", "ends at 2026-01-20");
     let afterwards = "2026-02-01T00:00:00Z";
     assert!(is_accepted(&world.presented("apps"), &files, afterwards));
-    assert!(reconcile_at(&world, afterwards).await.1.is_empty());
+    let presented = world.presented("apps");
+    // Only the CRL is renewed.
+    assert_eq!(
+        reconcile_at(&world, afterwards).await.1,
+        ["demo-brokers-certificate"]
+    );
+    assert_eq!(world.presented("apps"), presented);
 }
 
 #[tokio::test]

@@ -27,6 +27,12 @@ fn minorities() -> [(Value, &'static [&'static str]); 4] {
     ]
 }
 
+/// With this policy no PV is retained in advance, so the operator must see the danger.
+async fn unretained(mut spec: Value) -> World {
+    spec["deletionPolicy"] = "Delete".into();
+    World::with_storage(spec).await
+}
+
 fn delete(world: &World, kind: &str, nodes: &[&str]) {
     for node in nodes {
         world.server.delete(&format!("{kind}demo-{node}"));
@@ -50,7 +56,7 @@ async fn assert_survives_without_claims(world: &World, nodes: &[&str]) {
 #[tokio::test(start_paused = true)]
 async fn nodes_whose_pods_and_then_pvcs_are_deleted_get_their_pvs_back() {
     for (spec, nodes) in minorities() {
-        let world = World::with_storage(spec).await;
+        let world = unretained(spec).await;
         watch(&world, || delete(&world, PODS, nodes)).await;
         assert_survives_without_claims(&world, nodes).await;
     }
@@ -60,7 +66,7 @@ async fn nodes_whose_pods_and_then_pvcs_are_deleted_get_their_pvs_back() {
 async fn pending_nodes_whose_pvcs_are_deleted_get_their_pvs_back() {
     let with_only_replica = (controllers(4, 3), &["broker-3"][..]);
     for (spec, nodes) in minorities().into_iter().chain([with_only_replica]) {
-        let world = World::with_storage(spec).await;
+        let world = unretained(spec).await;
         world.brokers.single.lock().push("notes-0".to_owned());
         for node in nodes {
             world.make_pod_unschedulable(&format!("{PODS}demo-{node}"));
@@ -78,7 +84,7 @@ async fn a_restart_retains_no_pv_and_an_outage_only_until_it_ends() {
         (["broker-0", "pool-q-0"], "Delete"),
         (["pool-q-0", "pool-q-1"], "Retain"),
     ] {
-        let world = World::with_storage(controllers(4, 3)).await;
+        let world = unretained(controllers(4, 3)).await;
         watch(&world, || delete(&world, PODS, &nodes)).await;
         world.reconcile().await;
         assert_eq!(world.reclaim_policies(), [policy; 7]);
@@ -89,7 +95,7 @@ async fn a_restart_retains_no_pv_and_an_outage_only_until_it_ends() {
 
 #[tokio::test]
 async fn a_broker_whose_pod_cannot_be_created_gets_its_pv_back() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained(json!({})).await;
     world.brokers.single.lock().push("notes-0".to_owned());
     delete(&world, PODS, &["broker-0"]);
     world.reconcile().await;
@@ -104,7 +110,7 @@ async fn a_broker_that_is_pending_for_any_reason_is_explained_and_gets_its_pv_ba
         "type": "PodScheduled", "status": "False", "reason": "SchedulerError", "message": "denied",
     });
     for (conditions, said) in [(json!([refused]), "denied"), (json!([]), "no scheduler")] {
-        let world = World::with_storage(json!({})).await;
+        let world = unretained(json!({})).await;
         world.brokers.single.lock().push("notes-0".to_owned());
         let pending = json!({
             "metadata": { "creationTimestamp": "2025-12-31T23:59:00Z" },

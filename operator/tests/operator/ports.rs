@@ -30,10 +30,8 @@ fn assert_ports(world: &World, client: u16, controller: u16) {
         [&headless[0]["port"], &headless[3]["port"]],
         [client, controller]
     );
-    assert_eq!(
-        rules(world)[0],
-        json!({ "ports": [{ "port": client, "protocol": "TCP" }] })
-    );
+    let ports = [client, controller].map(i64::from);
+    assert_eq!(world.reached_from("default", &ports), ports[..1]);
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 

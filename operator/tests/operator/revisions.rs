@@ -118,8 +118,10 @@ async fn a_size_that_never_ran_sets_no_default() {
     assert!(has_line(
         &world,
         "demo-broker-0.properties",
-        "default.replication.factor=1"
+        "offsets.topic.replication.factor=1"
     ));
+    let file = "demo-broker-0.properties";
+    assert!(!has_line(&world, file, "default.replication.factor=3"));
 }
 
 /// Does what `kubectl rollout restart` does.

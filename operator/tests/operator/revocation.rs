@@ -28,7 +28,6 @@ const REVOKED: Result<(), Error> = Err(Error::InvalidCertificate(CertificateErro
 async fn cluster() -> World {
     let mut spec = protected();
     spec["replicas"] = 3.into();
-    spec["certificates"] = json!({ "revocation": true });
     World::new(spec).await
 }
 
@@ -197,6 +196,88 @@ async fn nobody_gets_a_certificate_that_is_not_recorded() {
     assert_eq!(verify(&world, &chain), Ok(()));
 }
 
+const CRL_KEY: &str = "listener.name.mutual.ssl.crl.location";
+
+/// Whether each broker was started with CRLs.
+fn enforcing(world: &World) -> Vec<bool> {
+    let pods = (0..3).map(|id| world.server.get(&World::pod(id)).unwrap());
+    let startup = |it: Value| it["metadata"]["annotations"]["kafka.odradek.io/startup"].clone();
+    let startups = pods.map(|it| startup(it).as_str().unwrap().parse::<Value>().unwrap());
+    startups
+        .map(|it| it["specified"]["network"]["revocation"] == true)
+        .collect()
+}
+
+/// A cluster whose brokers run without CRLs, as under an earlier operator.
+async fn running_without_crls(image: &str) -> World {
+    let mut spec = protected();
+    spec["replicas"] = 3.into();
+    spec["image"] = image.into();
+    spec["certificates"] = json!({ "revocation": false });
+    World::new(spec).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_restarts_no_broker_and_the_next_image_refuses_users_deleted_meanwhile() {
+    let world = running_without_crls("odradek:0").await;
+    world.change(json!({ "certificates": null }));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Warning", "NoRevocation", "next spec.image");
+    put(&world, "alice");
+    let old = certificate(&world, "alice").await;
+    delete(&world, "alice");
+    world.run_operator().await;
+    assert_eq!(world.broker_property(CRL_KEY), None);
+
+    world.change(json!({ "restartAt": "2026-01-01T00:00:00Z" }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(
+        enforcing(&world),
+        [false; 3],
+        "an old image may not know CRLs"
+    );
+    world.change(json!({ "image": "odradek:2" }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(enforcing(&world), [true; 3]);
+    assert_eq!(verify(&world, &old), REVOKED);
+    assert_eq!(world.reason("Warning"), "NoWarnings");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_locks_out_no_certificate_of_a_ca_whose_key_is_gone() {
+    let world = running_without_crls("odradek:1").await;
+    rotate(&world).await;
+    world.change(json!({ "certificates": null, "image": "odradek:2" }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(enforcing(&world), [false; 3]);
+    world.assert_says("Warning", "NoRevocation", "earlier cluster CA");
+    world.change(json!({ "certificates": { "revocation": true } }));
+    world.settle().await;
+    assert_eq!(enforcing(&world), [true; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_foreign_ca_without_a_crl_ends_the_checks_only_on_its_own_listener() {
+    let company = Company::new();
+    let world = cluster().await;
+    let data = json!({ "ca.crt": encode(&company.root()) });
+    world.put_certificate(json!({ "metadata": { "name": "company" }, "data": data }));
+    let mut listeners = protected()["listeners"].take();
+    listeners.as_array_mut().unwrap().push(json!({
+        "name": "both", "port": 9099, "tls": true, "authentication": "tls",
+        "clientAuthority": { "secret": "company", "trustClusterAuthority": true },
+    }));
+    world.change(json!({ "listeners": listeners }));
+    assert_eq!(world.settle().await.len(), 3);
+    world.assert_says("Warning", "NoRevocation", "the listener both");
+    let files = world
+        .server
+        .get("/api/v1/namespaces/default/configmaps/demo-brokers");
+    let files = files.unwrap()["data"].to_string();
+    assert!(files.contains("listener.name.both.") && files.contains(CRL_KEY));
+    assert!(!files.contains("listener.name.both.ssl.crl.location"));
+}
+
 #[tokio::test(start_paused = true)]
 async fn only_mtls_listeners_for_clients_have_crls() {
     let world = cluster().await;
@@ -222,6 +303,7 @@ async fn a_listener_with_two_kinds_of_ca_waits_for_both_crls_and_keeps_the_last_
         world.put_certificate(json!({ "metadata": { "name": "company" }, "data": data }));
     };
     put_crl("no CRL");
+    world.change(json!({ "certificates": { "revocation": true } }));
     change(Value::Null);
     assert!(world.settle().await.is_empty());
     world.assert_says("Stalled", "InvalidSpecification", "set both");

@@ -112,14 +112,16 @@ async fn a_topic_whose_resource_goes_during_a_pause_is_deleted_after_it() {
     let world = World::new();
     let story = async {
         world.begin().await;
-        world
-            .server
-            .put_cluster(json!({ "replicas": 3, "paused": true }));
+        world.server.put_cluster(
+            json!({ "replicas": 3, "paused": true, "topicDeletion": { "gracePeriodSeconds": 0 } }),
+        );
         world.wait_for_refresh().await;
         world.server.delete(&format!("{TOPICS}/orders"));
         world.wait_for_refresh().await;
         assert!(world.has_topic("orders"), "the cluster is paused");
-        world.server.put_cluster(json!({ "replicas": 3 }));
+        world
+            .server
+            .put_cluster(json!({ "replicas": 3, "topicDeletion": { "gracePeriodSeconds": 0 } }));
         world
             .until("the topic is gone", || !world.has_topic("orders"))
             .await;

@@ -122,7 +122,8 @@ async fn secrets_return_with_the_pvs_and_a_stolen_ca_can_then_be_replaced() {
 #[tokio::test]
 async fn a_cluster_that_does_not_get_the_pvs_does_not_get_the_ca() {
     for case in ["released", "discarded", "other PVs", "no backup"] {
-        let world = cluster(json!({})).await;
+        // PVs that are retained by default would return even if they are released.
+        let world = cluster(json!({ "deletionPolicy": "Delete" })).await;
         let ca = world.identity(CA);
         retain_volumes(&world, case != "released");
         replace_namespace(&world);
@@ -146,7 +147,7 @@ async fn a_cluster_that_does_not_get_the_pvs_does_not_get_the_ca() {
 
 #[tokio::test]
 async fn a_cluster_that_gets_its_pvs_only_after_a_new_ca_can_put_the_old_one_back() {
-    let world = cluster(json!({})).await;
+    let world = cluster(json!({ "deletionPolicy": "Delete" })).await;
     let ca = world.identity(CA);
     retain_volumes(&world, false);
     replace_namespace(&world);
@@ -204,7 +205,10 @@ async fn the_first_ca_outlasts_repeated_deletions_until_the_new_one_is_accepted(
 
 #[tokio::test(start_paused = true)]
 async fn a_user_that_is_applied_later_than_its_cluster_keeps_account_and_password() {
-    let world = cluster(protected()).await;
+    // The brokers in memory accept only the generated admin token when they start again.
+    let world = World::with_storage(protected()).await;
+    create_namespace(&world);
+    let volumes = world.bound_volumes();
     world.put_user("alice", &writer("scram"));
     world.run_operator().await;
     set_entry(&world, "alice", "password");
@@ -216,6 +220,7 @@ async fn a_user_that_is_applied_later_than_its_cluster_keeps_account_and_passwor
     world.server.put_cluster(protected());
     world.settle_storage().await;
     world.run_operator().await;
+    assert_eq!(world.bound_volumes(), volumes);
     assert_eq!(world.take_changes(), []);
     assert_eq!(world.reason("UsersDescribed"), "UsersRetained");
     world.put_user("alice", &writer("scram"));

@@ -259,7 +259,7 @@ networkPolicyPeers: [{}] | needs podSelector
 
 #[tokio::test]
 async fn a_mistake_is_named_and_restarts_nothing() {
-    let world = World::new(json!({})).await;
+    let world = World::new(json!({ "networkPolicy": false })).await;
     for (fields, expected) in MISTAKES.lines().map(|it| it.split_once(" | ").unwrap()) {
         world.change(out(fields));
         assert!(world.settle().await.is_empty(), "{fields}");

@@ -16,9 +16,10 @@ use super::{
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const CHECKPOINT: &str = "/api/v1/namespaces/default/configmaps/demo-kafka-topic-deletions";
 
-/// A cluster with this `spec.topicDeletion` and these topics.
+/// A cluster with these topics and this `spec.topicDeletion`, by default with a minute of grace.
 async fn cluster(policy: Value, topics: &[&str]) -> World {
     let mut world = World::new();
+    set_policy(&world, json!({ "gracePeriodSeconds": 60 }));
     set_policy(&world, policy);
     for topic in topics {
         world.put(topic, json!({}));
@@ -29,6 +30,10 @@ async fn cluster(policy: Value, topics: &[&str]) -> World {
     }
     world.settle().await;
     world
+}
+
+fn at_once() -> Value {
+    json!({ "gracePeriodSeconds": 0 })
 }
 
 fn set_policy(world: &World, policy: Value) {
@@ -72,7 +77,7 @@ fn confirmation(world: &World) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn a_deletion_with_cascade_orphan_keeps_the_topic() {
-    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    let mut world = cluster(at_once(), &["a", "b"]).await;
     let orphan = json!({ "metadata": { "finalizers": ["orphan"] } });
     world.server.patch(&path("a"), orphan);
     world.delete("a");
@@ -86,7 +91,7 @@ async fn a_deletion_with_cascade_orphan_keeps_the_topic() {
 #[tokio::test(start_paused = true)]
 async fn a_deleted_crd_deletes_no_topic_and_new_resources_adopt_them() {
     for (has_rights, is_replaced) in [(true, false), (true, true), (false, false), (false, true)] {
-        let mut world = cluster(Value::Null, &["a", "shop/b"]).await;
+        let mut world = cluster(at_once(), &["a", "shop/b"]).await;
         let id = world.status("shop/b")["topicId"].clone();
         world.server.terminate_crd("kafkatopics");
         world.delete("a");
@@ -112,7 +117,7 @@ async fn a_deleted_crd_deletes_no_topic_and_new_resources_adopt_them() {
 
 #[tokio::test(start_paused = true)]
 async fn retained_topics_are_announced_after_the_crd_is_gone() {
-    let mut world = cluster(Value::Null, &["a"]).await;
+    let mut world = cluster(at_once(), &["a"]).await;
     world.server.terminate_crd("kafkatopics");
     world.delete("a");
     world.server.refuse("/kafkatopics", StatusCode::NOT_FOUND);
@@ -121,7 +126,7 @@ async fn retained_topics_are_announced_after_the_crd_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grace_period_outlasts_the_operator_and_its_field_and_ends_with_a_new_resource() {
+async fn a_grace_period_outlasts_the_operator_and_a_lower_value_and_ends_with_a_new_resource() {
     let mut world = cluster(json!({ "gracePeriodSeconds": 100 }), &["a", "b", "c", "d"]).await;
     let id = world.status("a")["topicId"].clone();
     for topic in ["a", "b", "c", "d"] {
@@ -130,7 +135,7 @@ async fn a_grace_period_outlasts_the_operator_and_its_field_and_ends_with_a_new_
     world.settle().await;
     assert_eq!(pending(&world)["reason"], "GracePeriod");
     world.restart();
-    set_policy(&world, Value::Null);
+    set_policy(&world, at_once());
     assert_eq!(world.apply("a", json!({})).await["topicId"], id);
     assert_eq!(after(&mut world, 99).await.len(), 4);
     // The watch has not reported `b` yet, and `c` is another topic now.
@@ -169,7 +174,7 @@ async fn a_slow_prune_waits_and_a_confirmation_covers_no_later_deletion() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deletion_beside_strimzi_waits_for_a_confirmation_also_after_strimzi_is_gone() {
-    for policy in [Value::Null, json!({ "confirmAbove": 10 })] {
+    for policy in [at_once(), json!({ "confirmAbove": 10 })] {
         let mut world = cluster(policy, &["a", "shop/b", "c"]).await;
         let id = world.status("a")["topicId"].clone();
         world.server.install_strimzi();
@@ -192,7 +197,7 @@ async fn a_deletion_beside_strimzi_waits_for_a_confirmation_also_after_strimzi_i
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_ignores_strimzi_deletes_topics_as_usual() {
-    let mut world = cluster(Value::Null, &["a"]).await;
+    let mut world = cluster(at_once(), &["a"]).await;
     world.server.install_strimzi();
     let annotations = json!({ "kafka.odradek.io/ignore-strimzi": "true" });
     world.server.patch(
@@ -234,7 +239,7 @@ async fn a_deleted_checkpoint_returns_and_an_old_or_copied_one_deletes_nothing()
 
 #[tokio::test(start_paused = true)]
 async fn a_deleted_copy_leaves_the_topic_even_if_the_owners_were_deleted() {
-    let mut world = cluster(Value::Null, &["shop/a"]).await;
+    let mut world = cluster(at_once(), &["shop/a"]).await;
     let status = json!({ "status": world.status("shop/a") });
     for copy in ["a", "bank/a", "shop/copy"] {
         world.server.delete(OWNERS);
@@ -271,7 +276,7 @@ async fn a_few_events_name_each_of_a_thousand_deleted_topics() {
 
 #[tokio::test(start_paused = true)]
 async fn a_topic_that_a_client_deletes_is_announced_but_not_one_that_a_broker_lists_late() {
-    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    let mut world = cluster(at_once(), &["a", "b"]).await;
     world.create_by_client("c", &[]).await;
     world.create_by_client("late", &[]).await;
     world.restart();
@@ -288,7 +293,7 @@ async fn a_topic_that_a_client_deletes_is_announced_but_not_one_that_a_broker_li
 
 #[tokio::test(start_paused = true)]
 async fn a_kafkatopic_warns_for_a_week_that_its_topic_was_created_again() {
-    let mut world = cluster(Value::Null, &["a", "shop/b", "c", "d"]).await;
+    let mut world = cluster(at_once(), &["a", "shop/b", "c", "d"]).await;
     let warned = |world: &World| {
         ["a", "shop/b", "c", "d"]
             .map(|it| condition(&world.status(it), "Warning")["reason"] == "TopicRecreated")
@@ -317,7 +322,7 @@ async fn a_kafkatopic_warns_for_a_week_that_its_topic_was_created_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shorter_retention_is_announced_whoever_sets_it() {
-    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    let mut world = cluster(at_once(), &["a", "b"]).await;
     world.create_by_client("c", &[]).await;
     for (topic, days) in [("a", 1), ("b", 20)] {
         world
@@ -350,7 +355,7 @@ fn purge(world: &World, broker: i32, topics: &[&str]) {
 
 #[tokio::test(start_paused = true)]
 async fn deleted_records_are_announced_once_also_if_the_operator_was_down() {
-    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    let mut world = cluster(at_once(), &["a", "b"]).await;
     purge(&world, 0, &["a"]);
     purge(&world, 2, &["a", "c"]);
     world.restart();
@@ -368,7 +373,7 @@ async fn deleted_records_are_announced_once_also_if_the_operator_was_down() {
 
 #[tokio::test(start_paused = true)]
 async fn constant_purges_cause_an_event_in_ten_minutes_and_those_of_streams_none() {
-    let mut world = cluster(Value::Null, &["a"]).await;
+    let mut world = cluster(at_once(), &["a"]).await;
     let topics = [
         "a",
         "app-counts-repartition",
@@ -383,4 +388,25 @@ async fn constant_purges_cause_an_event_in_ten_minutes_and_those_of_streams_none
     }
     after(&mut world, 600).await;
     assert_eq!(named(&world, "RecordsDeleted"), ["a", "a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn by_default_a_topic_outlives_its_resource_by_a_day_and_returns_with_it() {
+    let applied = json!({ "kubectl.kubernetes.io/last-applied-configuration": "{}" });
+    // The second one is the default that an earlier CRD has stored.
+    for policy in [Value::Null, json!({ "gracePeriodSeconds": 60 })] {
+        let mut world = cluster(at_once(), &["a", "shop/b"]).await;
+        set_policy(&world, policy);
+        world
+            .server
+            .patch(CLUSTER, json!({ "metadata": { "annotations": applied } }));
+        let id = world.status("shop/b")["topicId"].clone();
+        world.delete("a");
+        world.delete("shop/b");
+        world.settle().await;
+        assert_eq!(pending(&world)["reason"], "GracePeriod");
+        assert_eq!(after(&mut world, 86_000).await, ["a", "b"]);
+        assert_eq!(world.apply("shop/b", json!({})).await["topicId"], id);
+        assert_eq!(after(&mut world, 400).await, ["b"]);
+    }
 }

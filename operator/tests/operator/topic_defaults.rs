@@ -81,3 +81,24 @@ async fn the_min_isr_of_a_higher_factor_applies_after_the_roll() {
     assert_eq!(world.settle().await.len(), 3);
     assert_eq!(world.brokers.defaults.lock()[KEY], "2");
 }
+
+#[tokio::test]
+async fn no_default_of_one_replica_outlasts_a_small_cluster() {
+    let keys = ["default.replication.factor", "min.insync.replicas"];
+    let one = json!({ "replicationFactor": 1, "minInSyncReplicas": 1 });
+    for (spec, expected) in [
+        (json!({ "replicas": 3 }), [Some("3"), Some("2")]),
+        (json!({ "replicas": 1 }), [None, None]),
+        (json!({ "replicas": 2 }), [Some("3"), None]),
+        (
+            json!({ "replicas": 1, "topicDefaults": one }),
+            [Some("1"); 2],
+        ),
+    ] {
+        let world = World::new(spec.clone()).await;
+        world.change(json!({ "replicas": 3 }));
+        world.reconcile().await;
+        let found = keys.map(|it| world.broker_property(it));
+        assert_eq!(found.each_ref().map(Option::as_deref), expected, "{spec}");
+    }
+}

@@ -157,6 +157,9 @@ async fn names_of_the_brokers_are_for_no_other_namespace() {
 async fn an_operator_that_is_killed_after_any_write_loses_no_owner() {
     for writes in 0..6 {
         let mut world = World::new();
+        // With this field, the first write would be a condition of the cluster.
+        let unset = json!({ "spec": { "topicDeletion": null } });
+        world.server.patch(CLUSTER, unset);
         world.put("shop/pay", json!({ "partitions": 2 }));
         world.server.die_after(Some(writes));
         let _ = world.sync().await;

@@ -180,7 +180,9 @@ async fn the_next_owner_of_a_name_gets_the_old_records_only_with_a_grant() {
 async fn a_cluster_without_other_namespaces_needs_no_record() {
     let mut world = deleted("pay", json!({})).await;
     world.server.delete(OWNERS);
-    world.server.put_cluster(json!({ "replicas": 3 }));
+    world
+        .server
+        .put_cluster(json!({ "replicas": 3, "topicDeletion": { "gracePeriodSeconds": 0 } }));
     assert_eq!(
         reason(&world.apply("pay", json!({ "restore": {} })).await),
         "TopicReady"

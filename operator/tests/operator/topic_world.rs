@@ -94,10 +94,14 @@ impl World {
 }
 
 impl<B: Brokers> World<B> {
-    /// The cluster allows the namespaces `shop` and `bank`.
+    /// The cluster allows the namespaces `shop` and `bank`, and has no grace period for topics.
     pub(crate) fn with(server: ApiServer, brokers: B) -> Self {
         let allowed = json!({ "topics": ["shop", "bank"] });
-        server.put_cluster(json!({ "replicas": 3, "allowedNamespaces": allowed }));
+        server.put_cluster(json!({
+            "replicas": 3,
+            "allowedNamespaces": allowed,
+            "topicDeletion": { "gracePeriodSeconds": 0 },
+        }));
         let mut world = Self {
             cluster: serde_json::from_value(server.cluster()).unwrap(),
             server,

@@ -157,6 +157,7 @@ async fn the_password_of_a_namespace_never_gets_the_rights_of_the_next_owner_of_
 #[tokio::test(start_paused = true)]
 async fn acls_follow_the_topics_that_a_namespace_owns() {
     let world = shared(json!([])).await;
+    world.change(json!({ "topicDeletion": { "gracePeriodSeconds": 0 } }));
     put_topic(&world, "bank/payments");
     put_tenant(
         &world,

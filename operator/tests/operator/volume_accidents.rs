@@ -20,6 +20,11 @@ const SET: &str = "/apis/apps/v1/namespaces/default/statefulsets/demo-broker";
 const BUDGET: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/demo-brokers";
 const READY: &str = "Ready AllBrokersReady";
 
+/// With this policy no PV is retained in advance, so the operator must see the danger.
+async fn unretained() -> World {
+    World::with_storage(json!({ "deletionPolicy": "Delete" })).await
+}
+
 fn delete_claims(world: &World, ids: Range<usize>) {
     ids.for_each(|id| world.mark_deleted(&World::claim(id)));
 }
@@ -118,7 +123,7 @@ async fn terminating_pvcs_stop_all_restarts_and_each_broker_gets_its_volume_back
 
 #[tokio::test]
 async fn a_paused_cluster_is_protected_and_no_pod_is_named_while_partitions_need_it() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     world.change(json!({ "paused": true }));
     world.brokers.in_sync.lock().push(vec![0, 1]);
     delete_claims(&world, 0..3);
@@ -152,7 +157,7 @@ async fn one_replicated_or_discarded_volume_is_replaced() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_loses_pvcs_pods_and_statefulsets_at_once_returns_by_itself() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     let volumes = world.bound_volumes();
     watch(&world, || delete_claims(&world, 0..3)).await;
     assert!(has_event(&world, "PvcDeleted"));
@@ -166,8 +171,6 @@ async fn a_cluster_that_loses_pvcs_pods_and_statefulsets_at_once_returns_by_itse
 #[tokio::test]
 async fn volumes_that_were_retained_in_advance_replace_the_empty_ones_after_an_outage() {
     let world = World::with_storage(json!({})).await;
-    world.change(json!({ "storage": { "retainPersistentVolumes": true } }));
-    world.reconcile().await;
     let volumes = world.bound_volumes();
     delete_claims(&world, 0..3);
     delete_pods(&world, 0..3);
@@ -190,7 +193,7 @@ async fn volumes_that_were_retained_in_advance_replace_the_empty_ones_after_an_o
 
 #[tokio::test]
 async fn without_the_right_on_pvs_a_person_gets_the_command_and_only_a_person_resets() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     world.server.refuse(VOLUMES, StatusCode::FORBIDDEN);
     delete_claims(&world, 0..3);
     assert!(world.settle().await.is_empty());
@@ -228,8 +231,6 @@ async fn a_new_cluster_whose_pvcs_miss_the_saved_pvs_starts_empty_only_on_reques
 #[tokio::test]
 async fn pvs_that_are_retained_in_advance_return_after_a_deletion_without_an_operator() {
     let world = World::with_storage(json!({})).await;
-    world.change(json!({ "storage": { "retainPersistentVolumes": true } }));
-    world.reconcile().await;
     let volumes = world.bound_volumes();
     delete_claims(&world, 0..3);
     world.server.delete_cluster();
@@ -242,14 +243,14 @@ async fn pvs_that_are_retained_in_advance_return_after_a_deletion_without_an_ope
 
 #[tokio::test(start_paused = true)]
 async fn pvs_are_retained_while_no_pods_delay_the_deletion_of_their_pvcs() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     for (pods, policy) in [(1, "Delete"), (3, "Retain")] {
         watch(&world, || delete_pods(&world, 0..pods)).await;
         assert_eq!(world.reclaim_policies(), [policy; 3]);
         world.settle_storage().await;
         assert_eq!(world.reclaim_policies(), ["Delete"; 3]);
     }
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     let volumes = world.bound_volumes();
     watch(&world, || delete_pods(&world, 0..3)).await;
     delete_claims(&world, 0..3);
@@ -261,7 +262,7 @@ async fn pvs_are_retained_while_no_pods_delay_the_deletion_of_their_pvcs() {
 
 #[tokio::test]
 async fn a_deleted_pv_is_retained_and_stays_bound() {
-    let world = World::with_storage(json!({})).await;
+    let world = unretained().await;
     let path = format!("{VOLUMES}/{}", world.bound_volumes()[0]);
     world.mark_deleted(&path);
     world.reconcile().await;
@@ -280,7 +281,7 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
         ("namespace", "Retain", true),
         ("namespace", "Delete", false),
         ("cluster", "Delete", false),
-        ("cluster", "Retain", false),
+        ("cluster", "Retain", true),
     ] {
         let spec = json!({ "deletionPolicy": policy });
         let world = World::with_storage(spec.clone()).await;
@@ -377,4 +378,52 @@ async fn beside_strimzi_a_deleted_cluster_leaves_its_data_whatever_its_policy() 
     world.delete_under_operator().await;
     world.run_storage();
     assert!(world.reclaim_policies().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn pvs_are_retained_unless_somebody_has_asked_for_something_else() {
+    let world = World::with_storage(json!({})).await;
+    assert_eq!(world.reclaim_policies(), ["Retain"; 3]);
+    assert!(!has_event(&world, "VolumeRetained"));
+    for (policy, retains, expected) in [
+        ("Delete", None, "Delete"),
+        ("Retain", None, "Retain"),
+        ("Retain", Some(false), "Delete"),
+        ("Delete", Some(true), "Retain"),
+        ("Delete", None, "Retain"),
+    ] {
+        let storage = json!({ "retainPersistentVolumes": retains });
+        world.change(json!({ "deletionPolicy": policy, "storage": storage }));
+        assert!(world.settle().await.is_empty());
+        assert_eq!(
+            world.reclaim_policies(),
+            [expected; 3],
+            "{policy} {retains:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_policy_of_the_last_moment_deletes_the_pvs_that_only_the_default_has_retained() {
+    let world = World::with_storage(json!({})).await;
+    let by_class = format!("{VOLUMES}/{}", world.bound_volumes()[0]);
+    let unmarked = json!({ "annotations": { "kafka.odradek.io/retained-for": null } });
+    world
+        .server
+        .patch(&by_class, json!({ "metadata": unmarked }));
+    watch(&world, || {
+        world.change(json!({ "deletionPolicy": "Delete" }));
+        world.server.delete(CLUSTER);
+    })
+    .await;
+    assert_eq!(world.reclaim_policies(), ["Retain", "Delete", "Delete"]);
+}
+
+#[tokio::test]
+async fn a_default_that_the_operator_may_not_apply_is_a_warning() {
+    let world = World::with_storage(json!({})).await;
+    world.server.refuse(VOLUMES, StatusCode::FORBIDDEN);
+    world.settle().await;
+    world.assert_progress(READY, "");
+    assert_eq!(world.reason("Warning"), "VolumesNotRetained");
 }

@@ -156,7 +156,8 @@ fn released_resources_keep_their_names_types_defaults_and_rules() {
         }
     }
     for relaxed in released("relaxed-rules.txt") {
-        assert!(relaxed.contains(" has rule "), "no rule: {relaxed}");
+        let is_listable = relaxed.contains(" has rule ") || relaxed.contains(" has default ");
+        assert!(is_listable, "no rule or default: {relaxed}");
         assert!(today.insert(relaxed.clone()), "still in force: {relaxed}");
     }
     assert_compatible("resources.txt", today);

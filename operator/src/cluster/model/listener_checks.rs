@@ -46,7 +46,7 @@ pub(super) fn check(spec: &KafkaClusterSpec) -> Result<Vec<Warning>, String> {
     for (at, listener) in spec.listeners.iter().enumerate() {
         let path = format!("spec.listeners[{at}]");
         check_services(&path, listener)?;
-        check_peers(&path, listener, spec.network_policy)?;
+        check_peers(&path, listener, spec.network_policy != Some(false))?;
         bytes += json!([listener.bootstrap, listener.brokers])
             .to_string()
             .len();
@@ -74,18 +74,21 @@ fn check_revocation(spec: &KafkaClusterSpec) -> Result<(), String> {
     }
     let listeners = spec.listeners.iter();
     let joined = listeners.filter(|it| it.client_authority.is_some() && it.has_tls_users());
-    for (at, listener) in joined.enumerate() {
-        if listener.foreign_crl().is_some() != spec.certificates.revocation {
+    let mut with_crls = 0;
+    for listener in joined {
+        let has_crl = listener.foreign_crl().is_some();
+        if spec.certificates.revocation == Some(!has_crl) {
             return Err(format!(
                 "the listener {} has trustClusterAuthority, and would refuse the clients of the CA \
                  without a CRL: set both clientAuthority.crl and certificates.revocation, or none",
                 listener.name
             ));
         }
-        if spec.certificates.revocation && JOINED_CRLS_MAX <= at {
+        with_crls += usize::from(has_crl);
+        if JOINED_CRLS_MAX < with_crls {
             return Err(format!(
-                "with certificates.revocation, at most {JOINED_CRLS_MAX} listeners may have \
-                 trustClusterAuthority: remove it from the listener {}",
+                "at most {JOINED_CRLS_MAX} listeners may have both clientAuthority.crl and \
+                 trustClusterAuthority: remove one of them from the listener {}",
                 listener.name
             ));
         }
@@ -238,6 +241,15 @@ fn warnings(spec: &KafkaClusterSpec) -> Vec<Warning> {
                 listener.name
             );
             warnings.push(Warning::new("KeysWithoutTls", message));
+        }
+        let is_unchecked = listener.has_tls_users() && !listener.may_revoke();
+        if is_unchecked && spec.certificates.revocation.is_none() {
+            let message = format!(
+                "the listener {} accepts the certificates of deleted KafkaUsers, because your CA \
+                 has no CRL: set its clientAuthority.crl, or set certificates.revocation to false",
+                listener.name
+            );
+            warnings.push(Warning::new("NoRevocation", message));
         }
     }
     let mut listeners = spec.listeners.iter();

@@ -219,7 +219,7 @@ fn is_word(text: &str) -> bool {
 }
 
 /// Whether this can name a container or a volume, or be a part of a domain.
-pub(super) fn is_dns_label(text: &str) -> bool {
+pub(crate) fn is_dns_label(text: &str) -> bool {
     is_word(text) && !text.contains(|it: char| it.is_ascii_uppercase() || "_.".contains(it))
 }
 

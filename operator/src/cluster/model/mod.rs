@@ -8,6 +8,7 @@
 //! - [`id_range`], [`roster`]: the ids of pods, and the nodes that have pods
 //! - [`scheduling`], [`storage_class`], [`zone_choice`]: where pods and volumes can be
 //! - [`endpoint`], `endpoint_checks`: one address of a listener, and the mistakes in its settings
+//! - [`firewall`]: how much the NetworkPolicy closes
 //! - [`network`], `listener_keys`: the listeners, and their keys in `spec.config`
 //! - `listener_checks`: mistakes in the listeners
 //! - [`pod_revision`]: the settings that brokers start with
@@ -29,6 +30,7 @@ pub mod discard;
 pub mod endpoint;
 pub mod endpoint_checks;
 mod field_keys;
+pub mod firewall;
 pub mod id_range;
 pub mod isolation;
 mod listener_checks;

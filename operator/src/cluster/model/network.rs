@@ -161,8 +161,8 @@ impl Network {
                 network.listeners.clone_from(&spec.listeners);
             }
         }
-        network.revocation =
-            spec.certificates.revocation && network.listeners.iter().any(Listener::has_tls_users);
+        network.revocation = spec.certificates.revocation != Some(false)
+            && network.listeners.iter().any(Listener::may_revoke);
         let is_taken = |port: u16| spec.listeners.iter().any(|it| it.port == i32::from(port));
         network.has_other_controller_port =
             is_taken(CONTROLLER_PORT) && !is_taken(OTHER_CONTROLLER_PORT);

@@ -294,6 +294,11 @@ impl Startup {
         self.chosen.keeps_min_in_sync || self.specifies_min_in_sync()
     }
 
+    /// Whether the specification names the default number of replicas.
+    pub(crate) const fn specifies_replication_factor(&self) -> bool {
+        self.specified.topic_defaults.replication_factor.is_some()
+    }
+
     /// Whether the specification names the default of `min.insync.replicas`.
     pub(crate) const fn specifies_min_in_sync(&self) -> bool {
         self.specified.topic_defaults.min_in_sync_replicas.is_some()

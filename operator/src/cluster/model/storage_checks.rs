@@ -13,8 +13,9 @@ pub(super) fn check(pools: &Pools) -> Result<(), String> {
 }
 
 fn check_one(storage: &Storage) -> Result<(), String> {
-    let needs_claims =
-        storage.class.is_some() || storage.auto_grow.is_some() || storage.retain_persistent_volumes;
+    let needs_claims = storage.class.is_some()
+        || storage.auto_grow.is_some()
+        || storage.retain_persistent_volumes == Some(true);
     if storage.ephemeral && needs_claims {
         return Err(
             "spec.storage is ephemeral and has no PVCs: remove class, autoGrow and \

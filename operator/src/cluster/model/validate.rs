@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::{
     additions::Additions,
     field_keys,
+    firewall::Firewall,
     isolation::Isolation,
     listener_checks,
     names::Names,
@@ -58,8 +59,8 @@ pub struct ValidCluster {
     pub roster: Roster,
     /// The treatment of retained volumes that differ from the specification.
     pub retained_volumes: RetainedVolumes,
-    /// Whether a NetworkPolicy protects the ports that clients do not need.
-    pub network_policy: bool,
+    /// How much its NetworkPolicy closes. Until the survey, this is the one of a new cluster.
+    pub firewall: Firewall,
     /// The namespace of the operator.
     pub operator_namespace: String,
     /// Whether to create a PodMonitor.
@@ -151,7 +152,7 @@ pub fn validate(
         pools,
         roster,
         retained_volumes: RetainedVolumes::of(cluster.annotations()),
-        network_policy: spec.network_policy,
+        firewall: Firewall::of_new(spec, names.namespace()),
         operator_namespace: environment.operator_namespace.clone(),
         pod_monitor: spec.pod_monitor,
         metrics: spec.metrics.clone().unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! The present state of a cluster.
 //!
 //! - [`resource`]: the KafkaCluster itself
+//! - [`stored_defaults`]: its values that nobody has written
 //! - [`objects`], [`pods`], [`claim_size`]: read the existing objects
 //! - [`members`]: which pods are brokers
 //! - [`nodes`], [`storage_class`]: where pods and volumes can be
@@ -26,4 +27,5 @@ pub mod pods;
 pub mod resource;
 pub(crate) mod services;
 pub mod storage_class;
+pub mod stored_defaults;
 pub mod votes;

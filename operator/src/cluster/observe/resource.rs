@@ -7,6 +7,7 @@ use kube::{Api, Client};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::stored_defaults::{self, Doubt};
 use crate::{
     cluster::model::names::Names,
     crd::cluster::{KafkaCluster, KafkaClusterSpec},
@@ -20,11 +21,13 @@ pub struct Parsed {
     pub resource: KafkaCluster,
     /// The first field that cannot be read, and why.
     pub mistake: Option<String>,
+    /// The values that may be stored defaults.
+    pub doubt: Option<Box<Doubt>>,
 }
 
 /// Parses the resource. A status that cannot be read is written anew.
 pub fn parse(stored: Stored<KafkaCluster>) -> Parsed {
-    let (spec, mistake) = match KafkaClusterSpec::deserialize(&stored.spec) {
+    let (mut spec, mistake) = match KafkaClusterSpec::deserialize(&stored.spec) {
         Ok(spec) => (spec, None),
         Err(error) => {
             let (spec, mistake) = readable_part(&stored.spec);
@@ -32,12 +35,17 @@ pub fn parse(stored: Stored<KafkaCluster>) -> Parsed {
             (spec, Some(mistake.unwrap_or_else(whole)))
         }
     };
+    let doubt = stored_defaults::remove(&stored, &mut spec);
     let resource = KafkaCluster {
         metadata: stored.metadata,
         spec,
         status: serde_json::from_value(stored.status).ok(),
     };
-    Parsed { resource, mistake }
+    Parsed {
+        resource,
+        mistake,
+        doubt,
+    }
 }
 
 /// A paused specification with the fields that can be read, and the first field that cannot.

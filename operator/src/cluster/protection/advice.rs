@@ -1,7 +1,10 @@
 //! The obstacles for deleted PVCs and PVs, with commands to paste. Pure.
 
 use super::volume::Volume;
-use crate::cluster::model::{discard, names::Names, obstacle::Obstacle};
+use crate::{
+    cluster::model::{discard, names::Names, obstacle::Obstacle},
+    crd::warnings::Warning,
+};
 
 const KEEP: &str = concat!(
     r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain","#,
@@ -118,4 +121,12 @@ pub(super) fn cannot_retain(volume: &Volume) -> Obstacle {
         volume.name
     );
     Obstacle::permanent("WriteRefused", message)
+}
+
+/// The same if only the default asks for that.
+pub(super) fn not_retained() -> Warning {
+    let message = "the operator may not retain PVs, so a deleted PVC can take its records with it. \
+                   Set the chart's values nodes.read and volumes.replace to true. If the \
+                   StorageClass retains them, set spec.storage.retainPersistentVolumes to false";
+    Warning::new("VolumesNotRetained", message)
 }

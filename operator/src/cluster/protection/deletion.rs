@@ -15,6 +15,7 @@ use kube::{
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::volume;
 use crate::{
     cluster::{
         Context, ReconcileError,
@@ -24,7 +25,7 @@ use crate::{
             objects::{Observed, api, claims, observe_claims},
         },
         resources::{
-            apply::{WriteError, apply, manager, refused},
+            apply::{apply, manager, refused},
             build::retained,
             deletion_policy::NOT_APPLIED,
             recreate::{failed, unless_changed},
@@ -74,7 +75,7 @@ pub(crate) async fn apply_policy<B>(
         Ok(()) => resume(context, names).await,
         // A terminating namespace or a quota admits no ConfigMap.
         Err(error) if refused(&error).is_some() => {
-            Ok(hand_over(context, names, &last.uid().unwrap_or_default(), doomed).await?)
+            hand_over(context, names, &last.uid().unwrap_or_default(), doomed).await
         }
         Err(error) => Err(error.into()),
     }
@@ -201,7 +202,8 @@ async fn hand_over<B>(
     names: &Names,
     cluster_uid: &str,
     objects: Vec<Leftover>,
-) -> Result<(), WriteError> {
+) -> Result<(), ReconcileError> {
+    end_default_retention(&context.client, names, &objects).await?;
     let owner = OwnerReference {
         api_version: KafkaCluster::api_version(&()).into_owned(),
         kind: KafkaCluster::kind(&()).into_owned(),
@@ -228,7 +230,27 @@ async fn hand_over<B>(
                 .await;
                 break;
             }
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Lets the PVs of these PVCs go with them. No reconciliation may have seen the last policy.
+async fn end_default_retention(
+    client: &Client,
+    names: &Names,
+    doomed: &[Leftover],
+) -> Result<(), ReconcileError> {
+    let volumes = volume::read(client, names, &Observed::default()).await;
+    for mut volume in volumes.map_err(ReconcileError::read)? {
+        if doomed
+            .iter()
+            .any(|it| volume.claim_uid.as_ref() == Some(&it.uid))
+        {
+            let mut wanted = volume.clone();
+            wanted.end_default();
+            volume.update(client, names, wanted).await?;
         }
     }
     Ok(())

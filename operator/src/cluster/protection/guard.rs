@@ -241,7 +241,8 @@ pub(super) async fn update<B>(
     wanted: Volume,
 ) -> Result<bool, WriteError> {
     let is_saved = |it: &Volume| it.is_retained && !it.is_retained_for_outage();
-    let saves = !is_saved(volume) && is_saved(&wanted) && wanted.retained_for.is_some();
+    let is_accident = wanted.retained_for.is_some() && !wanted.is_retained_by_default();
+    let saves = !is_saved(volume) && is_saved(&wanted) && is_accident;
     let has_changed = volume.update(&context.client, names, wanted).await?;
     if has_changed && saves {
         let Volume { name, pod, .. } = volume;

@@ -32,7 +32,7 @@ use crate::{
             write::Write,
         },
     },
-    crd::cluster::KafkaCluster,
+    crd::{cluster::KafkaCluster, warnings::Warning},
     kubernetes::events::warn_about,
 };
 
@@ -43,6 +43,7 @@ const POD_GAP_MAX: SignedDuration = SignedDuration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct Protection {
     pub(crate) obstacles: Vec<Obstacle>,
+    pub(crate) warning: Option<Warning>,
     /// Whether a broker waits for its PV. No broker may join with an empty volume meanwhile.
     pub(crate) is_rebinding: bool,
 }
@@ -230,14 +231,19 @@ impl<B: Brokers> Stage<'_, B> {
             terminating.retain(|_| !may_stop);
         }
         obstacles.extend(terminating.first().map(|it| advice::rebinding(it)));
+        let mut exposed = volumes.iter().filter(|(state, it)| {
+            let wanted = state::protected(it, *state, self.resource);
+            !it.is_retained && wanted.is_retained && wanted.is_retained_in_advance
+        });
+        let mut warning = None;
         if state::retains_in_advance(self.resource) {
-            let exposed = volumes.iter().find(|(state, it)| {
-                !it.is_retained && state::protected(it, *state, self.resource).is_retained
-            });
-            obstacles.extend(exposed.map(|(_, it)| advice::cannot_retain(it)));
+            obstacles.extend(exposed.next().map(|(_, it)| advice::cannot_retain(it)));
+        } else if exposed.any(|(_, it)| it.is_hidden || it.version.is_some()) {
+            warning = Some(advice::not_retained());
         }
         Ok(Protection {
             obstacles,
+            warning,
             is_rebinding,
         })
     }

@@ -4,7 +4,12 @@ use super::volume::Volume;
 use crate::{
     brokers::Quorum,
     cluster::{
-        model::{discard, pools::Pools, task::Task, zones::Layout},
+        model::{
+            discard,
+            pools::{MAIN, Pools},
+            task::Task,
+            zones::Layout,
+        },
         observe::objects::{Claim, Observed},
     },
     crd::{
@@ -44,7 +49,17 @@ pub(super) fn cluster_id(resource: &KafkaCluster, observed: &Observed) -> Option
 pub(super) fn retains_in_advance(resource: &KafkaCluster) -> bool {
     Pools::of(&resource.spec)
         .all()
-        .any(|it| it.storage.retain_persistent_volumes)
+        .any(|it| it.storage.retain_persistent_volumes == Some(true))
+}
+
+/// Whether the PV of a PVC is retained because nobody has asked for anything else.
+pub(super) fn retains_by_default(resource: &KafkaCluster, claim: &Claim) -> bool {
+    let pools = Pools::of(&resource.spec);
+    let pool = claim.range().map(|it| it.pool);
+    let own = &pools.get_or_main(pool.as_deref().unwrap_or(MAIN)).storage;
+    let specified = own.retain_persistent_volumes;
+    resource.spec.deletion_policy == DeletionPolicy::Retain
+        && specified.or(resource.spec.storage.retain_persistent_volumes) != Some(false)
 }
 
 /// The id ranges that outlive StatefulSets and PVCs: those of the specified pools in the status,
@@ -168,11 +183,18 @@ pub(super) fn available<'a>(
 pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaCluster) -> Volume {
     let mut wanted = volume.clone();
     match state {
-        State::InUse(claim) if is_retired(claim) => wanted.quorum = None,
+        State::InUse(claim) if is_retired(claim) => {
+            wanted.quorum = None;
+            // The PV of a replaced volume stays, but a broker that has left has no records.
+            if claim.task == Some(Task::Left) {
+                wanted.end_default();
+            }
+        }
         State::InUse(claim) if claim.quorum.is_some() => {
             wanted.quorum.clone_from(&claim.quorum);
             let is_rebound = volume.is_bound_to(claim)
                 && !volume.is_retained_for_outage()
+                && !volume.is_retained_by_default()
                 && volume
                     .retained_for
                     .as_ref()
@@ -183,9 +205,13 @@ pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaClust
                 wanted.is_retained_in_advance = true;
             } else if volume.is_terminating {
                 wanted.retain(&claim.uid);
+            } else if retains_by_default(resource, claim) {
+                wanted.retain_by_default(is_rebound);
             } else if is_rebound && resource.spec.deletion_policy == DeletionPolicy::Delete {
                 wanted.is_retained = false;
                 wanted.retained_for = None;
+            } else {
+                wanted.end_default();
             }
         }
         State::Terminating(claim) => {

@@ -29,6 +29,9 @@ const RETAINED_IN_ADVANCE: &str = "kafka.odradek.io/retained-in-advance";
 /// The value of [`RETAINED_FOR`] while no PVC is deleted, but PVCs lack the pods that hold them.
 const OUTAGE: &str = "outage";
 
+/// Its value while the PV is retained only because the specification asks for nothing else.
+const DEFAULT: &str = "default";
+
 /// A broker's PV.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -46,11 +49,13 @@ pub(super) struct Volume {
     pub(super) is_retained: bool,
     /// The UID of the deleted PVC for which the operator has changed the reclaim policy.
     pub(super) retained_for: Option<String>,
-    /// Whether its cluster has or had `retainPersistentVolumes`.
+    /// Whether its cluster has or had `retainPersistentVolumes`, perhaps by default.
     pub(super) is_retained_in_advance: bool,
     /// Whether Kubernetes confirms that the PVC of `claim_uid` is gone.
     pub(super) is_released: bool,
     pub(super) is_terminating: bool,
+    /// Whether the operator may not read it.
+    pub(super) is_hidden: bool,
     pub(super) spec: Value,
     /// Its `resourceVersion`. `None` if only its PVC could be read.
     pub(super) version: Option<String>,
@@ -81,6 +86,7 @@ impl Volume {
             is_retained_in_advance: annotations.contains_key(RETAINED_IN_ADVANCE),
             is_released: object.data["status"]["phase"] == "Released",
             is_terminating: object.metadata.deletion_timestamp.is_some(),
+            is_hidden: false,
             spec: spec.clone(),
             version: object.resource_version(),
         })
@@ -109,14 +115,39 @@ impl Volume {
     }
 
     pub(super) fn retain(&mut self, claim_uid: &str) {
-        if !self.is_retained || self.is_retained_for_outage() {
+        if !self.is_retained || self.is_retained_for_outage() || self.is_retained_by_default() {
             self.is_retained = true;
             self.retained_for = Some(claim_uid.to_owned());
         }
     }
 
     pub(super) fn retain_for_outage(&mut self) {
-        self.retain(OUTAGE);
+        if !self.is_retained {
+            self.retain(OUTAGE);
+        }
+    }
+
+    /// Notes the cause only if the operator has changed the reclaim policy, so that
+    /// [`Self::end_default`] never undoes the choice of a StorageClass or a person. `is_rebound`
+    /// says that an earlier cause has passed.
+    pub(super) fn retain_by_default(&mut self, is_rebound: bool) {
+        if !self.is_retained || self.is_retained_for_outage() || is_rebound {
+            self.is_retained = true;
+            self.retained_for = Some(DEFAULT.to_owned());
+        }
+        self.is_retained_in_advance = true;
+    }
+
+    pub(super) fn is_retained_by_default(&self) -> bool {
+        self.retained_for.as_deref() == Some(DEFAULT)
+    }
+
+    /// Gives the PV its reclaim policy back, unless there is another cause to retain it.
+    pub(super) fn end_default(&mut self) {
+        if self.is_retained_by_default() {
+            self.is_retained = false;
+            self.retained_for = None;
+        }
     }
 
     pub(super) fn is_retained_for_outage(&self) -> bool {
@@ -236,6 +267,7 @@ pub(super) async fn read(
                 name: name.clone(),
                 pod: claim.pod.clone(),
                 claim_uid: Some(claim.uid.clone()),
+                is_hidden: !may_read,
                 ..Volume::default()
             }),
         }

@@ -9,6 +9,9 @@
 //! - `old_ports`: keeps a broker reachable until it restarts with a changed listener
 //! - `old_services`: keeps the Services of a removed listener, or their type, during its roll
 //! - `maintenance`: keeps a new CA away from all brokers until a maintenance window
+//! - `late_revocation`: lets running brokers get CRLs with a roll that happens anyway
+//! - `vintage`: whether the cluster is older than the present defaults
+//! - `firewall`: how much its NetworkPolicy may close and open
 //! - `relay_support`: keeps the relay's bucket away from older images
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
 //! - `restore`: the settings of a restore, and the pods that lack them
@@ -36,6 +39,8 @@ pub mod deletion_policy;
 pub(crate) mod disruption_budget;
 mod drift;
 pub(crate) mod ephemeral;
+pub(crate) mod firewall;
+pub(crate) mod late_revocation;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 mod old_ports;
@@ -52,5 +57,6 @@ pub mod revision;
 pub(crate) mod rollout;
 mod selection;
 pub(crate) mod sizes;
+pub(crate) mod vintage;
 pub mod volumes;
 pub mod write;

@@ -9,7 +9,7 @@ use serde_json::Value;
 pub use super::revision::{startup, template_startup};
 use super::{
     allocations, build, drift, ephemeral, members, old_services::Advertised, relocation, revision,
-    rollout, selection, sizes, volumes, write::Write,
+    rollout, selection, sizes, vintage, volumes, write::Write,
 };
 use crate::{
     cluster::{
@@ -138,6 +138,7 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
         Kind::StatefulSet => observed.sets.get(&manifest.name),
         kind => observed.objects.get(&(kind, manifest.name.clone())),
     };
+    vintage::mark(&mut manifest, cluster, observed);
     if manifest.kind == Kind::StatefulSet {
         rollout::annotate(&mut manifest.document, cluster, observed);
         revision::note_pools(

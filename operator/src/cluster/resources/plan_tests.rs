@@ -325,7 +325,11 @@ fn what_is_switched_off_is_deleted() {
     let mut observed = created(json!({ "replicas": 1, "networkPolicy": true }), None);
     let key = (Kind::NetworkPolicy, "demo-brokers".to_owned());
     observed.objects.get_mut(&key).unwrap()["metadata"]["uid"] = json!("policy");
-    let plan = plan(&cluster(json!({ "replicas": 1 })), &observed, &[], "t");
+    let without = cluster(json!({ "replicas": 1, "networkPolicy": false }));
+    let mut plan = plan(&without, &observed, &[], "t");
+    // The other objects note that the policy is gone.
+    plan.writes
+        .retain(|it| !matches!(it, Write::Apply(it) if it.kind != Kind::NetworkPolicy));
     let expected = Write::Delete {
         kind: Kind::NetworkPolicy,
         name: "demo-brokers".to_owned(),

@@ -23,6 +23,7 @@ use crate::{
     },
     pki::{
         authority::{Authority, Identity, Subject},
+        crl::CRL,
         renewal::{BUNDLE, Issued, identity, stored_authority},
         x509::Certificate,
     },
@@ -148,8 +149,11 @@ pub(super) fn mounted(input: &TlsInput<'_>) -> Option<Identity> {
 pub(super) fn is_sufficient(input: &TlsInput<'_>) -> bool {
     let chain = mounted(input).and_then(|it| Certificate::read_all(&it.chain));
     let leaf = chain.as_ref().and_then(|it| it.first());
+    let secret = input.object(Kind::Secret, &input.names.certificate());
+    let has_crl = secret.is_some_and(|it| it["data"][CRL].is_string());
     input.running.iter().any(|it| {
-        it.listeners == input.wanted.listeners && it.revocation == input.wanted.revocation
+        it.listeners == input.wanted.listeners
+            && (has_crl || it.revocation == input.wanted.revocation)
     }) && leaf.is_some_and(|it| hosts(input).iter().all(|host| it.names(host)))
 }
 

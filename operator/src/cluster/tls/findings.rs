@@ -24,6 +24,8 @@ pub(super) struct Findings {
     pub(super) unanswered_route: Option<Activity>,
     /// Whether brokers would begin to advertise a host that no Gateway serves.
     pub(super) lacks_route: bool,
+    /// Whether CRLs would lock out the clients of an earlier cluster CA, whose key is gone.
+    pub(super) lacks_crl_key: bool,
     /// The longest time until the cluster must be reconciled again.
     pub(super) due_in: Option<Duration>,
 }

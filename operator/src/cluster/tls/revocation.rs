@@ -10,7 +10,10 @@ use odradek_client::Secret;
 
 use super::{findings::Findings, input::TlsInput, trusted::foreign_authorities};
 use crate::{
-    cluster::{model::obstacle::Obstacle, resources::build::joined_crl},
+    cluster::{
+        model::obstacle::Obstacle,
+        resources::{build::joined_crl, late_revocation::is_specified},
+    },
     crd::{conditions::TIME, security::Listener, warnings::Warning},
     kubernetes::{
         manifest::Kind,
@@ -80,7 +83,10 @@ pub(super) fn plan(
         );
         findings.events.push(Warning::new("CrlChanged", note));
     }
-    if let Some(id) = signers.missing(&authority.0.bundle, renewal) {
+    let missing = signers.missing(&authority.0.bundle, renewal);
+    findings.lacks_crl_key = missing.is_some();
+    let is_enforced = is_specified(input.spec) || input.running.iter().any(|it| it.revocation);
+    if let Some(id) = missing.filter(|_| is_enforced) {
         let message = format!(
             "the operator has no key to sign a CRL for the earlier cluster CA {id}, so brokers \
              refuse its certificates: let mTLS clients load their current Secrets"

@@ -70,6 +70,11 @@ impl Security {
         endpoint_checks::check(&self.network, &self.brokers.members).map_err(invalid)
     }
 
+    /// Whether CRLs would lock out the clients of an earlier cluster CA.
+    pub const fn lacks_crl_key(&self) -> bool {
+        self.findings.lacks_crl_key
+    }
+
     /// Adds the routes and the Certificates to a plan, and removes the changes of brokers if
     /// brokers could not start with them. Returns the address or certificate that the cluster waits
     /// for. Other problems become obstacles.

@@ -113,11 +113,12 @@ pub async fn reconcile<B: Brokers>(
     };
     let mut result = Reconciled::after(REFRESH);
     let config_map = pass.read(Kind::ConfigMap, &pass.names.ledger()).await?;
-    if users.admitted.is_empty() && config_map.is_none() && !cluster.spec.certificates.revocation {
+    let records = revocation::is_wanted(cluster, users.admitted);
+    if users.admitted.is_empty() && config_map.is_none() && !records {
         return Ok(result);
     }
     pass.observe(users.admitted, &mut result.inputs).await?;
-    pass.register = pass.read_register().await?;
+    pass.register = pass.read_register(records).await?;
     let mut ledger = Ledger::read(config_map.as_ref(), &namespace);
     let mut works = pass.assign_accounts(&mut ledger, users.admitted);
     pass.write(

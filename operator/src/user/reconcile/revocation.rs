@@ -3,13 +3,17 @@
 //! Invariant: a certificate ends under the same conditions as a password. The register names its
 //! owner, so a KafkaUser needs no finalizer, and may be deleted while no operator runs.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde_json::json;
 
 use super::{Pass, Work, unclaimed::Spared};
 use crate::{
     brokers::Brokers,
+    crd::{
+        cluster::KafkaCluster,
+        user::{Credential, KafkaUser},
+    },
     kubernetes::manifest::Kind,
     pki::register::{REGISTER, Register},
     user::{
@@ -19,14 +23,24 @@ use crate::{
     },
 };
 
+/// Whether the cluster needs a register. By default, it does from its first certificate on.
+pub(super) fn is_wanted(cluster: &KafkaCluster, users: &[Arc<KafkaUser>]) -> bool {
+    let has_certificate = |it: &Arc<KafkaUser>| it.spec.authentication == Credential::Tls;
+    let specified = cluster.spec.certificates.revocation;
+    specified.unwrap_or_else(|| users.iter().any(has_certificate))
+}
+
 impl<B: Brokers> Pass<'_, B> {
     /// A register goes on while revocation is off, so that it has no gap when that is on again.
-    pub(super) async fn read_register(&self) -> Result<Option<Register>, UserError> {
+    pub(super) async fn read_register(
+        &self,
+        is_wanted: bool,
+    ) -> Result<Option<Register>, UserError> {
         let config_map = self.read(Kind::ConfigMap, &self.names.register()).await?;
         let exists = config_map
             .as_ref()
             .is_some_and(|it| it["data"][REGISTER].is_string());
-        if !exists && !self.cluster.spec.certificates.revocation {
+        if !exists && !is_wanted {
             return Ok(None);
         }
         let copy = self.read(Kind::Secret, &self.names.authority()).await?;

@@ -121,16 +121,12 @@ fn properties_with(
         ("admin.bootstrap", "true".to_owned()),
         ("log.dirs", DATA.to_owned()),
         ("num.partitions", startup.partitions().to_string()),
-        ("default.replication.factor", replication_factor.clone()),
-        (
-            "min.insync.replicas",
-            startup.min_in_sync_replicas().to_string(),
-        ),
         ("offsets.topic.replication.factor", replication_factor),
         // An application that starts before its KafkaTopic must not create the topic with other
         // settings.
         ("auto.create.topics.enable", "false".to_owned()),
     ]);
+    settings.extend(replica_defaults(cluster, startup));
     if let Some(zone) = place.zone {
         settings.insert("broker.rack", zone.to_owned());
     }
@@ -155,6 +151,26 @@ fn properties_with(
         .iter()
         .map(|(key, value)| format!("{}={}\n", escape(key, true), escape(value, false)));
     lines.collect()
+}
+
+/// The defaults for the replicas of topics. A 1 that nobody has specified is left out, so that it
+/// does not outlast the small cluster that it was chosen for: brokers then follow the size of the
+/// cluster and of each partition, and older images use 1 anyway.
+fn replica_defaults(cluster: &ValidCluster, startup: &Startup) -> Vec<(&'static str, String)> {
+    let factor = match startup.replication_factor() {
+        specified if startup.specifies_replication_factor() => Some(specified),
+        1 => None,
+        chosen => Some(chosen.max(cluster.startup.chosen.replication_factor)),
+    };
+    let min_in_sync = Some(startup.min_in_sync_replicas());
+    let min_in_sync = min_in_sync.filter(|it| 1 < *it || startup.specifies_min_in_sync());
+    let keys = [
+        ("default.replication.factor", factor),
+        ("min.insync.replicas", min_in_sync),
+    ];
+    let keys = keys.into_iter();
+    keys.filter_map(|(key, value)| Some((key, value?.to_string())))
+        .collect()
 }
 
 /// Without these keys, a broker with `admin.bootstrap` serves no console.

@@ -188,7 +188,8 @@ fn crl_file(listener: &Listener, network: &Network) -> Option<String> {
     }
     let entry = joined_crl(listener).unwrap_or_else(|| CRL.to_owned());
     let is_for_clients = ![REPLICATION, CONTROLLER].contains(&listener.name.as_str());
-    (network.revocation && is_for_clients).then(|| format!("{}/{entry}", folder(REPLICATION)))
+    let has_crls = network.revocation && is_for_clients && listener.may_revoke();
+    has_crls.then(|| format!("{}/{entry}", folder(REPLICATION)))
 }
 
 /// The listeners for clients, and then those for brokers.

@@ -54,7 +54,9 @@ pub use self::{
     secret::{ADMIN_TOKEN, CLUSTER_ID, secret},
 };
 use crate::{
-    cluster::model::{network::Network, pod_revision::Startup, validate::ValidCluster},
+    cluster::model::{
+        firewall::Firewall, network::Network, pod_revision::Startup, validate::ValidCluster,
+    },
     kubernetes::manifest::Manifest,
 };
 
@@ -73,7 +75,7 @@ pub fn manifests(cluster: &ValidCluster, startup: &Startup) -> Vec<Manifest> {
     ];
     manifests.extend(external::services(cluster, network));
     manifests.push(disruption_budget::disruption_budget(cluster));
-    if cluster.network_policy {
+    if cluster.firewall != Firewall::Off {
         manifests.push(network_policy::network_policy(cluster, network));
     }
     let sets = cluster.roster.sets().iter();
