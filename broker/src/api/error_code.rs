@@ -5,6 +5,7 @@
 //! situation. The exact cause is in the error's own text.
 
 use odradek_coordinator::{
+    connection_order::OldConnection,
     group::{GroupError, WriteFailure},
     transaction,
 };
@@ -135,6 +136,8 @@ pub(crate) fn of_position(error: &PositionError) -> ErrorCode {
     match error {
         PositionError::UnknownTopicOrPartition => ErrorCode::UnknownTopicOrPartition,
         PositionError::MetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
+        // Not sent: the handler closes the connection.
+        PositionError::OldConnection(_) => ErrorCode::NotCoordinator,
         PositionError::Group(error) => of_group(error),
     }
 }
@@ -266,6 +269,8 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
             // Not expected here: the caller handles this refusal by retrying with a producer id.
             transaction::Refusal::ProducerIdNeeded => ErrorCode::UnknownServerError,
         },
+        // Not sent: `of_transaction_or_close` comes first.
+        TransactionError::OldConnection(_) => ErrorCode::NotCoordinator,
         TransactionError::NotStored(error) => of_state_log(error),
         TransactionError::EmptyId => ErrorCode::InvalidRequest,
         TransactionError::InvalidTimeout => ErrorCode::InvalidTransactionTimeout,
@@ -289,6 +294,18 @@ pub(crate) fn of_transaction_in<T>(
     {
         ErrorCode::ProducerFenced if api_version < fenced_from => ErrorCode::InvalidProducerEpoch,
         code => code,
+    }
+}
+
+/// Like [`of_transaction_in`], but a request that may be a delayed one gets no code.
+pub(crate) fn of_transaction_or_close<T>(
+    api_version: i16,
+    fenced_from: FencedFrom,
+    outcome: &Result<T, TransactionError>,
+) -> Result<ErrorCode, OldConnection> {
+    match outcome {
+        Err(TransactionError::OldConnection(error)) => Err(*error),
+        _ => Ok(of_transaction_in(api_version, fenced_from, outcome)),
     }
 }
 

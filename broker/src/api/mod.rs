@@ -54,6 +54,7 @@ mod users;
 
 use std::{future::ready, pin::Pin, sync::Arc};
 
+use odradek_coordinator::connection_order::OldConnection;
 use odradek_protocol::{
     Api, ApiKey, DecodeError, EncodeError, Message, Wire,
     frame::{self, EncodedFrame},
@@ -135,6 +136,10 @@ pub(crate) enum CloseConnection {
     /// No error code makes a client ask another broker for metadata.
     #[error("this broker is fenced, and its metadata is stale")]
     StaleMetadata,
+    /// The request of a transactional producer may be a delayed one. After an error code, a client
+    /// that still waits would repeat it on the same connection.
+    #[error(transparent)]
+    OldConnection(#[from] OldConnection),
     /// A Produce request with acks=0 failed. It has no response that could carry the error.
     #[error("a produce with acks=0 failed: {reason}")]
     UnacknowledgedProduce { reason: String },
@@ -303,6 +308,9 @@ fn asks_for_outages(request: &Request) -> bool {
 /// The one match on the API key.
 fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> Started {
     macro_rules! answer {
+        (may_close $handle:path) => {
+            answer!(|ctx, body| $handle(&ctx, body).await)
+        };
         ($handle:path) => {
             answer!(|ctx, body| Ok::<_, CloseConnection>($handle(&ctx, body).await))
         };
@@ -351,9 +359,7 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::OffsetDelete => answer!(groups::offset_delete::handle),
         ApiKey::OffsetFetch => answer!(groups::offset_fetch::handle),
         ApiKey::CreatePartitions => answer!(topics::create_partitions::handle),
-        ApiKey::CreateTopics => {
-            answer!(|ctx, body| topics::create_topics::handle(&ctx, body).await)
-        }
+        ApiKey::CreateTopics => answer!(may_close topics::create_topics::handle),
         ApiKey::DeleteRecords => answer!(records::delete_records::handle),
         ApiKey::DeleteTopics => answer!(topics::delete_topics::handle),
         ApiKey::DescribeCluster => answer!(cluster::describe_cluster::handle),
@@ -368,11 +374,13 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::SaslAuthenticate => answer!(sasl::authenticate),
         ApiKey::ListTransactions => answer!(transactions::list_transactions::handle),
         ApiKey::DescribeTransactions => answer!(transactions::describe_transactions::handle),
-        ApiKey::AddPartitionsToTxn => answer!(transactions::add_partitions_to_txn::handle),
-        ApiKey::AddOffsetsToTxn => answer!(transactions::add_offsets_to_txn::handle),
-        ApiKey::EndTxn => answer!(transactions::end_txn::handle),
+        ApiKey::AddPartitionsToTxn => {
+            answer!(may_close transactions::add_partitions_to_txn::handle)
+        }
+        ApiKey::AddOffsetsToTxn => answer!(may_close transactions::add_offsets_to_txn::handle),
+        ApiKey::EndTxn => answer!(may_close transactions::end_txn::handle),
         ApiKey::WriteTxnMarkers => begun(answer!(transactions::write_txn_markers::handle)),
-        ApiKey::TxnOffsetCommit => answer!(transactions::txn_offset_commit::handle),
+        ApiKey::TxnOffsetCommit => answer!(may_close transactions::txn_offset_commit::handle),
         ApiKey::InitializeShareGroupState => {
             answer!(share::share_group_state::handle::<wire::Initialize>)
         }
@@ -388,10 +396,8 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::DescribeLogDirs => answer!(cluster::describe_log_dirs::handle),
         ApiKey::DescribeProducers => answer!(records::describe_producers::handle),
         ApiKey::DescribeQuorum => answer!(cluster::describe_quorum::handle),
-        ApiKey::AddRaftVoter => answer!(|ctx, body| cluster::raft_voters::add(&ctx, body).await),
-        ApiKey::RemoveRaftVoter => {
-            answer!(|ctx, body| cluster::raft_voters::remove(&ctx, body).await)
-        }
+        ApiKey::AddRaftVoter => answer!(may_close cluster::raft_voters::add),
+        ApiKey::RemoveRaftVoter => answer!(may_close cluster::raft_voters::remove),
         ApiKey::ElectLeaders => answer!(topics::elect_leaders::handle),
         ApiKey::UpdateFeatures => answer!(cluster::update_features::handle),
         ApiKey::UnregisterBroker => answer!(cluster::unregister_broker::handle),

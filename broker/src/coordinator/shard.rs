@@ -19,6 +19,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use hashbrown::HashMap;
 use odradek_config::Config;
 use odradek_coordinator::{
+    connection_order::ConnectionOrder,
     consumer_group::ConsumerGroup,
     group::{
         Effect, Effects, Group, GroupError, JoinAnswer, Now, RequestId, Settings, Storing,
@@ -77,6 +78,8 @@ pub(crate) struct ShardState {
     pub(crate) groups: BTreeMap<Arc<str>, Entry>,
     /// The groups that have pending offsets in open transactions, by producer id.
     staged: HashMap<i64, Vec<Arc<str>>>,
+    /// The connections on which producers of the older transaction protocol commit offsets.
+    pub(super) connections: ConnectionOrder,
     waiting: Waiting,
     settings: Arc<Settings>,
 }
@@ -112,6 +115,7 @@ enum Phase {
 impl Shard {
     /// A shard that waits for its log to be replayed.
     pub(crate) fn new(partition: i32, log: StateLog, shared: &Arc<Shared>) -> Arc<Self> {
+        let connections = ConnectionOrder::new(log.epoch().0, Instant::now());
         Arc::new(Self {
             partition,
             log,
@@ -120,6 +124,7 @@ impl Shard {
                 phase: Phase::Loading,
                 groups: BTreeMap::new(),
                 staged: HashMap::new(),
+                connections,
                 waiting: Waiting::default(),
                 settings: Arc::clone(&shared.settings),
             }),

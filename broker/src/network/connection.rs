@@ -418,6 +418,10 @@ impl Connection {
             Closed::Write(error) if error.is_peer_gone() => {
                 tracing::debug!(%peer, connection, "the client left before its answer");
             }
+            // Each failover of a coordinator causes these.
+            Closed::Request(CloseConnection::OldConnection(reason)) => {
+                tracing::debug!(%peer, connection, "closed a connection: {reason}");
+            }
             Closed::Frame(_)
             | Closed::Request(_)
             | Closed::RequestStalled

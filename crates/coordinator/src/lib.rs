@@ -7,6 +7,7 @@
 //! - [`share_partition`]: the records that a share group has in flight in one partition.
 //! - [`share_progress`]: the stored part of that state.
 //! - [`transaction`]: one transactional id; [`outcome_search`]: how one of its transactions ended.
+//! - [`connection_order`]: whether a request of a transactional producer is a delayed one.
 
 #![expect(
     missing_docs,
@@ -14,6 +15,7 @@
 )]
 
 pub mod assign;
+pub mod connection_order;
 pub mod consumer_group;
 pub mod group;
 pub mod history;

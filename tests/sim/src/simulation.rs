@@ -146,7 +146,8 @@ impl Simulation {
             let received = peer.receive(&mut self.world, &mut self.trace);
             // A broker that is short of descriptors cannot finish such a response (ADR 0037).
             if matches!(received, Err(Interrupted::Closed(_)))
-                && peer.client.reads_deleted_topic(&mut self.world)
+                && (peer.client.reads_deleted_topic(&mut self.world)
+                    || peer.client.uses_older_transactions())
             {
                 peer.disconnect(&mut self.world);
                 continue;

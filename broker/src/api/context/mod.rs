@@ -25,6 +25,7 @@ use std::{
 };
 
 use odradek_config::Config;
+use odradek_coordinator::connection_order::Connection;
 use odradek_protocol::Api;
 use odradek_protocol::messages::{
     broker_document::{BrokerDocumentRequest, BrokerDocumentResponse},
@@ -274,6 +275,7 @@ impl RequestContext {
 pub(crate) struct ConnectionInfo {
     /// Unique among the connections of this process, in the order of acceptance.
     pub(crate) id: u64,
+    opened_at: Instant,
     pub(crate) peer: SocketAddr,
     /// The name of the listener that accepted the connection, as in `listeners`. It decides which
     /// advertised address the client gets.
@@ -331,6 +333,7 @@ impl ConnectionInfo {
     ) -> Self {
         Self {
             id,
+            opened_at: Instant::now(),
             peer,
             listener,
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
@@ -354,6 +357,14 @@ impl ConnectionInfo {
             traffic: OnceLock::new(),
             distance: OnceLock::new(),
             share_sessions: OnceLock::new(),
+        }
+    }
+
+    /// The place of this connection among those of the broker.
+    pub(super) const fn order(&self) -> Connection {
+        Connection {
+            opened_at: self.opened_at,
+            id: self.id,
         }
     }
 

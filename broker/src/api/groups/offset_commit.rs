@@ -82,5 +82,6 @@ fn commit(request: OffsetCommitRequest, resolved_in: Option<&MetadataImage>) -> 
         generation: request.generation_id_or_member_epoch,
         retention_ms: (request.retention_time_ms != -1).then_some(request.retention_time_ms),
         transaction: None,
+        sender: None,
     }
 }

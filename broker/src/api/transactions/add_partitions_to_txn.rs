@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
-use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
+use odradek_coordinator::{
+    connection_order::OldConnection,
+    transaction::{ProducerIdentity, TransactionVersion},
+};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::add_partitions_to_txn::{
@@ -13,24 +16,27 @@ use odradek_protocol::{
 };
 
 use super::transaction_partitions::{Answers, Question, answer, check_known};
-use crate::api::{
-    context::RequestContext,
-    error_code::{self, FencedFrom},
+use crate::{
+    api::{
+        context::RequestContext,
+        error_code::{self, FencedFrom},
+    },
+    coordinator::transaction::Protocol,
 };
 
 /// Adds partitions to the transaction, or only verifies that they belong to it.
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: AddPartitionsToTxnRequest,
-) -> AddPartitionsToTxnResponse {
+) -> Result<AddPartitionsToTxnResponse, OldConnection> {
     if ctx.api_version < AddPartitionsToTxnRequest::BETWEEN_BROKERS_FROM {
         return of_client(ctx, request).await;
     }
     if ctx.connection.broker.get().is_none() {
-        return AddPartitionsToTxnResponse {
+        return Ok(AddPartitionsToTxnResponse {
             error_code: ErrorCode::ClusterAuthorizationFailed,
             ..Default::default()
-        };
+        });
     }
     let mut results_by_transaction = Vec::with_capacity(request.transactions.len());
     for transaction in request.transactions {
@@ -53,16 +59,16 @@ pub(in crate::api) async fn handle(
             topic_results: results(&transaction.topics, &answers),
         });
     }
-    AddPartitionsToTxnResponse {
+    Ok(AddPartitionsToTxnResponse {
         results_by_transaction,
         ..Default::default()
-    }
+    })
 }
 
 async fn of_client(
     ctx: &RequestContext,
     request: AddPartitionsToTxnRequest,
-) -> AddPartitionsToTxnResponse {
+) -> Result<AddPartitionsToTxnResponse, OldConnection> {
     let topics = request.v3_and_below_topics;
     let partitions = partitions(&topics);
     let answers = match check_known(&ctx.services, &partitions) {
@@ -75,17 +81,18 @@ async fn of_client(
                 &request.v3_and_below_transactional_id,
                 producer,
                 &partitions,
-                TransactionVersion::Older,
+                Protocol::Older(ctx.connection.order()),
             );
-            let code = error_code::of_transaction_in(ctx.api_version, FencedFrom(2), &added.await);
+            let added = added.await;
+            let code = error_code::of_transaction_or_close(ctx.api_version, FencedFrom(2), &added)?;
             partitions.into_iter().map(|it| (it, code)).collect()
         }
         Err(unknown) => unknown,
     };
-    AddPartitionsToTxnResponse {
+    Ok(AddPartitionsToTxnResponse {
         results_by_topic_v3_and_below: results(&topics, &answers),
         ..Default::default()
-    }
+    })
 }
 
 fn partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition> {

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     api::{context::Services, error_code},
-    coordinator::transaction::Transactions,
+    coordinator::transaction::{Protocol, Transactions},
     diagnostics::error_chain::ErrorChain,
 };
 
@@ -176,7 +176,7 @@ pub(in crate::api) async fn answer(services: &Services, question: &Question) -> 
     let transactions = &services.transactions;
     let found = match version {
         TransactionVersion::Newer => transactions
-            .add_partitions(transactional_id, *producer, partitions, *version)
+            .add_partitions(transactional_id, *producer, partitions, Protocol::Newer)
             .await
             .map(|()| vec![true; partitions.len()]),
         TransactionVersion::Older => {

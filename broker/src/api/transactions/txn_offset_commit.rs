@@ -5,7 +5,10 @@
 
 use std::time::Duration;
 
-use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
+use odradek_coordinator::{
+    connection_order::{Connection, OldConnection},
+    transaction::{ProducerIdentity, TransactionVersion},
+};
 use odradek_protocol::{
     ErrorCode, LeaderEpoch, TopicPartition,
     messages::txn_offset_commit::{
@@ -21,7 +24,7 @@ use crate::{
     api::{context::RequestContext, error_code},
     coordinator::{
         Coordinator,
-        offsets::commit::{Commit, NewPosition},
+        offsets::commit::{Commit, NewPosition, PositionError},
         state_log::InTransaction,
     },
 };
@@ -40,14 +43,14 @@ const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     mut request: TxnOffsetCommitRequest,
-) -> TxnOffsetCommitResponse {
+) -> Result<TxnOffsetCommitResponse, OldConnection> {
     let unknown = resolve_topic_ids(ctx, &mut request.topics);
-    let mut topics = stage(ctx, request).await;
+    let mut topics = stage(ctx, request).await?;
     topics.extend(unknown);
-    TxnOffsetCommitResponse {
+    Ok(TxnOffsetCommitResponse {
         topics,
         ..Default::default()
-    }
+    })
 }
 
 /// Fills in the topic names. Removes the topics with unknown ids, and returns their error entries.
@@ -73,20 +76,24 @@ fn resolve_topic_ids(
 async fn stage(
     ctx: &RequestContext,
     request: TxnOffsetCommitRequest,
-) -> Vec<TxnOffsetCommitResponseTopic> {
+) -> Result<Vec<TxnOffsetCommitResponseTopic>, OldConnection> {
     if request.topics.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let confirmed = transaction(ctx, &request).await;
     let code = confirmed.as_ref().err().copied().unwrap_or(ErrorCode::None);
     let mut topics: Vec<_> = request.topics.iter().map(|it| answer(it, code)).collect();
     let Ok(transaction) = confirmed else {
-        return topics;
+        return Ok(topics);
     };
-    let staged = commit(request, transaction);
+    let connection = (ctx.api_version < ADDS_PARTITION_FROM).then(|| ctx.connection.order());
+    let staged = commit(request, transaction, connection);
     let outcomes = ctx.services.coordinator.commit_offsets(staged).await;
     let answers = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
     for (answer, outcome) in answers.zip(outcomes) {
+        if let Err(PositionError::OldConnection(error)) = outcome {
+            return Err(error);
+        }
         answer.error_code = match outcome.map_err(|error| error_code::of_position(&error)) {
             Ok(()) => ErrorCode::None,
             Err(ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch)
@@ -97,7 +104,7 @@ async fn stage(
             Err(code) => code,
         };
     }
-    topics
+    Ok(topics)
 }
 
 /// A response entry with the same error code for each partition of the topic.
@@ -175,7 +182,15 @@ async fn transaction(
     }
 }
 
-fn commit(request: TxnOffsetCommitRequest, transaction: InTransaction) -> Commit {
+fn commit(
+    request: TxnOffsetCommitRequest,
+    transaction: InTransaction,
+    connection: Option<Connection>,
+) -> Commit {
+    let producer = ProducerIdentity {
+        id: request.producer_id,
+        epoch: request.producer_epoch,
+    };
     let positions = request.topics.into_iter().flat_map(|topic| {
         let name = topic.name;
         let topic_id = Some(topic.topic_id).filter(|id| !id.is_nil());
@@ -197,5 +212,6 @@ fn commit(request: TxnOffsetCommitRequest, transaction: InTransaction) -> Commit
         generation: request.generation_id,
         retention_ms: None,
         transaction: Some(transaction),
+        sender: connection.map(|it| (producer, it)),
     }
 }

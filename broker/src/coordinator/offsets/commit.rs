@@ -7,12 +7,15 @@
 use std::sync::Arc;
 
 use odradek_coordinator::{
+    connection_order::{Connection, OldConnection},
     consumer_group::Kind,
     group::{Claim, GroupError},
+    transaction::ProducerIdentity,
 };
 use odradek_protocol::{
     EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::Outcome,
 };
+use tokio::time::Instant;
 
 use super::{CommittedOffset, Origin, tombstone};
 use crate::{
@@ -38,6 +41,8 @@ pub(crate) struct Commit {
     pub(crate) positions: Vec<NewPosition>,
     /// Set if the offsets take effect only when this transaction commits (KIP-98).
     pub(crate) transaction: Option<InTransaction>,
+    /// Set for a transaction of the older protocol, whose delayed commit could join the next one.
+    pub(crate) sender: Option<(ProducerIdentity, Connection)>,
 }
 
 /// The offset to commit for one partition, as the client sends it.
@@ -62,6 +67,9 @@ pub(crate) enum PositionError {
     /// Longer than `offset.metadata.max.bytes`.
     #[error("the metadata is too long")]
     MetadataTooLarge,
+    /// The commit may be a delayed one.
+    #[error(transparent)]
+    OldConnection(#[from] OldConnection),
     /// The group or the log refused the whole commit. After an error of the log, the offset may
     /// still be stored later.
     #[error(transparent)]
@@ -83,7 +91,10 @@ impl Coordinator {
     pub(crate) async fn commit_offsets(&self, commit: Commit) -> Outcomes {
         let mut outcomes = Vec::with_capacity(commit.positions.len());
         let stored = match self.enqueue(commit, &mut outcomes) {
-            Ok(Some(stored)) => stored.done().await.map_err(GroupError::from),
+            Ok(Some(stored)) => stored
+                .done()
+                .await
+                .map_err(|it| GroupError::from(it).into()),
             Ok(None) => Ok(()),
             Err(error) => Err(error),
         };
@@ -92,7 +103,7 @@ impl Coordinator {
             let others = outcomes
                 .iter_mut()
                 .filter(|outcome| !matches!(outcome, Err(PositionError::UnknownTopicOrPartition)));
-            others.for_each(|outcome| *outcome = Err(error.clone().into()));
+            others.for_each(|outcome| *outcome = Err(error.clone()));
         }
         outcomes
     }
@@ -124,7 +135,7 @@ impl Coordinator {
         &self,
         commit: Commit,
         outcomes: &mut Outcomes,
-    ) -> Result<Option<Appending>, GroupError> {
+    ) -> Result<Option<Appending>, PositionError> {
         let shard = self.shard_of(&commit.group);
         let state = shard.as_ref().map_err(Clone::clone);
         let state = state.and_then(|shard| shard.active());
@@ -137,11 +148,16 @@ impl Coordinator {
         }
         let mut state = state?;
         let shard = shard.clone()?;
+        if let Some((producer, connection)) = commit.sender {
+            let connections = &mut state.connections;
+            connections.admit(producer, connection, Instant::now())?;
+        }
         validate(&shard, &mut state, &commit, &pending)?;
         if pending.is_empty() {
             return Ok(None);
         }
-        let records = records(&commit.group, &pending).map_err(StateLogError::from)?;
+        let records = records(&commit.group, &pending).map_err(StateLogError::from);
+        let records = records.map_err(GroupError::from)?;
         if let Some(transaction) = commit.transaction {
             let group = commit.group;
             return Ok(Some(stage(

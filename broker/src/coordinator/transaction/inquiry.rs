@@ -221,7 +221,7 @@ impl Transactions {
 
     /// Aborts the ongoing transaction `seen`. `None` if it is not aborted, or has changed.
     async fn abandon(&self, id: &str, seen: &Transaction) -> Option<()> {
-        let aborted = self.change(id, Instant::now(), |known, fresh_id, now_ms| {
+        let aborted = self.change(id, None, Instant::now(), |known, fresh_id, now_ms| {
             let known = known.filter(|it| *it == seen);
             let known = known.ok_or(Refusal::InvalidState)?;
             Ok(Decision::Write(known.abandon(fresh_id, now_ms)?, ()))

@@ -26,8 +26,9 @@ mod upkeep;
 use std::{sync::Arc, time::Duration};
 
 use odradek_config::Config;
-use odradek_coordinator::transaction::{
-    Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion,
+use odradek_coordinator::{
+    connection_order::Connection,
+    transaction::{Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion},
 };
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
@@ -69,6 +70,31 @@ const APPEND_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// How long another broker may take to respond.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The protocol of a request, with the fact that ties it to one transaction.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Protocol {
+    /// Transactions share an epoch, so the order of the client's connections decides.
+    Older(Connection),
+    /// Each transaction has its own epoch (KIP-890).
+    Newer,
+}
+
+impl Protocol {
+    const fn version(self) -> TransactionVersion {
+        match self {
+            Self::Older(_) => TransactionVersion::Older,
+            Self::Newer => TransactionVersion::Newer,
+        }
+    }
+
+    const fn sender(self, producer: ProducerIdentity) -> Option<(ProducerIdentity, Connection)> {
+        match self {
+            Self::Older(connection) => Some((producer, connection)),
+            Self::Newer => None,
+        }
+    }
+}
 
 /// All transactional ids of this broker. See the module's documentation.
 #[derive(Debug)]
@@ -251,16 +277,21 @@ impl Transactions {
             self.refuse_forgotten(transactional_id, expected)?;
         }
         loop {
-            let renewed = self.change(transactional_id, deadline, |known, fresh_id, now_ms| {
-                let Some(known) = known else {
-                    // A producer whose transactional id has expired gets a new id too (KIP-360).
-                    let producer_id = fresh_id.ok_or(Refusal::ProducerIdNeeded)?;
-                    let new = Transaction::new(producer_id, timeout_ms, now_ms);
-                    let producer = new.producer;
-                    return Ok(Decision::Write(new, Some(producer)));
-                };
-                known.renew(expected, timeout_ms, fresh_id, now_ms)
-            });
+            let renewed = self.change(
+                transactional_id,
+                None,
+                deadline,
+                |known, fresh_id, now_ms| {
+                    let Some(known) = known else {
+                        // A producer with an expired transactional id gets a new id too (KIP-360).
+                        let producer_id = fresh_id.ok_or(Refusal::ProducerIdNeeded)?;
+                        let new = Transaction::new(producer_id, timeout_ms, now_ms);
+                        let producer = new.producer;
+                        return Ok(Decision::Write(new, Some(producer)));
+                    };
+                    known.renew(expected, timeout_ms, fresh_id, now_ms)
+                },
+            );
             // `None` means that a transaction is being aborted. The next `change` waits for that.
             if let Some(producer) = renewed.await? {
                 return Ok(producer);
@@ -274,15 +305,16 @@ impl Transactions {
         transactional_id: &str,
         producer: ProducerIdentity,
         partitions: &[TopicPartition],
-        version: TransactionVersion,
+        protocol: Protocol,
     ) -> Result<(), TransactionError> {
+        let (version, sender) = (protocol.version(), protocol.sender(producer));
         let patience = match version {
             TransactionVersion::Older => PATIENCE,
             TransactionVersion::Newer if self.ends_in_bucket(transactional_id) => Duration::ZERO,
             TransactionVersion::Newer => LEADER_PATIENCE,
         };
         let deadline = Instant::now() + patience;
-        let added = self.change(transactional_id, deadline, |known, _, now_ms| {
+        let added = self.change(transactional_id, sender, deadline, |known, _, now_ms| {
             let known = known.ok_or(Refusal::UnknownProducer)?;
             known.add(producer, partitions, version, now_ms)
         });
@@ -329,14 +361,20 @@ impl Transactions {
         transactional_id: &str,
         producer: ProducerIdentity,
         outcome: Outcome,
-        version: TransactionVersion,
+        protocol: Protocol,
     ) -> Result<ProducerIdentity, TransactionError> {
+        let (version, sender) = (protocol.version(), protocol.sender(producer));
         self.refuse_forgotten(transactional_id, producer)?;
         let deadline = Instant::now() + PATIENCE;
-        let ended = self.change(transactional_id, deadline, |known, fresh_id, now_ms| {
-            let known = known.ok_or(Refusal::UnknownProducer)?;
-            known.end(producer, outcome, version, fresh_id, now_ms)
-        });
+        let ended = self.change(
+            transactional_id,
+            sender,
+            deadline,
+            |known, fresh_id, now_ms| {
+                let known = known.ok_or(Refusal::UnknownProducer)?;
+                known.end(producer, outcome, version, fresh_id, now_ms)
+            },
+        );
         ended.await
     }
 
@@ -396,6 +434,7 @@ impl Transactions {
     async fn change<T>(
         &self,
         transactional_id: &str,
+        sender: Option<(ProducerIdentity, Connection)>,
         deadline: Instant,
         event: impl Fn(Option<&Transaction>, Option<i64>, i64) -> Result<Decision<T>, Refusal>,
     ) -> Result<T, TransactionError> {
@@ -403,7 +442,7 @@ impl Transactions {
         let mut fresh_id = None;
         loop {
             let changed = shard.changed();
-            let decided = shard.decide(transactional_id, |known, now_ms| {
+            let decided = shard.decide_for(transactional_id, sender, |known, now_ms| {
                 event(known, fresh_id, now_ms)
             });
             match decided {

@@ -15,11 +15,17 @@ use std::{
     sync::Arc,
 };
 
-use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
+use odradek_coordinator::{
+    connection_order::{Connection, ConnectionOrder, OldConnection},
+    transaction::{Decision, ProducerIdentity, Refusal, Transaction},
+};
 use odradek_metadata::{MetadataImage, loss::Loss};
 use odradek_protocol::{EncodeError, transaction_records};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::{Notify, watch};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -43,6 +49,9 @@ pub(crate) enum TransactionError {
     /// The transaction's state does not allow the request.
     #[error(transparent)]
     Refused(#[from] Refusal),
+    /// The request may be a delayed one.
+    #[error(transparent)]
+    OldConnection(#[from] OldConnection),
     /// The append to the log failed or timed out.
     #[error("store the transaction")]
     NotStored(#[from] StateLogError),
@@ -100,6 +109,7 @@ struct ShardState {
     ids: BTreeMap<Arc<str>, Entry>,
     /// The producer ids whose records are from before a loss of the log's end.
     forgotten: BTreeSet<i64>,
+    connections: ConnectionOrder,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -149,6 +159,7 @@ impl TransactionShard {
         images: watch::Receiver<Arc<MetadataImage>>,
         executor: Arc<dyn Executor>,
     ) -> Arc<Self> {
+        let connections = ConnectionOrder::new(log.epoch().0, Instant::now());
         Arc::new(Self {
             images,
             partition,
@@ -159,6 +170,7 @@ impl TransactionShard {
                 phase: Phase::Loading,
                 ids: BTreeMap::new(),
                 forgotten: BTreeSet::new(),
+                connections,
             }),
             changed: Notify::new(),
             ended: CancellationToken::new(),
@@ -226,7 +238,25 @@ impl TransactionShard {
         id: &str,
         event: impl FnOnce(Option<&Transaction>, i64) -> Result<Decision<T>, Refusal>,
     ) -> Result<Decided<T>, TransactionError> {
+        self.decide_for(id, None, event)
+    }
+
+    /// Like [`decide`](Self::decide). `sender` is set for a request of the older protocol, which
+    /// must not come on an [old connection](odradek_coordinator::connection_order).
+    pub(super) fn decide_for<T>(
+        self: &Arc<Self>,
+        id: &str,
+        sender: Option<(ProducerIdentity, Connection)>,
+        event: impl FnOnce(Option<&Transaction>, i64) -> Result<Decision<T>, Refusal>,
+    ) -> Result<Decided<T>, TransactionError> {
         let mut state = self.active()?;
+        let current = state.ids.get(id).and_then(|it| it.transaction.as_ref());
+        let current = current.map(|it| it.producer);
+        // Any other producer is refused by the event, and learns why.
+        if let Some((producer, connection)) = sender.filter(|it| Some(it.0) == current) {
+            let connections = &mut state.connections;
+            connections.admit(producer, connection, Instant::now())?;
+        }
         let known = state.ids.get(id);
         if known.is_some_and(|entry| entry.is_changing) {
             return Err(Refusal::Concurrent.into());

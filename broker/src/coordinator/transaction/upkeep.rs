@@ -41,7 +41,7 @@ impl Transactions {
 
     async fn abort_if_overdue(&self, id: &str) -> Result<(), TransactionError> {
         let now = tokio::time::Instant::now();
-        let aborted = self.change(id, now, |known, fresh_id, now_ms| {
+        let aborted = self.change(id, None, now, |known, fresh_id, now_ms| {
             let known = known.filter(|known| known.is_overdue(self.clock.monotonic_ms()));
             let aborted = known
                 .ok_or(Refusal::InvalidState)?

@@ -1,6 +1,7 @@
 //! Transactions on the wire: the newer protocol (KIP-890), and requests that no client library
 //! would send.
 
+mod delayed;
 mod offsets;
 
 use std::{process::Command, time::Instant};
@@ -98,19 +99,22 @@ impl Producer {
         answer.responses[0].partition_responses[0].error_code
     }
 
-    fn end(&mut self, version: i16, committed: bool) -> EndTxnResponse {
-        let request = EndTxnRequest {
+    fn end_request(&self, committed: bool) -> EndTxnRequest {
+        EndTxnRequest {
             transactional_id: self.transactional_id.to_owned(),
             producer_id: self.id,
             producer_epoch: self.epoch,
             committed,
-        };
+        }
+    }
+
+    fn end(&mut self, version: i16, committed: bool) -> EndTxnResponse {
+        let request = self.end_request(committed);
         self.wire.call(version, &request)
     }
 
-    /// Adds partition 0 of a topic as clients of the older protocol do.
-    fn add(&mut self, topic: &str, partition: i32) -> ErrorCode {
-        let request = AddPartitionsToTxnRequest {
+    fn add_request(&self, topic: &str, partition: i32) -> AddPartitionsToTxnRequest {
+        AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.transactional_id.to_owned(),
             v3_and_below_producer_id: self.id,
             v3_and_below_producer_epoch: self.epoch,
@@ -119,7 +123,12 @@ impl Producer {
                 partitions: vec![partition],
             }],
             ..Default::default()
-        };
+        }
+    }
+
+    /// Adds a partition as clients of the older protocol do.
+    fn add(&mut self, topic: &str, partition: i32) -> ErrorCode {
+        let request = self.add_request(topic, partition);
         let answer: AddPartitionsToTxnResponse = self.wire.call(3, &request);
         answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
     }
@@ -130,6 +139,13 @@ impl Producer {
         };
         let mut answer: DescribeTransactionsResponse = self.wire.call(0, &request);
         answer.transaction_states.remove(0)
+    }
+
+    fn wait_until_complete(&mut self) {
+        wait::until("the transaction is complete", || {
+            let state = self.describe().transaction_state;
+            state.starts_with("Complete").then_some(())
+        });
     }
 
     fn wait_for_state(&mut self, state: &str) -> TransactionState {

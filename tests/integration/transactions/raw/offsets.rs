@@ -17,7 +17,11 @@ use super::{Producer, TIMEOUT_CHECK, start};
 use crate::raw::wire::Wire;
 
 impl Producer {
-    fn offset_request(&self, topic_id: Uuid, committed_offset: i64) -> TxnOffsetCommitRequest {
+    pub(super) fn offset_request(
+        &self,
+        topic_id: Uuid,
+        committed_offset: i64,
+    ) -> TxnOffsetCommitRequest {
         TxnOffsetCommitRequest {
             transactional_id: self.transactional_id.to_owned(),
             group_id: "readers".to_owned(),
@@ -36,7 +40,11 @@ impl Producer {
     }
 
     /// Repeats the request until the code for its first partition is final.
-    fn send_offsets(&mut self, version: i16, request: &TxnOffsetCommitRequest) -> ErrorCode {
+    pub(super) fn send_offsets(
+        &mut self,
+        version: i16,
+        request: &TxnOffsetCommitRequest,
+    ) -> ErrorCode {
         let find = FindCoordinatorRequest {
             key: "readers".to_owned(),
             ..Default::default()
@@ -67,7 +75,7 @@ fn fetch_request() -> OffsetFetchRequest {
     }
 }
 
-fn stable_offset(wire: &mut Wire) -> i64 {
+pub(super) fn stable_offset(wire: &mut Wire) -> i64 {
     wait::until("the offset is stable", || {
         let answer: OffsetFetchResponse = wire.call(7, &fetch_request());
         let partition = answer.topics.first()?.partitions.first()?;

@@ -313,6 +313,11 @@ pub(crate) trait Client: std::fmt::Debug {
         false
     }
 
+    /// Whether a new coordinator may close the connection, because its requests could be late.
+    fn uses_older_transactions(&self) -> bool {
+        false
+    }
+
     /// The power failed.
     fn lose_power(&mut self) {}
 

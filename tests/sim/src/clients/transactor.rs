@@ -83,7 +83,7 @@ impl Transactor {
         }
         steps.extend(self.session.updated.map(Step::Update));
         steps.push_back(Step::Produce(0));
-        // The older protocol cannot tell a late EndTxn from the EndTxn of this transaction.
+        // On one connection, the older protocol cannot tell a late EndTxn from the current one.
         if let Some((identity, is_commit)) = self.last_end
             && is_late
             && self.session.is_newer
@@ -146,6 +146,10 @@ impl Transactor {
 }
 
 impl Client for Transactor {
+    fn uses_older_transactions(&self) -> bool {
+        !self.session.is_newer
+    }
+
     fn next_request(&mut self, world: &mut World) -> Option<Bytes> {
         if self.asked.is_some() || world.now_ms < self.not_before_ms {
             return None;
