@@ -340,6 +340,11 @@ impl<'a> Lookup<'a> {
             }
             self.add_deleted_producers(&mut reading);
         }
+        let has_records = reading.slice.is_some() || !reading.chunks().is_empty();
+        if has_records && matches!(self.reader, Reader::Follower(_) | Reader::Mirror) {
+            let state = std::mem::take(&mut reading.history_state);
+            reading.history_state = partition.view().arrivals().encode_before(state);
+        }
         Read::Done(reading)
     }
 

@@ -75,6 +75,7 @@ pub(crate) struct Reading {
     /// For a follower with an empty log: the leader epoch of the fetch offset.
     pub(crate) first_epoch: Option<LeaderEpoch>,
     /// For a follower that begins at the tiered end or at the log start: the state there.
+    /// With records, the [arrivals](odradek_storage::arrivals) come first, also for a mirror.
     pub(crate) history_state: Bytes,
     /// The records are being downloaded from the bucket.
     pub(crate) is_pending: bool,

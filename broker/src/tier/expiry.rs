@@ -67,14 +67,15 @@ async fn check(
     let limits = Limits {
         retention: led.partition.config().retention(),
         now_ms: tier.clock.now_for_expiry(),
+        arrivals: led.partition.view().arrivals(),
     };
     if limits.retention == Retention::default()
         || led.partition.tier().in_bucket().is_retention_held
     {
         return (None, Ok(()));
     }
-    let of_local = led.clone();
-    let local = tier.disk.run(move || local(&of_local, limits)).await;
+    let (of_local, of_log) = (led.clone(), limits.clone());
+    let local = tier.disk.run(move || local(&of_local, of_log)).await;
     let local = match local.unwrap_or(Err(TierError::Outdated)) {
         Ok(local) => local,
         Err(error) => return (None, Err(error)),
@@ -94,7 +95,9 @@ async fn check(
 fn local(led: &Led, limits: Limits) -> Result<Local, TierError> {
     let view = led.partition.view();
     let committed = Offset(led.partition.high_watermark());
-    let Limits { retention, now_ms } = limits.of_log(&led.pointer, view.local_start().0);
+    let Limits {
+        retention, now_ms, ..
+    } = limits.of_log(&led.pointer, view.local_start().0);
     Ok(Local {
         expired_end: view.expired_end(retention, committed, now_ms)?,
         bytes: view.bytes_from(led.pointer.end)? as i64,

@@ -153,6 +153,7 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
     key(REPLICATION_PATH, DEFAULT_REPLICATION_PATH),
     key("retention.bytes", "log.retention.bytes"),
     key("retention.ms", "log.retention.ms"),
+    key("retention.timestamps.only", "log.retention.timestamps.only"),
     key("segment.bytes", "log.segment.bytes"),
     key("segment.index.bytes", "log.index.size.max.bytes"),
     key("segment.jitter.ms", "log.roll.jitter.ms"),
@@ -480,6 +481,7 @@ impl TopicDefaults {
             cleanup_compact: policies.contains(&"compact") && !tiering.is_enabled,
             retention_ms: u64::try_from(topic.number::<i64>("retention.ms")).ok(),
             retention_bytes: u64::try_from(topic.number::<i64>("retention.bytes")).ok(),
+            retention_timestamps_only: topic.text("retention.timestamps.only") == "true",
             min_cleanable_dirty_ratio: topic.number("min.cleanable.dirty.ratio"),
             min_compaction_lag_ms: topic.number("min.compaction.lag.ms"),
             max_compaction_lag_ms: topic.number("max.compaction.lag.ms"),
@@ -511,6 +513,7 @@ impl Merged<'_> {
             ms: limit("local.retention.ms", -2, whole("retention.ms")),
             bytes: limit("local.retention.bytes", -2, whole("retention.bytes")),
             ignores_future: true,
+            counts_from_arrival: false,
         };
         Tiering {
             is_enabled: self.text(IS_TIERED) == "true",
@@ -520,6 +523,7 @@ impl Merged<'_> {
                 ms: limit("remote.copy.lag.ms", -1, local_retention.ms),
                 bytes: limit("remote.copy.lag.bytes", -1, local_retention.bytes),
                 ignores_future: true,
+                counts_from_arrival: false,
             },
         }
     }

@@ -41,6 +41,7 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
         | "index.interval.bytes"
         | "min.cleanable.dirty.ratio"
         | "preallocate"
+        | "retention.timestamps.only"
         | "segment.bytes"
         | "segment.index.bytes"
         | "segment.jitter.ms"

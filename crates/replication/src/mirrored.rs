@@ -9,7 +9,7 @@ use odradek_protocol::{
     LeaderEpoch,
     records::{BatchError, Batches},
 };
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{arrivals::Arrivals, purge_point::PurgePoint};
 use smallvec::SmallVec;
 
 use crate::batches::empty_batch;
@@ -50,6 +50,8 @@ pub struct Mirrored {
     pub high_watermark: i64,
     /// Only Odradek sends one.
     pub purge_point: PurgePoint,
+    /// Only Odradek sends them.
+    pub arrivals: Arrivals,
 }
 
 /// Why nothing of a response was appended, or only a part. `L` is the error of the log.

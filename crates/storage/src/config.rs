@@ -7,6 +7,8 @@ use odradek_protocol::records::{
     TimestampType, compression::decompress::DECOMPRESSED_BYTES_MAX, recompress::TargetCompression,
 };
 
+use crate::arrivals::Arrivals;
+
 /// The configuration of one log. Replaced as a whole by [`Log::update_config`].
 ///
 /// [`Log::update_config`]: crate::log::Log::update_config
@@ -45,6 +47,8 @@ pub struct LogConfig {
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` (-1) keeps segments whatever the log's size.
     pub retention_bytes: Option<u64>,
+    /// `retention.timestamps.only`: `retention.ms` ignores when a record was produced.
+    pub retention_timestamps_only: bool,
     /// `min.cleanable.dirty.ratio`, from 0 to 1: compaction is due when the uncompacted fraction of
     /// the log exceeds this.
     pub min_cleanable_dirty_ratio: f64,
@@ -79,6 +83,9 @@ pub struct Retention {
     /// Whether a segment with a timestamp in the future is as old as its file. Only for limits
     /// that delete no last copy.
     pub ignores_future: bool,
+    /// Whether a record is no older than its [arrival](crate::arrivals). For limits that delete the
+    /// last copy.
+    pub counts_from_arrival: bool,
 }
 
 /// Whether and when the segments of a log move to an object store.
@@ -94,13 +101,27 @@ pub struct Tiering {
     pub copy_lag: Retention,
 }
 
+impl Retention {
+    /// Whether the records below `end`, whose largest timestamp is `newest_ms`, are beyond `ms`.
+    pub fn is_old(self, newest_ms: i64, end: i64, arrivals: &Arrivals, now_ms: i64) -> bool {
+        let arrived_ms = arrivals
+            .newest_ms(end, now_ms)
+            .filter(|_| self.counts_from_arrival);
+        let age_ms = now_ms.saturating_sub(newest_ms.max(arrived_ms.unwrap_or(i64::MIN)));
+        let limit = self.ms.zip(u64::try_from(age_ms).ok());
+        limit.is_some_and(|(age_max_ms, age_ms)| age_max_ms < age_ms)
+    }
+}
+
 impl LogConfig {
     /// The limits of `retention.ms` and `retention.bytes`, if `cleanup.policy` applies them.
     pub fn retention(&self) -> Retention {
+        let ms = self.retention_ms.filter(|_| self.cleanup_delete);
         Retention {
-            ms: self.retention_ms.filter(|_| self.cleanup_delete),
+            ms,
             bytes: self.retention_bytes.filter(|_| self.cleanup_delete),
             ignores_future: false,
+            counts_from_arrival: ms.is_some() && !self.retention_timestamps_only,
         }
     }
 
@@ -141,6 +162,7 @@ impl Default for LogConfig {
             cleanup_compact: false,
             retention_ms: Some(WEEK_MS),
             retention_bytes: None,
+            retention_timestamps_only: false,
             min_cleanable_dirty_ratio: 0.5,
             min_compaction_lag_ms: 0,
             max_compaction_lag_ms: i64::MAX as u64,

@@ -105,6 +105,7 @@ mod tests {
             ms: None,
             bytes: Some(0),
             ignores_future: false,
+            counts_from_arrival: false,
         };
         let expired = log.expire(nothing, Offset(40), None, NOW_MS).unwrap();
         expired.unwrap().delete().unwrap();

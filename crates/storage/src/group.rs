@@ -164,6 +164,13 @@ impl Group<'_> {
                     return Ok(original);
                 }
                 batch.assign(self.run.next_offset, self.context.leader_epoch.0);
+                if marker.is_none() {
+                    let (offset, timestamp) = (self.run.next_offset, batch.header().max_timestamp);
+                    let noted = self
+                        .log
+                        .note_arrival(offset, timestamp, self.context.now_ms);
+                    noted.map_err(|error| self.fail(error))?;
+                }
             }
             AppendOrigin::Leader => {
                 let base_offset = batch.header().base_offset;
@@ -308,9 +315,15 @@ impl Group<'_> {
         } = self;
         let jitter_ms = log.roll_jitter_ms();
         let now_ms = context.now_ms;
-        if !log
-            .writer
-            .is_full_for(batch, run.bytes, &log.config, jitter_ms, now_ms)
+        // Old timestamps may stand still, and retention cannot delete a part of a segment.
+        let first = log.writer.segment().base_offset();
+        let span_ms = log.state.arrivals.read().span_ms(first, batch.base_offset);
+        let roll_after_ms = log.config.roll_after_ms().saturating_sub(jitter_ms);
+        let is_due = span_ms.is_some_and(|it| u64::try_from(it).is_ok_and(|it| roll_after_ms < it));
+        if !is_due
+            && !log
+                .writer
+                .is_full_for(batch, run.bytes, &log.config, jitter_ms, now_ms)
         {
             return Ok(());
         }

@@ -19,6 +19,7 @@ const NOTHING: Retention = Retention {
     ms: None,
     bytes: Some(0),
     ignores_future: false,
+    counts_from_arrival: false,
 };
 
 fn of_producer(id: i64, offset: usize) -> BatchBuilder {

@@ -4,6 +4,7 @@
 //! In the order bytes flow:
 //! - [`append`], `group`: validation of appends; one write for a group of requests
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
+//! - [`arrivals`]: when records with old timestamps were produced, for retention
 //! - `expired`: deletes the segments that retention has passed, beside the writer
 //! - [`history`]: a log whose oldest records are in an object store
 //! - [`promoted`]: a log whose oldest records were produced to another cluster
@@ -37,6 +38,7 @@
 //! order.
 
 pub mod append;
+pub mod arrivals;
 pub mod checkpoint;
 pub mod cleaner;
 pub mod config;

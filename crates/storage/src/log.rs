@@ -14,6 +14,7 @@ use odradek_protocol::LeaderEpoch;
 
 use crate::{
     append_times::AppendTimes,
+    arrivals::Arrivals,
     cleaner::LogCleaner,
     config::LogConfig,
     error::{IoError, LogError, OpenError},
@@ -129,6 +130,7 @@ impl Log {
         let state = &log.state;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
         *state.purge_point.write() = purge_point;
+        *state.arrivals.write() = Arrivals::load(state.disk(), state.dir())?;
         let lacks_summary = state.flushing.lock().transaction_indexes.lacks_summary();
         if recovery.had_damaged_aborts || lacks_summary {
             // Otherwise an idle log is read at each start. After a failure, a flush saves them.

@@ -2,6 +2,7 @@
 //!
 //! The oldest segments expire first. A segment with records at or above the high watermark never
 //! expires. One segment always remains: if all have expired, a new empty one is rolled first.
+//! A segment is as old as its largest timestamp, or as its last [arrival](crate::arrivals).
 //!
 //! This step syncs only records that depend on the journal. [`ExpiredSegments`] does the rest
 //! beside the writer.
@@ -101,15 +102,15 @@ fn count_expired(
         // At least `limits.bytes` must remain.
         let is_excess = |keep| 0 < size && size <= size_left.saturating_sub(keep);
         let is_old = || {
-            let Some((age_max_ms, now_ms)) = limits.ms.zip(now_ms) else {
+            let Some(now_ms) = limits.ms.and(now_ms) else {
                 return Ok(false);
             };
             let mut newest_ms = segment.newest_ms(state.disk())?;
             if limits.ignores_future && now_ms < newest_ms {
                 newest_ms = segment.modified_ms(state.disk())?;
             }
-            let age_ms = now_ms.saturating_sub(newest_ms);
-            Ok::<_, IoError>(u64::try_from(age_ms).is_ok_and(|age_ms| age_max_ms < age_ms))
+            let arrivals = state.arrivals.read();
+            Ok::<_, IoError>(limits.is_old(newest_ms, end_offset, &arrivals, now_ms))
         };
         if !(is_deleted || limits.bytes.is_some_and(is_excess) || is_old()?) {
             return Ok(index);

@@ -24,6 +24,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::{
     aborted::{AbortedTransactions, TransactionIndexFiles},
+    arrivals::Arrivals,
     context::LogContext,
     disk::Disk,
     error::{IoError, LogError},
@@ -77,6 +78,8 @@ pub(crate) struct LogState {
     pub(crate) aborted: RwLock<AbortedTransactions>,
     /// Saved under `flushing` before it rises.
     pub(crate) purge_point: RwLock<PurgePoint>,
+    /// Durable. Only the writer changes them.
+    pub(crate) arrivals: RwLock<Arrivals>,
     /// Whether `producers` may have an undecided transaction. If not, readers do not take the lock
     /// on producers.
     has_undecided: AtomicBool,
@@ -185,6 +188,7 @@ impl LogState {
             evicted: Mutex::new(opened.evicted),
             aborted: RwLock::new(opened.aborted),
             purge_point: RwLock::default(),
+            arrivals: RwLock::default(),
             roll_snapshots: Mutex::default(),
             flushing: Mutex::new(FlushState {
                 closed: false,

@@ -204,6 +204,7 @@ pub(crate) fn manifest(
             objects,
             purge_offset,
             purge_id,
+            ..Manifest::default()
         },
         unconfirmed,
     )

@@ -47,6 +47,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("log.remote.copy.lag.ms", "0"),
     ("log.retention.bytes", "-1"),
     ("log.retention.ms", "604800000"),
+    ("log.retention.timestamps.only", "false"),
     ("log.roll.jitter.ms", "0"),
     ("log.roll.ms", "604800000"),
     ("log.scrub.interval.ms", "604800000"),

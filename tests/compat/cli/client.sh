@@ -261,7 +261,8 @@ case $case in
     # has the keys for dead letters, delayed uploads, zones and syncs.
     names=$(sed -n 's/^  \([a-z0-9.]*\)=.*/\1/p' <<<"$found" |
       grep -v -e '^errors\.deadletterqueue\.' -e '^remote\.copy\.lag\.' |
-      grep -vxF -e leader.racks -e replication.path -e write.caching | sort | xargs)
+      grep -vxF -e leader.racks -e replication.path -e write.caching \
+        -e retention.timestamps.only | sort | xargs)
     same "$(sort <topic-configs | xargs)" "$names" "the settings"
     ;;
   incremental-alter-configs)

@@ -3,13 +3,17 @@
 use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
 
-use super::{Bucket, TIERED, append, configure, numbers, offset_of, tool, wait_until_tiered};
+use super::{
+    Bucket, TIERED, append, cluster_id, configure, numbers, offset_of, tool, wait_for_backup,
+    wait_until_tiered,
+};
 use crate::{
     librdkafka::client::{create_topic, delete_topic, read_to_end, topic_id},
     raw::{
         produce::{batch_of, produce},
         wire::Wire,
     },
+    storage::retention::{arrivals, replay, wait_for_checks},
 };
 
 /// A broker whose topic `t` has the offsets 0 to 29 in at least three objects.
@@ -121,4 +125,31 @@ async fn turning_tiering_off_deletes_the_history_only_on_request() {
     );
     wait_for_start(&broker, 30);
     assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(30..33));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replayed_records_keep_their_age_in_the_bucket_and_after_a_restore() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    let tiered = [
+        ("remote.storage.enable", "true"),
+        ("local.retention.ms", "1"),
+    ];
+    create_topic(&broker, "t", 1, &tiered).await;
+    replay(&broker, "t");
+    wait_until_tiered(&broker, "t", 1);
+    wait_for_checks(&broker, "short").await;
+    assert_eq!(offset_of(&broker, "t", EARLIEST_TIMESTAMP).offset, 0);
+    let produced = arrivals(&broker, "t");
+    wait_for_backup(&broker);
+    let id = cluster_id(&broker);
+    drop(broker);
+
+    let setup = bucket.restoring(&id).set("tier.restore.hold.ms", "0");
+    let restored = setup.start();
+    assert_eq!(arrivals(&restored, "t"), produced);
+    wait_for_checks(&restored, "new").await;
+    assert_eq!(offset_of(&restored, "t", EARLIEST_TIMESTAMP).offset, 0);
+    configure(&restored, "t", "retention.timestamps.only=true");
+    wait_for_start(&restored, 1);
 }

@@ -19,11 +19,12 @@ use super::{
     records::{Load, check_all_are_there},
 };
 use crate::{
-    librdkafka::client::{send_all, values},
+    librdkafka::client::{send_all, values, watermarks},
     raw::{
         produce::{now_ms, produce},
         wire::Wire,
     },
+    storage::retention::{arrivals, replay},
 };
 
 /// Creates a topic with one partition, and returns its replicas.
@@ -178,4 +179,36 @@ async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_b
     let wire = &mut Wire::connect(cluster.broker(leader));
     assert_eq!(send(wire, 1, 4), moved);
     assert_eq!(send(wire, 1, 4), Err(ErrorCode::OutOfOrderSequenceNumber));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_neither_deletes_replayed_records_nor_renews_their_age() {
+    let cluster =
+        Cluster::start_with(&NODES.map(|it| (it, "log.retention.check.interval.ms", "50")));
+    let on_one = |name| NewTopic {
+        assignments: vec![vec![1]],
+        ..NewTopic::new(name)
+    };
+    let topics = vec![
+        on_one("replayed"),
+        on_one("short").config("retention.ms", "1"),
+    ];
+    for (_, created) in cluster.admin().create_topics(topics).await.unwrap() {
+        created.unwrap();
+    }
+    cluster.leader("replayed").await;
+    replay(cluster.broker(1), "replayed");
+    let produced = arrivals(cluster.broker(1), "replayed");
+    for topic in ["replayed", "short"] {
+        reassign(&cluster, topic, &[2]).await;
+    }
+    let leader = cluster.broker(2);
+    assert_eq!(arrivals(leader, "replayed"), produced);
+    for end in 1..=3 {
+        replay(leader, "short");
+        wait::until("the new leader applies retention", || {
+            (watermarks(leader, "short", 0).0 == end).then_some(())
+        });
+    }
+    assert_eq!(watermarks(leader, "replayed", 0), (0, 1));
 }

@@ -29,6 +29,7 @@ use crate::{
         wire::Wire,
     },
     records::list_offsets::look_up,
+    storage::retention::{arrivals, replay, wait_for_checks},
 };
 
 /// Sends three records of the producer with id 0 to the topic `t`.
@@ -205,4 +206,20 @@ async fn the_history_of_a_tiered_source_is_tiered_here_and_follows_its_start() {
     append(&pair.source, "t", 20..22);
     wait_for_offsets(&pair.target, 12, 22);
     assert_eq!(read_to_end(&pair.target, "t", 0, &[]), numbers(12..22));
+}
+
+#[tokio::test]
+async fn a_promotion_neither_deletes_replayed_records_nor_renews_their_age() {
+    let pair = Pair::start_with(
+        setup(),
+        setup().set("log.retention.check.interval.ms", "20"),
+    );
+    create_topic(&pair.source, "t", 1, &[]).await;
+    replay(&pair.source, "t");
+    pair.mirror(&["t"]).await;
+    pair.wait_in_sync("t").await;
+    pair.promote(&["t"]).await;
+    wait_for_checks(&pair.target, "own").await;
+    assert_eq!(watermarks(&pair.target, "t", 0), (0, 1));
+    assert_eq!(arrivals(&pair.target, "t"), arrivals(&pair.source, "t"));
 }

@@ -138,9 +138,10 @@ fn first_offset_after_reset(broker: &Broker, topic: &str, reset: &str) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_older_than_retention_ms_go_and_younger_ones_stay() {
+async fn by_timestamps_alone_records_older_than_retention_ms_go_and_younger_ones_stay() {
     const HOUR_MS: i64 = 3_600_000;
-    let broker = Broker::start_with(EAGER);
+    let broker =
+        Broker::start_with(&[EAGER, &[("log.retention.timestamps.only", "true")]].concat());
     let entries = [("retention.ms", "600000"), ("segment.bytes", "1048576")];
     for topic in ["all-old", "half-old", "young"] {
         create_topic(&broker, topic, 1, &entries).await;
@@ -191,10 +192,57 @@ async fn records_older_than_retention_ms_go_and_younger_ones_stay() {
     assert_eq!(batches(&fetch(&mut wire, id, 0, 25)).len(), 1);
 }
 
+/// Waits until retention has checked every partition of the broker. Each deletion proves a check.
+pub(crate) async fn wait_for_checks(broker: &Broker, new_topic: &str) {
+    create_topic(broker, new_topic, 1, &[("retention.ms", "1")]).await;
+    let mut wire = Wire::connect(broker);
+    let id = topic_id(&mut wire, new_topic);
+    for _ in 0..3 {
+        let offset = produce(&mut wire, id, 0, batch_of(1, 1)).unwrap();
+        wait::until("retention continues", || {
+            (offset < offset_at(&mut wire, new_topic, EARLIEST_TIMESTAMP).0).then_some(())
+        });
+    }
+}
+
+/// Appends a record from eight days ago to partition 0.
+pub(crate) fn replay(broker: &Broker, topic: &str) {
+    let mut wire = Wire::connect(broker);
+    let id = topic_id(&mut wire, topic);
+    produce(&mut wire, id, 0, batch_at(now_ms() - 8 * 86_400_000, 1, 10)).unwrap();
+}
+
+/// The times from which the replayed records of partition 0 age on this broker.
+pub(crate) fn arrivals(broker: &Broker, topic: &str) -> String {
+    let file = format!("{topic}-0/arrival-checkpoint");
+    wait::until("the broker knows when the records were produced", || {
+        fs::read_to_string(broker.log_dir().join(&file)).ok()
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replayed_record_has_its_retention_from_its_produce_also_after_a_kill() {
+    let mut broker = Broker::start_with(EAGER);
+    create_topic(&broker, "kept", 1, &[]).await;
+    create_topic(&broker, "short", 1, &[("retention.ms", "2000")]).await;
+    let start =
+        |broker: &Broker, topic| offset_at(&mut Wire::connect(broker), topic, EARLIEST_TIMESTAMP).0;
+    let began_ms = now_ms();
+    replay(&broker, "kept");
+    replay(&broker, "short");
+    broker.kill();
+    broker.start_again();
+    wait::until("the short retention is over", || {
+        (start(&broker, "short") == 1).then_some(())
+    });
+    assert!(began_ms + 2000 <= now_ms());
+    assert_eq!(start(&broker, "kept"), 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_of_a_deleted_segment_is_told_during_its_long_poll() {
     let broker = Broker::start_with(EAGER);
-    let entries = [("retention.ms", "600000"), ("segment.bytes", "1048576")];
+    let entries = [("retention.ms", "1"), ("segment.bytes", "1048576")];
     create_topic(&broker, "leaving", 1, &entries).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "leaving");

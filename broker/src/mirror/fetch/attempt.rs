@@ -16,7 +16,7 @@ use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchPartition, PartitionData},
 };
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{arrivals::Arrivals, purge_point::PurgePoint};
 use tokio::time::Instant;
 
 use super::{
@@ -279,5 +279,6 @@ fn mirrored(records: Bytes, data: &PartitionData) -> Mirrored {
             offset: data.compacted.purge_offset,
             id: data.compacted.purge_id,
         },
+        arrivals: Arrivals::split_from(&data.history_state).0,
     }
 }

@@ -142,7 +142,7 @@ impl Partition {
     pub(crate) fn prepare_copy(
         &self,
         epoch: LeaderEpoch,
-        source: Source,
+        source: &Source,
     ) -> Result<(), FollowError> {
         let is_prepared = self.lock_as_follower(epoch)?.prepare_copy(source)?;
         is_prepared.then_some(()).ok_or(FollowError::MissedPurge)

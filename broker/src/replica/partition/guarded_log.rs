@@ -123,12 +123,15 @@ impl GuardedLog {
     }
 
     /// Returns `false` if the log may need a record that `source` has purged.
-    pub(super) fn prepare_copy(&mut self, source: Source) -> Result<bool, LogError> {
-        let is_prepared = self.0.prepare_copy(source.purge_point)?;
-        if let (true, Some(gap_epoch)) = (is_prepared, source.gap_epoch) {
+    pub(super) fn prepare_copy(&mut self, source: &Source) -> Result<bool, LogError> {
+        if !self.0.prepare_copy(source.purge_point)? {
+            return Ok(false);
+        }
+        if let Some(gap_epoch) = source.gap_epoch {
             self.0.begin_with_gap(gap_epoch)?;
         }
-        Ok(is_prepared)
+        self.0.adopt_arrivals(&source.arrivals)?;
+        Ok(true)
     }
 
     pub(super) fn start_leader_epoch(&mut self, epoch: LeaderEpoch) -> Result<(), LogError> {

@@ -10,10 +10,7 @@ use odradek_replication::{
     mirrored::{self, MirrorPosition, Mirrored, Plan},
     state::follow::Source,
 };
-use odradek_storage::{
-    error::{AppendError as LogAppendError, LogError},
-    purge_point::PurgePoint,
-};
+use odradek_storage::error::{AppendError as LogAppendError, LogError};
 use tokio::time::Instant;
 
 use super::{Partition, following::FollowError, guarded_log::GuardedLog};
@@ -93,7 +90,6 @@ impl PartitionMirror<'_> {
         response: &Mirrored,
     ) -> Result<i64, MirrorError> {
         let source_start = response.log_start;
-        let purge_point = response.purge_point;
         let plan = response.plan::<FollowError>(at)?;
         if at.end < plan.from {
             let permit = self
@@ -109,7 +105,7 @@ impl PartitionMirror<'_> {
         {
             return Err(MirrorError::Outdated);
         }
-        let appended = self.append_planned(at.epoch, log, plan, purge_point);
+        let appended = self.append_planned(at.epoch, log, plan, response);
         // Some of the records may be in the log even if others failed.
         let log_end = self.partition.view.log_end_offset();
         let log_start = self
@@ -161,13 +157,14 @@ impl PartitionMirror<'_> {
         epoch: LeaderEpoch,
         log: &mut GuardedLog,
         plan: Plan,
-        purge_point: PurgePoint,
+        response: &Mirrored,
     ) -> Result<(), FollowError> {
         let source = Source {
-            purge_point,
+            purge_point: response.purge_point,
             gap_epoch: plan.gap_epoch,
+            arrivals: response.arrivals.clone(),
         };
-        if !plan.appends.is_empty() && !log.prepare_copy(source)? {
+        if !plan.appends.is_empty() && !log.prepare_copy(&source)? {
             return Err(FollowError::MissedPurge);
         }
         let bytes = plan.appends.iter().map(|it| it.len() as u64).sum();

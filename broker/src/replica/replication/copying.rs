@@ -16,7 +16,7 @@ use odradek_replication::state::{
     follow::{Demand, Fetched, Unusable},
     permits::TruncationPermit,
 };
-use odradek_storage::{error::LogError, history::HistoryState};
+use odradek_storage::{arrivals::Arrivals, error::LogError, history::HistoryState};
 use tokio::{
     sync::oneshot,
     time::{Instant, timeout_at},
@@ -191,7 +191,8 @@ fn job(followed: &Followed, data: &PartitionData) -> Result<Job, Unusable> {
     let partition = &followed.partition;
     let view = followed.partition.view();
     let demand = partition.update(|it| it.leader_answered(followed.following.epoch, data, view))?;
-    let mut state = HistoryState::decode(&data.history_state, view.producer_limits());
+    let (_, state) = Arrivals::split_from(&data.history_state);
+    let mut state = HistoryState::decode(state, view.producer_limits());
     let (permit, history, then) = match demand {
         Demand::Append(fetched) => {
             let producers = state.filter(|_| view.is_blank());
@@ -229,7 +230,7 @@ fn append(
     fetched: Fetched,
 ) -> Result<i64, FollowError> {
     if !fetched.records.is_empty() {
-        partition.prepare_copy(epoch, fetched.source)?;
+        partition.prepare_copy(epoch, &fetched.source)?;
     }
     partition.append_fetched(epoch, fetched.records, fetched.told)
 }

@@ -20,7 +20,8 @@ use odradek_replication::{
     state::permits::Cut,
 };
 use odradek_storage::{
-    history::HistoryState, producer_state::ProducerSummary, purge_point::PurgePoint,
+    arrivals::Arrivals, history::HistoryState, producer_state::ProducerSummary,
+    purge_point::PurgePoint,
 };
 use odradek_tier::cut::apply;
 use odradek_tier::plan::Uploads;
@@ -67,6 +68,9 @@ impl Refill {
             tier.unless_lost(|| bucket.manifest(&pointer)).await
         };
         if let Some(manifest) = refill.ignore_outage_if_disabled(read.await)? {
+            refill
+                .adopt(tier, Arrivals::split_from(&manifest.arrivals).0)
+                .await?;
             refill.purge_point = PurgePoint {
                 offset: manifest.purge_offset,
                 id: manifest.purge_id,
@@ -83,6 +87,23 @@ impl Refill {
             refill.must_match_last_batch = true;
         }
         Ok(refill)
+    }
+
+    /// Takes over when the bucket's records were produced, also for those that stay remote.
+    async fn adopt(&self, tier: &Tier, arrivals: Arrivals) -> Result<(), TierError> {
+        if arrivals.is_empty() {
+            return Ok(());
+        }
+        let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        let source = Source {
+            purge_point: partition.view().purge_point(),
+            gap_epoch: None,
+            arrivals,
+        };
+        let adopted = tier
+            .disk
+            .submit(move || partition.prepare_copy(epoch, &source));
+        Ok(adopted.await.map_err(|_| TierError::Outdated)??)
     }
 
     /// Ignores a failing store, if `remote.log.copy.disable` is set and the bucket has only remote
@@ -259,9 +280,10 @@ impl Refill {
                     LeaderEpoch::from_wire(first.partition_leader_epoch).filter(|_| has_gap);
                 partition.prepare_copy(
                     epoch,
-                    Source {
+                    &Source {
                         purge_point,
                         gap_epoch,
+                        ..Source::default()
                     },
                 )?;
                 let appended = partition.append_fetched(epoch, rest, leader_offsets);

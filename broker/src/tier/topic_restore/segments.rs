@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use odradek_metadata::tier_records::Pointer;
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{arrivals::Arrivals, purge_point::PurgePoint};
 use odradek_tier::{
     bucket::folder_of,
     formats::{
@@ -66,6 +66,7 @@ pub(super) async fn copy_next(tier: &Tier, led: &Led, source: &Pointer) -> Resul
         offset: original.purge_offset,
         id: original.purge_id,
     });
+    draft.set_arrivals(&Arrivals::split_from(&original.arrivals).0);
     draft.add(copies);
     commit(tier, led, draft, end, last_epoch)
         .await

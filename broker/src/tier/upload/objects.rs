@@ -127,10 +127,11 @@ pub(super) async fn append(
 pub(in crate::tier) async fn commit(
     tier: &Tier,
     led: &Led,
-    draft: Draft,
+    mut draft: Draft,
     end: i64,
     last_epoch: i32,
 ) -> Result<(), TierError> {
+    draft.set_arrivals(&led.partition.view().arrivals());
     let (mut manifest, verified) = draft.verify(end)?;
     let upload = Upload {
         manifest: write_manifest(tier, led, &mut manifest).await?,

@@ -184,6 +184,7 @@ fn risk(key: &str, value: &str) -> Option<&'static str> {
         }
         "retention.ms"
         | "retention.bytes"
+        | "retention.timestamps.only"
         | "cleanup.policy"
         | "delete.retention.ms"
         | "min.compaction.lag.ms" => {

@@ -149,7 +149,8 @@ message! {
         /// For a follower: whether the leader has verified the batches, so that gaps are real.
         pub is_verified: bool, tag 10002 in 12..;
         /// For a follower, with `OFFSET_MOVED_TO_TIERED_STORAGE`: the producers and leader epochs
-        /// at `log_start_offset`, where the follower continues.
+        /// at `log_start_offset`, where the follower continues. With records, it also tells a
+        /// follower or a mirror when the records with old timestamps were produced.
         pub history_state: Bytes, tag 10003 in 12..;
     }
 

@@ -16,7 +16,7 @@ use odradek_protocol::{
     messages::{alter_partition::LogSummary, fetch::PartitionData},
     records::Batches,
 };
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{arrivals::Arrivals, purge_point::PurgePoint};
 
 use super::{
     Effect, ReplicaState, Role,
@@ -47,13 +47,15 @@ pub struct LeaderOffsets {
     pub log_start: i64,
 }
 
-/// The facts about fetched batches that compaction has removed from the leader's log.
-#[derive(Debug, Clone, Copy, Default)]
+/// The facts about the leader's log that the fetched batches do not show.
+#[derive(Debug, Clone, Default)]
 pub struct Source {
     /// The leader's purge point.
     pub purge_point: PurgePoint,
     /// If this log is empty and the first batch begins above its end: the leader epoch of the gap.
     pub gap_epoch: Option<LeaderEpoch>,
+    /// When the records with old timestamps were produced.
+    pub arrivals: Arrivals,
 }
 
 /// One partition of a response that continues the log.
@@ -332,6 +334,7 @@ impl ReplicaState {
         let source = Source {
             purge_point,
             gap_epoch: first_epoch.filter(|_| end < first_offset),
+            arrivals: Arrivals::split_from(&data.history_state).0,
         };
         let fetched = Fetched {
             records,

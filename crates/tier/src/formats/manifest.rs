@@ -26,6 +26,8 @@ message! {
         pub purge_offset: i64;
         /// The id of that purge point.
         pub purge_id: uuid::Uuid;
+        /// The [arrivals](odradek_storage::arrivals) of the log, if it has any. Empty in a page.
+        pub arrivals: bytes::Bytes, tag 0 in 0..;
     }
 
     /// One segment object, or the sum of the objects in one page.

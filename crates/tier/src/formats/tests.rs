@@ -115,6 +115,7 @@ fn a_manifest_keeps_its_bytes() {
             objects: vec![entry],
             purge_offset: 13,
             purge_id: ID,
+            ..Manifest::default()
         },
         "130 e4224442",
     );

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use odradek_metadata::tier_records::Pointer;
-use odradek_storage::purge_point::PurgePoint;
+use odradek_storage::{arrivals::Arrivals, purge_point::PurgePoint};
 
 use crate::formats::manifest::{Entry, Manifest};
 
@@ -68,6 +68,14 @@ impl Draft {
     pub const fn set_purge_point(&mut self, point: PurgePoint) {
         self.manifest.purge_offset = point.offset;
         self.manifest.purge_id = point.id;
+    }
+
+    /// Stores when the records with old timestamps were produced. A log that knows nothing about
+    /// that leaves the stored times alone.
+    pub fn set_arrivals(&mut self, arrivals: &Arrivals) {
+        if !arrivals.is_empty() {
+            self.manifest.arrivals = arrivals.encode_before(bytes::Bytes::new());
+        }
     }
 
     /// Adds objects, in the order of their offsets.

@@ -10,18 +10,20 @@
 use std::ops::ControlFlow;
 
 use odradek_metadata::tier_records::Pointer;
-use odradek_storage::config::Retention;
+use odradek_storage::{arrivals::Arrivals, config::Retention};
 
 use super::change::{Change, StartPermit};
 use crate::formats::manifest::{Entry, Manifest};
 
 /// The limits of a partition at one moment.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Limits {
     /// `retention.ms` and `retention.bytes`.
     pub retention: Retention,
     /// `None` while nothing may be deleted because of its age.
     pub now_ms: Option<i64>,
+    /// When the records with old timestamps were produced.
+    pub arrivals: Arrivals,
 }
 
 /// The local log under [`Limits::of_log`].
@@ -46,19 +48,19 @@ pub struct Walk {
 }
 
 impl Limits {
-    fn is_old(self, newest_ms: i64) -> bool {
-        let age_ms = self
-            .now_ms
-            .and_then(|now| u64::try_from(now.saturating_sub(newest_ms)).ok());
-        age_ms
-            .zip(self.retention.ms)
-            .is_some_and(|(age_ms, max_ms)| max_ms < age_ms)
+    fn is_old(&self, newest_ms: i64, end: i64) -> bool {
+        let is_old = |now_ms| {
+            self.retention
+                .is_old(newest_ms, end, &self.arrivals, now_ms)
+        };
+        self.now_ms.is_some_and(is_old)
     }
 
     /// Whether the oldest object may go, if the partition has `bytes` with it.
-    pub fn is_expired(self, object: &Entry, bytes: i64) -> bool {
+    pub fn is_expired(&self, object: &Entry, bytes: i64) -> bool {
         let rest = u64::try_from(bytes - object.retained_bytes()).unwrap_or(0);
-        self.retention.bytes.is_some_and(|keep| keep <= rest) || self.is_old(object.newest_ms())
+        self.retention.bytes.is_some_and(|keep| keep <= rest)
+            || self.is_old(object.newest_ms(), object.end)
     }
 
     /// The limits for the local segments, which expire by age only once all remote segments have.
@@ -66,7 +68,7 @@ impl Limits {
     #[must_use]
     pub fn of_log(self, pointer: &Pointer, local_start: i64) -> Self {
         let is_history_old = local_start <= pointer.start
-            || (0 <= pointer.max_timestamp && self.is_old(pointer.max_timestamp));
+            || (0 <= pointer.max_timestamp && self.is_old(pointer.max_timestamp, local_start));
         let now_ms = self.now_ms.filter(|_| is_history_old);
         Self { now_ms, ..self }
     }

@@ -2,7 +2,7 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_metadata::tier_records::{Pointer, TailMark};
 use odradek_protocol::LeaderEpoch;
-use odradek_storage::config::Retention;
+use odradek_storage::{arrivals::Arrivals, config::Retention};
 
 use super::{
     Leadership, Uploads,
@@ -323,6 +323,7 @@ fn retention_counts_each_offset_once_and_keeps_what_is_young() {
                 ..Retention::default()
             },
             now_ms,
+            arrivals: Arrivals::default(),
         };
         let mut walk = Walk::new(limits, &tiered(), &manifest, local);
         let _ = walk.pass(&manifest.objects);

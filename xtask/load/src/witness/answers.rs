@@ -129,6 +129,7 @@ mod tests {
         partition: PARTITION,
         key: 0,
         timestamp_ms: 0,
+        sent_ms: 0,
     };
 
     /// A transaction has the records 0 to 2, and record 0 is acknowledged at offset 0.

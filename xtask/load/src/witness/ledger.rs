@@ -45,6 +45,8 @@ pub(super) struct Record {
     pub(super) partition: Partition,
     pub(super) key: u8,
     pub(super) timestamp_ms: i64,
+    /// The broker gets the record after this time.
+    pub(super) sent_ms: i64,
 }
 
 #[derive(Debug)]
@@ -238,7 +240,10 @@ impl Ledger {
         log.start = log.start.max(start);
         let limit_ms = now_ms - at.topic.retention_ms();
         let mut gone = log.records.range(expired).map(|(_, id)| *id);
-        match gone.find(|id| limit_ms < self.entries[*id].record.timestamp_ms) {
+        // A record may lose a sixteenth of the retention, which the soak test may raise to 30 s.
+        let tolerance_ms = at.topic.retention_ms().max(30_000) / 16;
+        let is_young = |it: Record| limit_ms < it.timestamp_ms.max(it.sent_ms - tolerance_ms);
+        match gone.find(|id| is_young(self.entries[*id].record)) {
             Some(id) => bail!("{} is deleted before its time", self.describe(id)),
             None => Ok(()),
         }

@@ -126,12 +126,12 @@ impl Profile {
             let replays = habit == Habit::Replay && run.replays.load(Ordering::Relaxed);
             let record = |_| {
                 let partition = partitions[random.usize(..partitions.len())];
-                // Retention would at once delete an old record at the start of a log.
-                let is_old = replays && 0 < run.ledger().log(partition).end;
+                let sent_ms = now_ms();
                 Record {
                     partition,
                     key: random.u8(..KEYS),
-                    timestamp_ms: now_ms() - i64::from(is_old) * DAY_MS,
+                    timestamp_ms: sent_ms - i64::from(replays) * DAY_MS,
+                    sent_ms,
                 }
             };
             let records: Vec<_> = (0..=count as usize).map(record).collect();

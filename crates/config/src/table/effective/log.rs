@@ -77,6 +77,15 @@ pub(super) const KEYS: &[Key] = &[
     )
     .while_running(),
     key(
+        "log.retention.timestamps.only",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: whether retention counts the age of a record from its timestamp alone, as \
+         Kafka does. Then a record with an old timestamp can be deleted right after its produce. \
+         Topic key: `retention.timestamps.only`.",
+    )
+    .while_running(),
+    key(
         "log.retention.minutes",
         Kind::Int(-1, i32::MAX),
         None,
