@@ -359,6 +359,8 @@ pub struct Offsets {
     pub load_bytes: u32,
     /// `offsets.retention.minutes`.
     pub retention: Duration,
+    /// `offsets.retention.groups.max`.
+    pub idle_groups_max: usize,
     /// `offsets.retention.check.interval.ms`.
     pub retention_check_interval: Duration,
 }

@@ -169,6 +169,7 @@ impl Offsets {
             commit_timeout: settings.milliseconds("offsets.commit.timeout.ms"),
             load_bytes: settings.number("offsets.load.buffer.size"),
             retention: Duration::from_secs(60 * u64::from(minutes)),
+            idle_groups_max: settings.number("offsets.retention.groups.max"),
             retention_check_interval: settings.milliseconds("offsets.retention.check.interval.ms"),
         }
     }

@@ -1,4 +1,4 @@
-//! A broker with a wrong clock deletes nothing by age.
+//! A broker with a wrong clock deletes nothing by age, and an idle group keeps its offsets.
 //!
 //! A small library replaces `clock_gettime` in the broker's process.
 
@@ -6,14 +6,16 @@ use std::{fs, os::unix::fs::symlink};
 
 use odradek_client::admin::topics::NewTopic;
 use odradek_harness::{broker::Broker, wait};
-use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
+use odradek_protocol::{ErrorCode, messages::list_offsets::EARLIEST_TIMESTAMP};
 use tempfile::TempDir;
 
 use super::{Cluster, NODES, followers::admin_of, preload};
 use crate::{
     broker::admin_port::{metric, status},
-    librdkafka::client::topic_id,
+    cli::said,
+    librdkafka::client::{create_topic, topic_id},
     raw::{
+        offsets::{self, Offsets, Position},
         produce::{batch_at, now_ms, produce},
         wire::Wire,
     },
@@ -72,7 +74,8 @@ async fn create_topics(broker: &Broker, node: i32) {
         }
     };
     let topics = vec![
-        topic("by-age", "retention.ms", "86400000"),
+        // So a test can make an expired record without waiting for a day.
+        topic("by-age", "retention.ms", "86400000").config("retention.timestamps.only", "true"),
         topic("by-size", "retention.bytes", "0"),
     ];
     for (_, created) in admin_of(broker).create_topics(topics).await.unwrap() {
@@ -146,4 +149,44 @@ async fn a_leader_whose_clock_is_wrong_from_its_start_deletes_by_age_only_after_
     wait::until("the old record is deleted", || {
         (log_start(leader, "by-age") == 1).then_some(())
     });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_groups_keep_their_offsets_while_the_records_are_there_up_to_the_bound() {
+    let mut broker = Broker::start_with(&[
+        ("offsets.retention.check.interval.ms", "50"),
+        ("offsets.topic.num.partitions", "1"),
+        ("offsets.retention.groups.max", "2"),
+    ]);
+    create_topic(&broker, "t", 1, &[]).await;
+    for _ in 0..2 {
+        append(&broker, "t", now_ms());
+    }
+    let mut wire = Wire::connect(&broker);
+    offsets::find_coordinator(&mut wire, "g");
+    // Groups that are equally old go in the order of their names.
+    for (group, offset) in [("a-oldest", 2), ("at-end", 2), ("behind", 1), ("passed", 0)] {
+        wait::until("the offset is committed", || {
+            let codes = offsets::commit(&mut wire, group, &[Position::at("t", 0, offset)]);
+            (codes == [ErrorCode::None]).then_some(())
+        });
+    }
+    let cut = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":1}]}"#;
+    let (code, _, error) = said(&broker, "delete-records --offset-json-file /dev/stdin", cut);
+    assert_eq!(code, 0, "{error}");
+    broker.set("log.retention.ms", "-1");
+
+    let _clock = WallClock::install(&mut broker, 8 * DAY_S);
+    let mut wire = Wire::connect(&broker);
+    let mut has_offset = |group| {
+        wait::until("the groups are loaded", || {
+            offsets::is_loaded(&mut wire).then_some(())
+        });
+        offsets::fetch_all(&mut wire, group) != Offsets::of(&[])
+    };
+    wait::until("two groups expire", || {
+        (!has_offset("a-oldest") && !has_offset("passed")).then_some(())
+    });
+    assert!(has_offset("at-end") && has_offset("behind"));
+    broker.wait_for_line("raise offsets.retention.groups.max");
 }

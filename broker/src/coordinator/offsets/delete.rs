@@ -115,7 +115,7 @@ pub(crate) fn forget_orphans(shard: &Arc<Shard>, metadata: &MetadataHandle) {
         // Take the image under the lock, so that it is at least as new as every committed offset.
         let image = metadata.image();
         for group in groups {
-            let orphans = select(&state, group, |topic, committed| {
+            let orphans = select(&state, group, |topic, _, committed| {
                 is_orphan(&image, topic, committed)
             });
             for orphans in orphans.chunks(TOMBSTONES_MAX) {
@@ -143,7 +143,7 @@ pub(crate) fn is_orphan(image: &MetadataImage, topic: &str, committed: &Committe
 pub(crate) fn select(
     state: &ShardState,
     group: &str,
-    condition: impl Fn(&str, &CommittedOffset) -> bool,
+    condition: impl Fn(&str, i32, &CommittedOffset) -> bool,
 ) -> Vec<TopicPartition> {
     let Some(entry) = state.groups.get(group) else {
         return Vec::new();
@@ -152,7 +152,8 @@ pub(crate) fn select(
         .offsets
         .iter()
         .filter(|(topic, partition, committed)| {
-            condition(topic, committed) && !entry.offsets.is_in_flight(topic, *partition)
+            condition(topic, *partition, committed)
+                && !entry.offsets.is_in_flight(topic, *partition)
         });
     selected
         .map(|(topic, partition, _)| TopicPartition::new(Arc::clone(topic), partition))

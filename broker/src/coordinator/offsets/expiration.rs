@@ -5,8 +5,13 @@
 //! offsets of topics without a subscriber age. A client from before KIP-211 may have set its own
 //! expiry time. An empty group without offsets is deleted too. Share groups and the progress of a
 //! redrive never expire.
+//!
+//! **Invariant:** an offset that is overdue by these rules stays until the metadata shows that its
+//! record is deleted. Otherwise a consumer with the default `auto.offset.reset` would skip records.
+//! Only a client's own expiry time and `offsets.retention.groups.max` end it earlier. The leaders
+//! are not asked, so one that is down changes nothing.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use odradek_coordinator::{consumer_group::Kind, group::OffsetsAge, kind::AnyGroup};
 use odradek_metadata::{MetadataImage, decide::tier::holds};
@@ -15,10 +20,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     CommittedOffset,
-    delete::{GROUPS_AT_ONCE, TOMBSTONES_MAX, select, tombstones},
+    delete::{GROUPS_AT_ONCE, TOMBSTONES_MAX, is_orphan, select, tombstones},
 };
 use crate::coordinator::{
     Coordinator,
+    internal_topic::OFFSETS_TOPIC,
     shard::{Entry, Shard, ShardState},
     state_log::StateRecord,
 };
@@ -28,6 +34,17 @@ use crate::coordinator::{
 struct Expiry {
     now_ms: i64,
     retention_ms: i64,
+}
+
+/// The result of a check for one committed offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    InUse,
+    /// Its time is over, but its record may still be there.
+    Idle {
+        since_ms: i64,
+    },
+    Expired,
 }
 
 impl Coordinator {
@@ -46,7 +63,12 @@ impl Coordinator {
             };
             let expiry = Expiry::new(now_ms, config.retention);
             for shard in self.shards() {
-                expire(&shard, expiry, &self.metadata.image());
+                let image = self.metadata.image();
+                let shards = image
+                    .topic(OFFSETS_TOPIC)
+                    .map_or(0, |it| it.partitions.len());
+                let groups_max = config.idle_groups_max.div_ceil(shards.max(1));
+                expire(&shard, expiry, groups_max, &image);
                 // Other tasks of this thread get their turn.
                 tokio::task::yield_now().await;
             }
@@ -62,31 +84,125 @@ impl Expiry {
         }
     }
 
-    /// Whether the group's committed offset in this topic has expired.
-    fn has_expired(self, group: &AnyGroup, topic: &str, committed: &CommittedOffset) -> bool {
+    /// Since when the group's offset in this topic is unused, if its time is over.
+    fn overdue_since(
+        self,
+        group: &AnyGroup,
+        topic: &str,
+        committed: &CommittedOffset,
+    ) -> Option<i64> {
         if committed.metadata.starts_with(REDRIVE_PREFIX) {
-            return false;
+            return None;
         }
         let since_ms = match group.offsets_age() {
-            OffsetsAge::Never => return false,
+            OffsetsAge::Never => return None,
             OffsetsAge::SinceEmpty(since_ms) => since_ms.max(committed.commit_timestamp_ms),
-            OffsetsAge::SinceCommit if group.is_subscribed_to(topic) => return false,
+            OffsetsAge::SinceCommit if group.is_subscribed_to(topic) => return None,
             OffsetsAge::SinceCommit => committed.commit_timestamp_ms,
         };
-        match committed.expire_timestamp_ms {
+        let is_over = match committed.expire_timestamp_ms {
             Some(expire_ms) => expire_ms <= self.now_ms,
             None => self.retention_ms <= self.now_ms.saturating_sub(since_ms),
+        };
+        is_over.then_some(since_ms)
+    }
+
+    fn judge(
+        self,
+        group: &AnyGroup,
+        (topic, partition, committed): (&str, i32, &CommittedOffset),
+        image: &MetadataImage,
+    ) -> Verdict {
+        let since_ms = self.overdue_since(group, topic, committed).filter(|_| {
+            !holds::covers_offsets(image, topic)
+                && !committed
+                    .was_mirrored_after(image, self.now_ms.saturating_sub(self.retention_ms))
+        });
+        match since_ms {
+            None => Verdict::InUse,
+            Some(_) if committed.expire_timestamp_ms.is_some() => Verdict::Expired,
+            Some(_) if is_record_deleted(image, topic, partition, committed) => Verdict::Expired,
+            Some(since_ms) => Verdict::Idle { since_ms },
         }
     }
 }
 
+/// Whether a consumer could not resume at this offset. At the log end it can, because the record is
+/// still to come.
+fn is_record_deleted(
+    image: &MetadataImage,
+    topic: &str,
+    index: i32,
+    committed: &CommittedOffset,
+) -> bool {
+    let known = image
+        .topic(topic)
+        .filter(|_| !is_orphan(image, topic, committed));
+    let Some((topic, partition)) = known.and_then(|it| Some((it, it.partition(index)?))) else {
+        return true;
+    };
+    let start = &partition.log_start;
+    // After a loss, a later leader may have given the deleted offsets to new records.
+    let reused = partition.first_reused_after(start.leader_epoch);
+    let of_log = start.offset.min(reused.unwrap_or(i64::MAX));
+    let pointer = image.tier.pointer(topic.id, index);
+    let of_bucket = pointer
+        .filter(|it| it.owns_log_start())
+        .map_or(0, |it| it.start);
+    committed.position(image, index).0 < of_log.max(of_bucket)
+}
+
+/// The groups beyond the `groups_max` that were used last. `idle` has the time of that use.
+fn idle_longest(mut idle: Vec<(i64, Arc<str>)>, groups_max: usize) -> BTreeSet<Arc<str>> {
+    idle.sort_unstable();
+    idle.truncate(idle.len().saturating_sub(groups_max));
+    idle.into_iter().map(|(_, group)| group).collect()
+}
+
+/// The groups whose idle offsets expire, because the shard has too many such groups.
+fn excess(
+    shard: &Shard,
+    groups: &[Arc<str>],
+    (expiry, groups_max): (Expiry, usize),
+    image: &MetadataImage,
+) -> BTreeSet<Arc<str>> {
+    let mut idle = Vec::new();
+    for groups in groups.chunks(GROUPS_AT_ONCE) {
+        let Ok(state) = shard.active() else {
+            break;
+        };
+        idle.extend(groups.iter().filter_map(|name| {
+            let Entry { group, offsets } = state.groups.get(name)?;
+            let times = offsets.iter().filter_map(|(topic, partition, committed)| {
+                match expiry.judge(group, (topic, partition, committed), image) {
+                    Verdict::Idle { since_ms } => Some(since_ms),
+                    Verdict::InUse | Verdict::Expired => None,
+                }
+            });
+            Some((times.max()?, Arc::clone(name)))
+        }));
+    }
+    let excess = idle_longest(idle, groups_max);
+    if let Some(first) = excess.first().filter(|_| 0 < groups_max) {
+        tracing::warn!(
+            partition = shard.partition(),
+            groups = excess.len(),
+            first = format!("{first:.255}"),
+            "the offsets of idle groups expire before their records: delete unused groups, or \
+             raise offsets.retention.groups.max"
+        );
+    }
+    excess
+}
+
 /// Starts to delete a shard's expired offsets and groups. If an append fails, the next check finds
 /// them again.
-fn expire(shard: &Arc<Shard>, expiry: Expiry, image: &MetadataImage) {
+fn expire(shard: &Arc<Shard>, expiry: Expiry, groups_max: usize, image: &MetadataImage) {
     let groups: Vec<_> = match shard.active() {
         Ok(state) => state.groups.keys().cloned().collect(),
         Err(_) => return,
     };
+    let excess = excess(shard, &groups, (expiry, groups_max), image);
     let mut forgotten = Vec::new();
     for groups in groups.chunks(GROUPS_AT_ONCE) {
         let Ok(mut state) = shard.active() else {
@@ -100,7 +216,8 @@ fn expire(shard: &Arc<Shard>, expiry: Expiry, image: &MetadataImage) {
             {
                 drop(shard.delete_consumer_group(&mut state, group));
             }
-            forgotten.extend(Forgotten::find(&state, group, expiry, image));
+            let is_excess = excess.contains(group);
+            forgotten.extend(Forgotten::find(&state, group, expiry, is_excess, image));
             if TOMBSTONES_MAX <= forgotten.iter().map(Forgotten::len).sum() {
                 append(shard, std::mem::take(&mut forgotten));
             }
@@ -128,14 +245,16 @@ impl Forgotten {
         state: &ShardState,
         name: &Arc<str>,
         expiry: Expiry,
+        is_excess: bool,
         image: &MetadataImage,
     ) -> Option<Self> {
         let Entry { group, offsets } = state.groups.get(name)?;
-        let mut positions = select(state, name, |topic, committed| {
-            expiry.has_expired(group, topic, committed)
-                && !holds::covers_offsets(image, topic)
-                && !committed
-                    .was_mirrored_after(image, expiry.now_ms.saturating_sub(expiry.retention_ms))
+        let mut positions = select(state, name, |topic, partition, committed| {
+            match expiry.judge(group, (topic, partition, committed), image) {
+                Verdict::InUse => false,
+                Verdict::Idle { .. } => is_excess,
+                Verdict::Expired => true,
+            }
         });
         let is_deserted = matches!(group, AnyGroup::Classic(it) if it.is_deserted());
         let whole = is_deserted && positions.len() == offsets.entries();

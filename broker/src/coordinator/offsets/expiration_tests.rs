@@ -1,6 +1,11 @@
 #![allow(clippy::unwrap_used)]
 use bytes::{BufMut, Bytes};
 use odradek_coordinator::group::{Group, Now, Settings};
+use odradek_metadata::{
+    log_start::LogStart,
+    loss::Loss,
+    records::{PartitionRecord, TopicRecord},
+};
 use odradek_protocol::group_records::{GroupValue, MemberValue};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -72,22 +77,22 @@ fn committed_at(commit_timestamp_ms: i64) -> CommittedOffset {
     }
 }
 
-fn has_expired(group: &AnyGroup, committed: &CommittedOffset) -> bool {
+fn is_overdue(group: &AnyGroup, committed: &CommittedOffset) -> bool {
     let expiry = Expiry::new(NOW_MS, Duration::from_millis(RETENTION_MS as u64));
-    expiry.has_expired(group, "t", committed)
+    expiry.overdue_since(group, "t", committed).is_some()
 }
 
 #[test]
 fn positions_of_an_empty_group_age_from_when_it_lost_its_last_member() {
     let old = committed_at(0);
     let oldest = NOW_MS - RETENTION_MS;
-    assert!(has_expired(&group(empty_since(oldest)), &old));
-    assert!(!has_expired(&group(empty_since(oldest + 1)), &old));
+    assert!(is_overdue(&group(empty_since(oldest)), &old));
+    assert!(!is_overdue(&group(empty_since(oldest + 1)), &old));
     let reset_by_a_tool = committed_at(oldest + 1);
-    assert!(!has_expired(&group(empty_since(oldest)), &reset_by_a_tool));
+    assert!(!is_overdue(&group(empty_since(oldest)), &reset_by_a_tool));
     // Old Kafka records do not say when the group became empty.
-    assert!(has_expired(&group(empty_since(-1)), &committed_at(oldest)));
-    assert!(!has_expired(
+    assert!(is_overdue(&group(empty_since(-1)), &committed_at(oldest)));
+    assert!(!is_overdue(
         &group(empty_since(-1)),
         &committed_at(oldest + 1)
     ));
@@ -97,10 +102,10 @@ fn positions_of_an_empty_group_age_from_when_it_lost_its_last_member() {
 fn positions_of_a_consumer_that_assigns_itself_age_from_their_commit() {
     let simple = AnyGroup::Classic(Group::new("g".into(), &settings(), now()));
     let oldest = NOW_MS - RETENTION_MS;
-    assert!(has_expired(&simple, &committed_at(oldest)));
-    assert!(!has_expired(&simple, &committed_at(oldest + 1)));
+    assert!(is_overdue(&simple, &committed_at(oldest)));
+    assert!(!is_overdue(&simple, &committed_at(oldest + 1)));
     assert!(
-        !has_expired(&simple, &committed_at(NOW_MS + 1)),
+        !is_overdue(&simple, &committed_at(NOW_MS + 1)),
         "from a clock ahead"
     );
 }
@@ -108,17 +113,17 @@ fn positions_of_a_consumer_that_assigns_itself_age_from_their_commit() {
 #[test]
 fn while_a_group_has_members_only_what_nobody_is_subscribed_to_ages() {
     let old = committed_at(0);
-    assert!(!has_expired(&group(subscribed_to(&["s", "t"])), &old));
-    assert!(has_expired(&group(subscribed_to(&["s"])), &old));
+    assert!(!is_overdue(&group(subscribed_to(&["s", "t"])), &old));
+    assert!(is_overdue(&group(subscribed_to(&["s"])), &old));
     // The subscribed topics are unknown for other protocol types and for unreadable subscriptions.
     let connect = GroupValue {
         protocol_type: "connect".to_owned(),
         ..subscribed_to(&["s"])
     };
-    assert!(!has_expired(&group(connect), &old));
+    assert!(!is_overdue(&group(connect), &old));
     let mut unreadable = subscribed_to(&["s"]);
     unreadable.members[0].subscription = Bytes::from_static(b"?");
-    assert!(!has_expired(&group(unreadable), &old));
+    assert!(!is_overdue(&group(unreadable), &old));
 }
 
 #[test]
@@ -128,9 +133,9 @@ fn a_time_that_the_client_set_counts_instead() {
         ..committed_at(0)
     };
     let simple = AnyGroup::Classic(Group::new("g".into(), &settings(), now()));
-    assert!(has_expired(&simple, &until(NOW_MS)));
-    assert!(!has_expired(&simple, &until(NOW_MS + 1)));
-    assert!(!has_expired(&group(subscribed_to(&["t"])), &until(NOW_MS)));
+    assert!(is_overdue(&simple, &until(NOW_MS)));
+    assert!(!is_overdue(&simple, &until(NOW_MS + 1)));
+    assert!(!is_overdue(&group(subscribed_to(&["t"])), &until(NOW_MS)));
 }
 
 #[test]
@@ -140,5 +145,72 @@ fn the_progress_of_a_redrive_does_not_expire() {
         metadata: "redrive jobs 0123456789abcdef".into(),
         ..committed_at(0)
     };
-    assert!(!has_expired(&simple, &progress));
+    assert!(!is_overdue(&simple, &progress));
+}
+
+/// The topic `t`, whose only partition has this committed log start and these losses.
+fn image_with(start: i64, losses: Vec<Loss>) -> MetadataImage {
+    let topic_id = Uuid::from_u128(1);
+    let topic = TopicRecord {
+        name: "t".to_owned(),
+        topic_id,
+    };
+    let partition = PartitionRecord {
+        topic_id,
+        replicas: vec![1],
+        isr: vec![1],
+        // The verdict must not need an answer from a leader.
+        leader: -1,
+        leader_epoch: 9,
+        log_start: LogStart {
+            offset: start,
+            leader_epoch: 3,
+        },
+        losses,
+        ..PartitionRecord::default()
+    };
+    let mut image = MetadataImage::default();
+    image.apply(topic.into(), 1).unwrap();
+    image.apply(partition.into(), 2).unwrap();
+    image
+}
+
+fn verdict(committed: &CommittedOffset, image: &MetadataImage) -> Verdict {
+    let expiry = Expiry::new(NOW_MS, Duration::from_millis(RETENTION_MS as u64));
+    expiry.judge(&group(empty_since(7)), ("t", 0, committed), image)
+}
+
+#[test]
+fn an_overdue_offset_stays_until_the_metadata_shows_that_its_record_is_deleted() {
+    const IDLE: Verdict = Verdict::Idle { since_ms: 7 };
+    let old = committed_at(0);
+    for start in 0..10 {
+        let image = image_with(start, Vec::new());
+        let expected = if start <= old.offset {
+            IDLE
+        } else {
+            Verdict::Expired
+        };
+        assert_eq!(verdict(&old, &image), expected, "{start}");
+        assert_eq!(verdict(&committed_at(NOW_MS), &image), Verdict::InUse);
+    }
+    let without_topic = MetadataImage::default();
+    assert_eq!(verdict(&old, &without_topic), Verdict::Expired);
+    let loss = Loss {
+        leader_epoch: 4,
+        first_offset: 2,
+        ..Loss::default()
+    };
+    let reused = image_with(9, vec![loss]);
+    assert_eq!(verdict(&old, &reused), IDLE, "new records have the offsets");
+}
+
+#[test]
+fn the_groups_beyond_the_bound_are_those_that_were_idle_longest() {
+    let excess = |groups_max| {
+        let idle = [(30, "a"), (10, "b"), (20, "c")].map(|(ms, name)| (ms, name.into()));
+        let excess = idle_longest(idle.to_vec(), groups_max);
+        excess.iter().map(|it| &**it).collect::<String>()
+    };
+    assert_eq!([0, 1, 2, 3, 4].map(excess), ["abc", "bc", "b", "", ""]);
 }

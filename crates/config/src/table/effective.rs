@@ -523,8 +523,18 @@ const OFFSETS: &[Key] = &[
         "offsets.retention.minutes",
         POSITIVE,
         Some("10080"),
-        "How long committed offsets are kept after their group lost its last member. If a consumer \
-         assigns partitions to itself, the time counts from the commit.",
+        "How long committed offsets are kept at least, after their group lost its last member. If \
+         a consumer assigns partitions to itself, the time counts from the commit. After that, an \
+         offset stays while the topic has its record: see `offsets.retention.groups.max`.",
+    ),
+    key(
+        "offsets.retention.groups.max",
+        COUNT,
+        Some("10000"),
+        "Odradek only: how many groups of the cluster keep their offsets beyond \
+         `offsets.retention.minutes`, because the records are still there. Each partition of \
+         `__consumer_offsets` has an equal share, and drops the groups that were idle longest. \
+         With 0, offsets expire by time alone, as on Kafka.",
     ),
     key(
         "offsets.retention.check.interval.ms",
