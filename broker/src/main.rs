@@ -94,7 +94,8 @@ enum LogFormat {
 }
 
 /// How long a broker waits before it restarts after a disk failure. Other brokers take over
-/// meanwhile. The pause grows if the disk keeps failing.
+/// meanwhile. The pause grows if the disk keeps failing, and begins anew after it has worked for
+/// the longest pause.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const LAST_PAUSE: Duration = Duration::from_mins(30);
 
@@ -253,7 +254,12 @@ fn serve(config: &Config, mut began: Instant, is_image: bool) -> anyhow::Result<
             "{} has lost its meta.properties: check that its volume is mounted",
             folder.display()
         );
-        pause = (pause * 2).min(LAST_PAUSE);
+        let has_recovered = LAST_PAUSE + pause < began.elapsed();
+        pause = if has_recovered {
+            FIRST_PAUSE
+        } else {
+            LAST_PAUSE.min(pause * 2)
+        };
         began = Instant::now();
     }
 }

@@ -256,7 +256,10 @@ fn of_batch(error: &BatchError) -> ErrorCode {
 /// Why a request about a transactional id was refused.
 pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
     match error {
-        TransactionError::NotCoordinator => ErrorCode::NotCoordinator,
+        // An old connection gets no response, because `of_transaction_or_close` comes first.
+        TransactionError::NotCoordinator | TransactionError::OldConnection(_) => {
+            ErrorCode::NotCoordinator
+        }
         // Every client retries after this code. That is also right if the metadata log is slow.
         TransactionError::Loading | TransactionError::NoProducerId => {
             ErrorCode::CoordinatorLoadInProgress
@@ -269,8 +272,6 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
             // Not expected here: the caller handles this refusal by retrying with a producer id.
             transaction::Refusal::ProducerIdNeeded => ErrorCode::UnknownServerError,
         },
-        // Not sent: `of_transaction_or_close` comes first.
-        TransactionError::OldConnection(_) => ErrorCode::NotCoordinator,
         TransactionError::NotStored(error) => of_state_log(error),
         TransactionError::EmptyId => ErrorCode::InvalidRequest,
         TransactionError::InvalidTimeout => ErrorCode::InvalidTransactionTimeout,

@@ -36,8 +36,7 @@ use super::{
     EncodedResponse, Outcome,
     context::{
         Principal, RequestContext,
-        passwords::StoredPassword,
-        sasl_session::{SaslRules, SaslSession},
+        sasl_session::{SaslRules, SaslSession, StoredPassword},
         token_groups,
     },
 };

@@ -191,7 +191,7 @@ impl Metadata {
         match &founders {
             Founders::Alone => config.standalone = true,
             Founders::Voters(initial) | Founders::JustDrawn(initial) => {
-                voters = initial.described()
+                voters = initial.described();
             }
         }
         let (quorum, images) = match start_voter(machine, &config, &dialler).await {

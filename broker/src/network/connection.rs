@@ -222,11 +222,12 @@ impl Connection {
             // muted or busy connection counts only after everything before it was read.
             let is_watched = self.muted_until.is_none()
                 && (!self.reader.is_behind() || self.pipeline.may_be_abandoned());
+            let revocation = OptionFuture::from(revoked.as_mut());
             let is_polling = self.pipeline.has_large_fetch();
             tokio::select! {
                 biased; // Stop first, then make room by answering before taking more in.
                 () = &mut stopping => return self.drain(resources).await.and(Err(Closed::Stopping)),
-                Some(why) = OptionFuture::from(revoked.as_mut()) => return Err(Closed::Revoked(why)),
+                Some(why) = revocation => return Err(Closed::Revoked(why)),
                 answered = self.pipeline.next() => self.answer(answered?, resources).await?,
                 () = turn_ends(resources), if is_polling => self.info.end_poll.notify_waiters(),
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),

@@ -76,7 +76,7 @@ fn each_partition_is_counted_where_it_is_worst_off_and_says_why() {
     change(&mut image, 1, 2, &[2, 3], &[]);
     change(&mut image, 2, 2, &[2], &[1]);
     change(&mut image, 3, -1, &[], &[1]);
-    let status = status(&image, &quorum(), &Unopened::new(), |_| 2);
+    let status = status(&image, &quorum(), &Unopened::new(), |_| MinInSync::Set(2));
     let counts = PartitionCounts {
         total: 5,
         offline: 1,

@@ -74,7 +74,8 @@ async fn check(
     {
         return (None, Ok(()));
     }
-    let (of_local, of_log) = (led.clone(), limits.clone());
+    let of_local = led.clone();
+    let of_log = limits.clone();
     let local = tier.disk.run(move || local(&of_local, of_log)).await;
     let local = match local.unwrap_or(Err(TierError::Outdated)) {
         Ok(local) => local,

@@ -6,7 +6,7 @@ use odradek_security::tls::server::ClientAuth;
 
 use crate::{
     Config,
-    listeners::{Listener, Listeners},
+    listeners::{Address, Listener, Listeners},
     problem::Problem,
     quorum::QuorumRole,
     security_protocol::SecurityProtocol,
@@ -20,7 +20,7 @@ impl Config {
         let is_local = self
             .admin_listener
             .as_ref()
-            .is_some_and(|it| it.is_loopback());
+            .is_some_and(Address::is_loopback);
         let is_guarded = self.authorization.is_some() || self.stronger_listener(is_local).is_some();
         is_guarded && !self.allows_anonymous_admins()
     }

@@ -25,6 +25,16 @@ impl Config {
                 "a partition with 3 replicas refuses acks=all with an ISR of one; 1 undoes that",
             ),
             (
+                "log.retention.timestamps.only",
+                true,
+                "records with old timestamps are kept from their produce on; true undoes that",
+            ),
+            (
+                "offsets.retention.groups.max",
+                true,
+                "an idle group keeps its offsets while their records exist; 0 undoes that",
+            ),
+            (
                 "sasl.changed.password.grace.ms",
                 has_sasl,
                 "a new password ends the connections of the old one after 10 s; a larger value \

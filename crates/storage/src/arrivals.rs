@@ -15,7 +15,7 @@ use std::{io, path::Path};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::{
-    config::LogConfig,
+    config::{LogConfig, Retention},
     disk::{Disk, read_file, write_file_atomically},
     error::{IoError, LogError},
     log::Log,
@@ -75,7 +75,7 @@ impl Arrivals {
     /// The time between the first and the last note about the records from `first` to `last`.
     pub(crate) fn span_ms(&self, first: i64, last: i64) -> Option<i64> {
         let newest = self.in_force_at(last)?;
-        let oldest = self.in_force_at(first).or(self.notes.first())?;
+        let oldest = self.in_force_at(first).or_else(|| self.notes.first())?;
         Some(newest.time_ms.saturating_sub(oldest.time_ms))
     }
 
@@ -140,14 +140,15 @@ impl Arrivals {
         let split = || {
             let mut rest = bytes.strip_prefix(&MAGIC.to_be_bytes())?;
             let notes = (0..rest.try_get_u8().ok()?).map(|_| {
-                let (offset, time_ms) = (rest.try_get_i64().ok()?, rest.try_get_i64().ok()?);
+                let offset = rest.try_get_i64().ok()?;
+                let time_ms = rest.try_get_i64().ok()?;
                 Some(Note { offset, time_ms })
             });
             let notes: Vec<_> = notes.collect::<Option<_>>()?;
             let is_sorted = notes.is_sorted_by(|a, b| a.offset < b.offset);
             is_sorted.then(|| (Self::thinned(notes), rest))
         };
-        split().unwrap_or((Self::default(), bytes))
+        split().unwrap_or_else(|| (Self::default(), bytes))
     }
 
     /// Reads the file. If it is corrupt, any record may have come when it was last written.
@@ -183,11 +184,24 @@ impl Arrivals {
         let text = str::from_utf8(content).ok()?;
         let rows = text.lines().filter_map(|it| it.split_once(' '));
         let notes = rows.map(|(offset, time_ms)| {
-            let (offset, time_ms) = (offset.parse().ok()?, time_ms.parse().ok()?);
+            let offset = offset.parse().ok()?;
+            let time_ms = time_ms.parse().ok()?;
             Some(Note { offset, time_ms })
         });
         let notes = notes.collect::<Option<_>>()?;
         Some(Self { notes }).filter(|it| it.to_text() == text)
+    }
+}
+
+impl Retention {
+    /// Whether the records below `end`, whose largest timestamp is `newest_ms`, are beyond `ms`.
+    pub fn is_old(self, newest_ms: i64, end: i64, arrivals: &Arrivals, now_ms: i64) -> bool {
+        let arrived_ms = arrivals
+            .newest_ms(end, now_ms)
+            .filter(|_| self.counts_from_arrival);
+        let age_ms = now_ms.saturating_sub(newest_ms.max(arrived_ms.unwrap_or(i64::MIN)));
+        let limit = self.ms.zip(u64::try_from(age_ms).ok());
+        limit.is_some_and(|(age_max_ms, age_ms)| age_max_ms < age_ms)
     }
 }
 

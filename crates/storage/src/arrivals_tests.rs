@@ -42,7 +42,8 @@ fn follow(copy: &mut Log, source: &Log, now_ms: i64) {
 }
 
 fn expired_end(log: &Log, now_ms: i64) -> i64 {
-    let (limits, end) = (log.config().retention(), log.view().log_end_offset());
+    let limits = log.config().retention();
+    let end = log.view().log_end_offset();
     log.view()
         .expired_end(limits, Offset(end), Some(now_ms))
         .unwrap()

@@ -7,12 +7,11 @@ use odradek_protocol::records::{
     TimestampType, compression::decompress::DECOMPRESSED_BYTES_MAX, recompress::TargetCompression,
 };
 
-use crate::arrivals::Arrivals;
-
 /// The configuration of one log. Replaced as a whole by [`Log::update_config`].
 ///
 /// [`Log::update_config`]: crate::log::Log::update_config
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "one for each config key")]
 pub struct LogConfig {
     /// `segment.bytes`: a segment is rolled before it would grow beyond this.
     pub segment_bytes: u32,
@@ -99,18 +98,6 @@ pub struct Tiering {
     pub local_retention: Retention,
     /// `remote.copy.lag.ms` and `remote.copy.lag.bytes`.
     pub copy_lag: Retention,
-}
-
-impl Retention {
-    /// Whether the records below `end`, whose largest timestamp is `newest_ms`, are beyond `ms`.
-    pub fn is_old(self, newest_ms: i64, end: i64, arrivals: &Arrivals, now_ms: i64) -> bool {
-        let arrived_ms = arrivals
-            .newest_ms(end, now_ms)
-            .filter(|_| self.counts_from_arrival);
-        let age_ms = now_ms.saturating_sub(newest_ms.max(arrived_ms.unwrap_or(i64::MIN)));
-        let limit = self.ms.zip(u64::try_from(age_ms).ok());
-        limit.is_some_and(|(age_max_ms, age_ms)| age_max_ms < age_ms)
-    }
 }
 
 impl LogConfig {

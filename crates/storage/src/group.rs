@@ -165,7 +165,8 @@ impl Group<'_> {
                 }
                 batch.assign(self.run.next_offset, self.context.leader_epoch.0);
                 if marker.is_none() {
-                    let (offset, timestamp) = (self.run.next_offset, batch.header().max_timestamp);
+                    let offset = self.run.next_offset;
+                    let timestamp = batch.header().max_timestamp;
                     let noted = self
                         .log
                         .note_arrival(offset, timestamp, self.context.now_ms);

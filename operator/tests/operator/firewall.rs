@@ -1,4 +1,4 @@
-//! Who may connect to a new cluster. The tests judge its NetworkPolicy as a network plugin would.
+//! The NetworkPolicy of a new cluster, judged as a network plugin would judge it.
 #![allow(clippy::unwrap_used)]
 
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ impl World {
         self.server.get(&format!("{POLICIES}/demo-brokers"))
     }
 
-    /// Those of these TCP ports that the cluster's policy opens to a pod without labels.
+    /// The ports among these that the cluster's policy opens to a pod without labels.
     pub(crate) fn reached_from(&self, namespace: &str, ports: &[i64]) -> Vec<i64> {
         let policy = self.policy().unwrap();
         let is_source = |peer: &Value| {

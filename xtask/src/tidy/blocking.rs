@@ -41,6 +41,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("broker/src/mirror/source/credentials.rs", "disk"),
     ("broker/src/network/response_writer.rs", "only cached pages"),
     ("broker/src/node/format.rs", "the start"),
+    ("broker/src/node/new_cluster.rs", "the start"),
     ("broker/src/node/recover_quorum/", "the start"),
     ("broker/src/peer/resolver.rs", "its own"),
     ("broker/src/process/bootstrap.rs", "the start"),

@@ -394,7 +394,7 @@ mod tests {
         );
         let found = topic_key(&file, &[], "retention.ms");
         assert_eq!((found.value, found.is_sensitive), (None, true));
-        let all = of_broker(&Config::for_test(Path::new("/data"), &file));
+        let all = of_broker(&Config::for_test(Path::new("/data"), &file), 1);
         assert!(!format!("{all:?}").contains("4711"));
         let own = topic_key(&file, &[("retention.ms", "5")], "retention.ms");
         assert_eq!(own.value.as_deref(), Some("5"));

@@ -6,20 +6,11 @@
 
 use std::{future::pending, sync::Arc};
 
-use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use odradek_connection::login::Login;
-use odradek_metadata::MetadataImage;
-use odradek_security::{mechanism::Mechanism, secret::Secret};
 use tokio::time::{Instant, sleep_until};
 
-use super::{ConnectionInfo, Services, sasl_session::SaslRules};
-
-/// What the broker stores of a password.
-#[derive(Clone, PartialEq, Eq)]
-pub(in crate::api) enum StoredPassword {
-    Plain(Secret),
-    Scram(Bytes),
-}
+use super::{ConnectionInfo, Services, sasl_session::StoredPassword};
 
 /// Why a session has ended.
 #[derive(Debug, thiserror::Error)]
@@ -28,31 +19,6 @@ pub(crate) enum Revocation {
     UserDeleted,
     #[error("the password of its user has changed")]
     PasswordChanged,
-}
-
-impl std::fmt::Debug for StoredPassword {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("[hidden]")
-    }
-}
-
-impl StoredPassword {
-    /// The password with which `user` can log in now. Tokens have none.
-    pub(in crate::api) fn of(
-        user: &str,
-        mechanism: Mechanism,
-        rules: &SaslRules,
-        image: &MetadataImage,
-    ) -> Option<Self> {
-        match mechanism {
-            Mechanism::Plain => rules.config.plain_users.get(user).cloned().map(Self::Plain),
-            Mechanism::Scram(hash) => {
-                let stored = image.scram.credential(user, hash.number())?;
-                Some(Self::Scram(stored.stored_key.clone()))
-            }
-            Mechanism::OAuthBearer => None,
-        }
-    }
 }
 
 impl Services {
@@ -78,7 +44,10 @@ impl Services {
         let mut logins = [&peers.brokers, &peers.controllers]
             .into_iter()
             .filter_map(|it| it.login.as_deref());
-        logins.any(|it| matches!(it, Login::Plain { user, .. } | Login::Scram { user, .. } if user == name))
+        logins.any(|login| match login {
+            Login::Plain { user, .. } | Login::Scram { user, .. } => user == name,
+            Login::Token(_) => false,
+        })
     }
 }
 
@@ -105,14 +74,13 @@ impl ConnectionInfo {
             let grace = services.config.network.changed_password_grace;
             grace_ends = grace_ends.or_else(|| Instant::now().checked_add(grace));
             grace_ends = grace_ends.filter(|_| is_outdated);
+            let grace_passed = OptionFuture::from(grace_ends.map(sleep_until));
             tokio::select! {
                 biased; // A login with the new password cancels the grace period.
                 () = session.logged_in() => {}
                 Ok(()) = scram.changed() => {}
                 Ok(()) = rules.changed() => {}
-                () = sleep_until(grace_ends.unwrap_or_else(Instant::now)), if grace_ends.is_some() => {
-                    return Revocation::PasswordChanged;
-                }
+                Some(()) = grace_passed => return Revocation::PasswordChanged,
             }
         }
     }

@@ -1,17 +1,18 @@
 //! The state of a connection's SASL login, and the requests that it allows.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use odradek_config::security::ListenerSasl;
+use odradek_metadata::MetadataImage;
 use odradek_protocol::{Api, ApiKey};
-use odradek_security::{exchange::Exchange, mechanism::Mechanism};
+use odradek_security::{exchange::Exchange, mechanism::Mechanism, secret::Secret};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
 };
 
-use super::passwords::StoredPassword;
 use crate::{api::CloseConnection, authentication::token_keys::TokenKeys};
 
 /// The maximum number of ApiVersions requests before the login. A client needs a second one if it
@@ -48,6 +49,38 @@ struct State {
     ends_at: Option<Instant>,
     early_api_versions: u8,
     has_failed: bool,
+}
+
+/// The form in which the broker stores a password.
+#[derive(Clone, PartialEq, Eq)]
+pub(in crate::api) enum StoredPassword {
+    Plain(Secret),
+    Scram(Bytes),
+}
+
+impl fmt::Debug for StoredPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
+}
+
+impl StoredPassword {
+    /// The password with which `user` can log in now. Tokens have none.
+    pub(in crate::api) fn of(
+        user: &str,
+        mechanism: Mechanism,
+        rules: &SaslRules,
+        image: &MetadataImage,
+    ) -> Option<Self> {
+        match mechanism {
+            Mechanism::Plain => rules.config.plain_users.get(user).cloned().map(Self::Plain),
+            Mechanism::Scram(hash) => {
+                let stored = image.scram.credential(user, hash.number())?;
+                Some(Self::Scram(stored.stored_key.clone()))
+            }
+            Mechanism::OAuthBearer => None,
+        }
+    }
 }
 
 impl SaslRules {

@@ -307,7 +307,8 @@ impl Transactions {
         partitions: &[TopicPartition],
         protocol: Protocol,
     ) -> Result<(), TransactionError> {
-        let (version, sender) = (protocol.version(), protocol.sender(producer));
+        let version = protocol.version();
+        let sender = protocol.sender(producer);
         let patience = match version {
             TransactionVersion::Older => PATIENCE,
             TransactionVersion::Newer if self.ends_in_bucket(transactional_id) => Duration::ZERO,
@@ -363,7 +364,8 @@ impl Transactions {
         outcome: Outcome,
         protocol: Protocol,
     ) -> Result<ProducerIdentity, TransactionError> {
-        let (version, sender) = (protocol.version(), protocol.sender(producer));
+        let version = protocol.version();
+        let sender = protocol.sender(producer);
         self.refuse_forgotten(transactional_id, producer)?;
         let deadline = Instant::now() + PATIENCE;
         let ended = self.change(

@@ -4,8 +4,8 @@
 //! - [`Applier::take_over`] changes only memory: leaders, epochs, in-sync sets, the list of topics.
 //!   It never waits for a disk.
 //! - [`Applier::settle_logs`] then changes the logs on the disk pool. It first completes all
-//!   deletions, including the entries in the checkpoint files. Then it creates logs. So a topic that
-//!   is deleted and created again starts with an empty log.
+//!   deletions, including the entries in the checkpoint files. Then it creates logs. So a topic
+//!   that is deleted and created again starts with an empty log.
 //!
 //! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
 //! if another replica leads, and salvaged if none can. A log that lacked disk space is opened when

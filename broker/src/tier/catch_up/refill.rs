@@ -94,7 +94,8 @@ impl Refill {
         if arrivals.is_empty() {
             return Ok(());
         }
-        let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        let partition = Arc::clone(&self.led.partition);
+        let epoch = self.led.epoch;
         let source = Source {
             purge_point: partition.view().purge_point(),
             gap_epoch: None,

@@ -7,11 +7,7 @@ use crate::{
     cluster::{
         model::names::{MIRROR_FILE_SUFFIX, Names},
         observe::objects::annotation,
-        resources::{
-            build::retained,
-            plan::{belongs_elsewhere, owners},
-            write::Write,
-        },
+        resources::{build::retained, ownership::owners, plan::belongs_elsewhere, write::Write},
         tls::REPLACED,
     },
     crd::{cluster::DeletionPolicy, warnings::Warning},

@@ -53,7 +53,7 @@ pub(crate) fn retained_volumes(
     if observed
         .sets
         .values()
-        .any(|set| plan::is_ours(&cluster.origin, set))
+        .any(|set| super::ownership::is_ours(&cluster.origin, set))
     {
         return Ok(());
     }

@@ -15,7 +15,7 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{build, plan::is_ours, vintage};
+use super::{build, ownership::is_ours, vintage};
 use crate::{
     cluster::{
         model::{

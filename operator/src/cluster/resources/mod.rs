@@ -22,6 +22,7 @@
 //! - `relocation`: the zone and the class of each volume, and the zones of each StatefulSet
 //! - `recreate`: gives a StatefulSet another class for its claims
 //! - `members`: the nodes that have pods, and the StatefulSets that exist
+//! - `ownership`: whether an object belongs to the cluster
 //! - [`plan`]: chooses the objects to write now
 //! - `drift`, `selection`: edits that an apply would keep, and pods with wrong labels
 //! - `allocations`: the fields of Services that an apply cannot change
@@ -46,6 +47,7 @@ pub(crate) mod members;
 mod old_ports;
 pub(crate) mod old_services;
 pub(crate) mod optional;
+pub(crate) mod ownership;
 pub mod placement;
 pub mod plan;
 pub(crate) mod recreate;

@@ -9,10 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::{Client, ResourceExt, api::ListParams};
 use serde_json::Value;
 
-use super::{
-    plan::{belongs_elsewhere, has_only_labels},
-    write::Write,
-};
+use super::{ownership::has_only_labels, plan::belongs_elsewhere, write::Write};
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle},

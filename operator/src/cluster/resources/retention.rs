@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::{
     apply::{WriteError, manager},
     build::{GENERATED_FOR, mark_retained},
-    plan::{belongs_elsewhere, owners},
+    ownership::owners,
+    plan::belongs_elsewhere,
 };
 use crate::{
     cluster::{

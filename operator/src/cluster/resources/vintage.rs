@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::plan::{has_only_labels, is_ours};
+use super::ownership::{has_only_labels, is_ours};
 use crate::{
     cluster::{
         model::{firewall::Firewall, names::Names, validate::ValidCluster},
