@@ -15,11 +15,9 @@ use std::{io, path::Path};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::{
-    config::{LogConfig, Retention},
+    config::LogConfig,
     disk::{Disk, read_file, write_file_atomically},
-    error::{IoError, LogError},
-    log::Log,
-    read::LogView,
+    error::IoError,
 };
 
 /// The file's name in the partition directory. A log without the file has no notes.
@@ -84,14 +82,21 @@ impl Arrivals {
     }
 
     /// Whether a batch that is produced now at `offset` needs a note.
-    fn lacks_note(&self, offset: i64, timestamp: i64, now_ms: i64, tolerance_ms: i64) -> bool {
+    pub(crate) fn lacks_note(
+        &self,
+        offset: i64,
+        timestamp: i64,
+        now_ms: i64,
+        tolerance_ms: i64,
+    ) -> bool {
         let noted_ms = self.in_force_at(offset).map_or(i64::MIN, |it| it.time_ms);
         noted_ms.max(timestamp) < now_ms.saturating_sub(tolerance_ms)
             || now_ms.saturating_add(tolerance_ms) < noted_ms
     }
 
     /// Adds a note at the log end, and drops those that concern no record from `log_start` on.
-    fn with(&self, note: Note, log_start: i64) -> Self {
+    pub(crate) fn with(&self, offset: i64, time_ms: i64, log_start: i64) -> Self {
+        let note = Note { offset, time_ms };
         let first = self.in_force_at(log_start).map_or(i64::MIN, |it| it.offset);
         let kept = self.notes.iter().copied();
         let kept = kept.filter(|it| (first..note.offset).contains(&it.offset));
@@ -100,7 +105,7 @@ impl Arrivals {
 
     /// The notes of a log that copies `source`. Its own later notes stay, because the source may be
     /// an older backup, or a replica that has had an older program.
-    fn for_copy(&self, source: &Self) -> Option<Self> {
+    pub(crate) fn for_copy(&self, source: &Self) -> Option<Self> {
         let last = source.notes.last().filter(|_| self != source)?;
         let later = self.notes.iter().filter(|it| last.offset < it.offset);
         let merged = Self::thinned(source.notes.iter().chain(later).copied().collect());
@@ -173,6 +178,13 @@ impl Arrivals {
         Ok(Self { notes })
     }
 
+    /// Replaces the file durably.
+    pub(crate) fn save(&self, disk: &dyn Disk, dir: &Path) -> Result<(), IoError> {
+        let path = dir.join(FILE_NAME);
+        write_file_atomically(disk, &path, self.to_text().as_bytes())
+            .map_err(IoError::on("write", &path))
+    }
+
     fn to_text(&self) -> String {
         let rows = self.notes.iter();
         let rows = rows.map(|it| format!("{} {}\n", it.offset, it.time_ms));
@@ -190,64 +202,6 @@ impl Arrivals {
         });
         let notes = notes.collect::<Option<_>>()?;
         Some(Self { notes }).filter(|it| it.to_text() == text)
-    }
-}
-
-impl Retention {
-    /// Whether the records below `end`, whose largest timestamp is `newest_ms`, are beyond `ms`.
-    pub fn is_old(self, newest_ms: i64, end: i64, arrivals: &Arrivals, now_ms: i64) -> bool {
-        let arrived_ms = arrivals
-            .newest_ms(end, now_ms)
-            .filter(|_| self.counts_from_arrival);
-        let age_ms = now_ms.saturating_sub(newest_ms.max(arrived_ms.unwrap_or(i64::MIN)));
-        let limit = self.ms.zip(u64::try_from(age_ms).ok());
-        limit.is_some_and(|(age_max_ms, age_ms)| age_max_ms < age_ms)
-    }
-}
-
-impl LogView {
-    /// The notes about all records that were readable before this call. Does not block.
-    pub fn arrivals(&self) -> Arrivals {
-        self.state.arrivals.read().clone()
-    }
-}
-
-impl Log {
-    /// Call this before appending records of a log with these notes.
-    pub fn adopt_arrivals(&mut self, source: &Arrivals) -> Result<(), LogError> {
-        let merged = self.state.arrivals.read().for_copy(source);
-        merged.map_or(Ok(()), |it| self.save_arrivals(it))
-    }
-
-    /// Call this before writing a producer's batch with this largest timestamp at `offset`.
-    pub(crate) fn note_arrival(
-        &mut self,
-        offset: i64,
-        timestamp: i64,
-        now_ms: i64,
-    ) -> Result<(), LogError> {
-        let known = self.state.arrivals.read();
-        if self.config.retention_timestamps_only
-            || !known.lacks_note(offset, timestamp, now_ms, tolerance_ms(&self.config))
-        {
-            return Ok(());
-        }
-        let note = Note {
-            offset,
-            time_ms: now_ms,
-        };
-        let noted = known.with(note, self.state.log_start_offset());
-        drop(known);
-        self.save_arrivals(noted)
-    }
-
-    fn save_arrivals(&mut self, arrivals: Arrivals) -> Result<(), LogError> {
-        self.check_writable()?;
-        let path = self.state.dir().join(FILE_NAME);
-        write_file_atomically(self.state.disk(), &path, arrivals.to_text().as_bytes())
-            .map_err(IoError::on("write", &path))?;
-        *self.state.arrivals.write() = arrivals;
-        Ok(())
     }
 }
 

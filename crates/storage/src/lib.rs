@@ -4,7 +4,7 @@
 //! In the order bytes flow:
 //! - [`append`], `group`: validation of appends; one write for a group of requests
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
-//! - [`arrivals`]: when records with old timestamps were produced, for retention
+//! - [`arrivals`], `late_batches`: when records with old timestamps were produced, for retention
 //! - `expired`: deletes the segments that retention has passed, beside the writer
 //! - [`history`]: a log whose oldest records are in an object store
 //! - [`promoted`]: a log whose oldest records were produced to another cluster
@@ -78,6 +78,7 @@ mod expired;
 mod group;
 mod holes;
 mod journaling;
+mod late_batches;
 mod open_options;
 mod pending_deletion;
 mod preallocation;

@@ -10,6 +10,7 @@
 use odradek_protocol::Offset;
 
 use crate::{
+    arrivals::Arrivals,
     config::Retention,
     error::{IoError, LogError},
     log::Log,
@@ -18,6 +19,18 @@ use crate::{
     state::LogState,
 };
 pub use crate::{expired::ExpiredSegments, pending_deletion::PendingDeletion};
+
+impl Retention {
+    /// Whether the records below `end`, whose largest timestamp is `newest_ms`, are beyond `ms`.
+    pub fn is_old(self, newest_ms: i64, end: i64, arrivals: &Arrivals, now_ms: i64) -> bool {
+        let arrived_ms = arrivals
+            .newest_ms(end, now_ms)
+            .filter(|_| self.counts_from_arrival);
+        let age_ms = now_ms.saturating_sub(newest_ms.max(arrived_ms.unwrap_or(i64::MIN)));
+        let limit = self.ms.zip(u64::try_from(age_ms).ok());
+        limit.is_some_and(|(age_max_ms, age_ms)| age_max_ms < age_ms)
+    }
+}
 
 impl Log {
     /// Applies retention by time, size and log start offset, and waits for the disk. Nothing at or
