@@ -6,6 +6,7 @@ use super::*;
 use crate::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     history::HistoryState,
+    log::Log,
     producer_state::ProducerLimits,
     test_support::{LogFixture, NOW_MS, bytes_of, from_client, request, slice_of, small_segments},
 };

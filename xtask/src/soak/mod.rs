@@ -122,6 +122,12 @@ fn warm_up(rig: &mut Rig<'_>, health: &mut Health) -> anyhow::Result<()> {
         rig.monitor
             .note("the upgrade from the last release".to_owned());
         rig.cluster.change_program(&rig.programs.broker);
+        for id in rig.cluster.ids() {
+            for line in settings::AT_DEFAULTS {
+                rig.cluster
+                    .set_override(id, line.trim_end_matches('='), "")?;
+            }
+        }
         faults::roll(rig)?;
         upgrade::raise_features(&rig.programs.odradek, &rig.cluster)?;
         health.await_recovery(rig, false)?;

@@ -157,6 +157,9 @@ impl<'a> Rig<'a> {
         let mut settings: Vec<_> = settings.iter().map(String::as_str).collect();
         settings.extend(settings::of_plan(plan));
         settings.extend(if plan.has_queue { queue::SETTINGS } else { &[] });
+        if programs.last_release.is_none() {
+            settings.extend(settings::AT_DEFAULTS);
+        }
         let port = first_free(plan.port, STANDBY + 3)?;
         let first = programs.last_release.as_ref().unwrap_or(&programs.broker);
         let cluster =

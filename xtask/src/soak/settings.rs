@@ -12,6 +12,9 @@ pub(super) const BACKUP_PREFIX: &str = "backup";
 /// The usual delay of each request to the store.
 pub(super) const STORE_LATENCY: Duration = Duration::from_millis(50);
 
+/// Unsets the keys that the harness sets for Apache Kafka and for the last release.
+pub(super) const AT_DEFAULTS: [&str; 2] = ["default.replication.factor=", "min.insync.replicas="];
+
 pub(super) const STANDBY: &[&str] = &[
     "offsets.topic.num.partitions=1",
     "log.retention.check.interval.ms=5000",
