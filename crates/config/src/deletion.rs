@@ -169,7 +169,8 @@ mod tests {
             };
             let image =
                 MetadataImage::default().after_entry(EntryId::default(), vec![claim.into()]);
-            let deletion = Config::for_test(Path::new("/data"), file).deletion(&image.unwrap());
+            let file = format!("tier.url=file:///bucket\n{file}");
+            let deletion = Config::for_test(Path::new("/data"), &file).deletion(&image.unwrap());
             assert_eq!(deletion.delay.as_secs(), seconds, "{file}");
         }
     }

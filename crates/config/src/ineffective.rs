@@ -20,9 +20,6 @@ use crate::{
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
-/// The beginnings of the keys by which people believe that their records are in a bucket.
-const DURABILITY: [&str; 2] = ["tier.backup.", "log.local.retention."];
-
 /// The keys of the retention with their units in milliseconds, the strongest first.
 const RETENTIONS: [(&str, u64); 3] = [
     ("log.retention.ms", 1),
@@ -114,7 +111,11 @@ impl Config {
 
     /// The keys for a backup or for retention that would not do what they say.
     fn idle_durability_keys(&self) -> Vec<Problem> {
-        let is_durability = |it: &Warning| DURABILITY.iter().any(|key| it.place.starts_with(key));
+        let wants_backup = self.settings.boolean("tier.backup.enable");
+        let is_durability = |it: &Warning| {
+            it.place.starts_with("log.local.retention.")
+                || wants_backup && it.place.starts_with("tier.backup.")
+        };
         let idle = self
             .ineffective_keys(None)
             .into_iter()
@@ -312,7 +313,7 @@ mod tests {
             ("ssl.client.auth=required", "the protocol SSL"),
             ("sasl.enabled.mechanisms=PLAIN", "with SASL"),
             ("sasl.oauthbearer.expected.issuer=a", "OAUTHBEARER"),
-            ("tier.backup.interval.ms=500", "tier.url"),
+            ("tier.upload.pause.intervals=5", "tier.url"),
             ("default.replication.path=bucket", "tier.relay.url"),
             (
                 "listener.name.typo.ssl.client.auth=required",
@@ -338,6 +339,10 @@ mod tests {
             ("log.retention.size=1000", Some("log.retention.bytes")),
             ("log.write.cacheing=false", Some("log.write.caching")),
             ("tier.backup.interval.ms=1000", Some("tier.url")),
+            (
+                "tier.backup.interval.ms=1000\ntier.backup.enable=false",
+                None,
+            ),
             ("log.local.retention.ms=1000", Some("tier.url")),
             (
                 "log.retention.hours=-1\nlog.retention.minutes=5",

@@ -61,7 +61,7 @@ mod tests {
         let expected = [
             "log.cleanup.policy=delete",
             "log.retention.ms=3600000",
-            "min.insync.replicas=1",
+            "min.insync.replicas=",
             "topic.policy.partitions.max=8",
         ];
         assert_eq!(lines, expected);

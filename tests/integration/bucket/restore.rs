@@ -350,6 +350,7 @@ async fn a_partition_whose_folder_is_lost_gets_its_records_from_the_bucket() {
     broker.allow_error("t-0");
     // One start with a wrong configuration must not give the backup up.
     broker.set("tier.url", "");
+    broker.set("tier.backup.interval.ms", "10000");
     broker.start_again();
     problem(&broker, "NotConfigured");
     tier_when(&broker, "the partition waits", |it| {
@@ -357,6 +358,7 @@ async fn a_partition_whose_folder_is_lost_gets_its_records_from_the_bucket() {
     });
     broker.kill();
     broker.set("tier.url", &bucket.url());
+    broker.set("tier.backup.interval.ms", "100");
     broker.start_again();
     wait::until("the records are back", || {
         (read_to_end(&broker, "t", 0, &[]) == numbers(0..10)).then_some(())

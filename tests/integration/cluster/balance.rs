@@ -71,7 +71,7 @@ async fn a_new_broker_gets_its_share_while_clients_write() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_gets_more_replicas_and_fewer_again() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with_min_isr_of_two();
     create(&cluster, "grown", 3, 1).await;
     send_all(&cluster.producer(), "grown", None, &values("v", 30)).await;
     for replicas in [3, 2] {

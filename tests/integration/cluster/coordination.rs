@@ -213,7 +213,12 @@ async fn a_forwarded_request_goes_to_the_successor_of_a_controller_that_hangs() 
 /// two replicas.
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_of_a_new_cluster_wait_until_their_topic_can_have_all_replicas() {
-    let plan = Plan::new();
+    // Only the quorum of the Kubernetes operator can begin without one of its voters.
+    let token = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&token, "secret").unwrap();
+    let mut plan = Plan::new();
+    plan.base = (plan.base.set("admin.bootstrap", "true"))
+        .set("admin.token.file", token.path().to_str().unwrap());
     let mut brokers: Vec<_> = [1, 2].map(|node| plan.launch(node)).into();
     for broker in &mut brokers {
         broker.wait_until_ready();

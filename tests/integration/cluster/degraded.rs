@@ -51,7 +51,7 @@ fn error_of_latest(broker: &Broker, topic: &str, current_leader_epoch: i32) -> E
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with_min_isr_of_two();
     cluster
         .broker(1)
         .wait_for_line("share a listener without authentication");
@@ -104,7 +104,7 @@ async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_that_too_few_replicas_have_is_neither_acknowledged_nor_counted() {
     let lag = NODES.map(|node| (node, "replica.lag.time.max.ms", "2000"));
-    let mut cluster = Cluster::start_with(&lag);
+    let mut cluster = Cluster::start_with(&[lag, super::MIN_ISR_OF_TWO].concat());
     create(&cluster, "pair", &[1, 2]).await;
     let id = cluster.topic("pair").await.id;
     let mut wire = Wire::connect(cluster.broker(1));

@@ -101,6 +101,12 @@ use crate::librdkafka::{client, closable::Closable};
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];
 
+const MIN_ISR_OF_TWO: [(i32, &str, &str); 3] = [
+    (1, "min.insync.replicas", "2"),
+    (2, "min.insync.replicas", "2"),
+    (3, "min.insync.replicas", "2"),
+];
+
 /// See the module's documentation. The brokers are killed when it is dropped.
 #[derive(Debug)]
 struct Cluster {
@@ -113,6 +119,11 @@ impl Cluster {
     /// Starts three brokers and waits until all serve.
     fn start() -> Self {
         Self::start_with(&[])
+    }
+
+    /// The same, where also a pair of replicas needs both in its ISR.
+    fn start_with_min_isr_of_two() -> Self {
+        Self::start_with(&MIN_ISR_OF_TWO)
     }
 
     /// The same with settings of single nodes.

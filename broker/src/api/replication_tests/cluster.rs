@@ -98,7 +98,8 @@ struct Dialler {
 type Connection = Arc<tokio::sync::Mutex<()>>;
 
 impl Cluster {
-    /// Three brokers with these lines in their configuration, and no topics.
+    /// Three brokers with these lines in their configuration, and no topics. The tests shrink the
+    /// ISR to its leader, so `min.insync.replicas` is 1 unless they set it.
     pub(super) async fn start(config: &str) -> Self {
         let mut image = MetadataImage::default();
         for (index, broker_id) in (1..).zip(ALL) {
@@ -123,7 +124,7 @@ impl Cluster {
         let stop = CancellationToken::new();
         let mut brokers = BTreeMap::new();
         for id in ALL {
-            let config = format!("node.id={id}\n{config}");
+            let config = format!("node.id={id}\nmin.insync.replicas=1\n{config}");
             let broker = TestBroker::start(ProbedDisk::default(), Arc::clone(&image), &config);
             let broker = broker.await;
             let listening = Listening {

@@ -150,6 +150,8 @@ async fn a_broker_that_has_not_heard_of_a_move_lists_it_all_the_same() {
     let topics = ["a", "b", "c", "d", "e"];
     for topic in topics {
         create(&cluster, topic, &[1, 3]).await;
+        let strict = format!("configs --alter --topic {topic} --add-config min.insync.replicas=2");
+        assert_eq!(crate::cli::said(cluster.broker(1), &strict, "").0, 0);
     }
     // A move never ends while too few replicas are in sync.
     cluster.broker_mut(3).stop();
