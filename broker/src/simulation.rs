@@ -195,7 +195,8 @@ impl SimulatedBroker {
         ports: Ports,
     ) -> Result<Self, StartError> {
         let seed = machine.seed;
-        seeded(seed, Self::start_seeded(Arc::new(config), machine, ports)).await
+        let starting = Self::start_seeded(Arc::new(config), machine, ports);
+        Box::pin(seeded(seed, starting)).await
     }
 
     async fn start_seeded(
