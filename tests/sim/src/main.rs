@@ -26,6 +26,9 @@
 //! - [`invariants`]: the invariants, one in each file.
 //! - [`trace`]: all events, to compare two runs of one seed.
 //! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
+
+// The proof that the start of a broker is `Send` nests deeply.
+#![recursion_limit = "256"]
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
