@@ -342,11 +342,12 @@ impl Observer {
         Ok(())
     }
 
-    /// Commits the registration of a broker, if this broker is the active controller. Its field
-    /// `predecessor` is replaced with the findings of this controller.
+    /// Commits the registration of a broker, if this broker is the active controller. Its fields
+    /// `examined` and `predecessor` are replaced with the findings of this controller.
     pub(crate) async fn register(&self, mut registration: Registration) -> Result<(), ChangeError> {
         let id = BrokerId(registration.broker.broker_id);
-        let examined = (self.metadata.image().brokers.get(&id)).map(|it| it.incarnation_id);
+        let image = self.metadata.image();
+        registration.examined = image.brokers.get(&id).map(|it| it.incarnation_id);
         if self.may_predecessor_live(&registration).await {
             registration.predecessor = Predecessor::Alive;
             return self.metadata.register(registration).await;
@@ -359,13 +360,8 @@ impl Observer {
         // After this time a broker without a heartbeat counts as silent.
         let _ = timeout(self.config.session_timeout * 2, others).await;
         self.fence_lost(Some(id)).await;
-        let newcomer = registration.broker.incarnation_id;
-        let is_examined = |process| Some(process) == examined || process == newcomer;
         // The last process may have been fenced meanwhile.
         registration.predecessor = match self.metadata.image().brokers.get(&id) {
-            // Another process has registered meanwhile. The sender may be the dead one; if it
-            // lives, it asks again.
-            Some(known) if !is_examined(known.incarnation_id) => Predecessor::Alive,
             Some(known) if !known.fenced => Predecessor::Disconnected,
             _ => Predecessor::Gone,
         };

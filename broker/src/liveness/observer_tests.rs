@@ -72,6 +72,7 @@ fn registration(broker: &RegisterBrokerRecord) -> Registration {
         cluster_id: "cluster".to_owned(),
         broker: broker.clone(),
         previous_broker_epoch: None,
+        examined: None,
         predecessor: Predecessor::Disconnected,
     }
 }

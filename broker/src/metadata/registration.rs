@@ -45,6 +45,7 @@ pub(crate) fn of_this_broker<'a>(
         },
         previous_broker_epoch,
         // The controller finds out more.
+        examined: None,
         predecessor: Predecessor::Disconnected,
     }
 }

@@ -45,7 +45,7 @@ async fn start(directory: &Path) -> Metadata {
 
 /// Registers and unfences broker 1.
 async fn join(handle: &MetadataHandle) {
-    let register = |it| -> Registering<'_> { Box::pin(handle.register(it)) };
+    let register = |it| -> Registering<'_> { Box::pin(handle.register(examined(handle, it))) };
     let joined = handle.join_cluster(registration("cluster"), register);
     let epoch = joined.await.unwrap();
     let serve = LifeChange::Serve { acted_index: epoch };
@@ -63,7 +63,17 @@ fn registration(cluster_id: &str) -> Registration {
             ..Default::default()
         },
         previous_broker_epoch: None,
+        examined: None,
         predecessor: Predecessor::Disconnected,
+    }
+}
+
+/// Says that the finding of `registration` is about the process that is registered now.
+fn examined(handle: &MetadataHandle, registration: Registration) -> Registration {
+    let image = handle.image();
+    Registration {
+        examined: image.brokers.get(&BrokerId(1)).map(|it| it.incarnation_id),
+        ..registration
     }
 }
 
@@ -255,7 +265,7 @@ async fn a_registration_that_never_reaches_the_image_is_sent_again() {
     let register = |it| -> Registering<'_> {
         match replaced.set(()) {
             Ok(()) => Box::pin(async { Ok(()) }),
-            Err(()) => Box::pin(handle.register(it)),
+            Err(()) => Box::pin(handle.register(examined(handle, it))),
         }
     };
     let epoch = handle

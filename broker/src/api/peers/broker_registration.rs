@@ -54,6 +54,7 @@ pub(in crate::api) async fn handle(
             ..Default::default()
         },
         previous_broker_epoch: u64::try_from(request.previous_broker_epoch).ok(),
+        examined: None,
         predecessor: Predecessor::Disconnected,
     };
     let registered = ctx

@@ -1,6 +1,7 @@
 //! Registers a broker when it starts.
 
 use odradek_protocol::{BrokerId, ErrorCode};
+use uuid::Uuid;
 
 use super::{
     Refusal,
@@ -24,7 +25,10 @@ pub struct Registration {
     /// The epoch of the last registration for which the broker's logs still have all records;
     /// `None` if the last records may be lost, as after a power failure.
     pub previous_broker_epoch: Option<u64>,
-    /// The state of the process that last registered with this id.
+    /// The incarnation id of the process that was registered with this id when the controller
+    /// looked for signs of life. Another registration may be committed while it looks.
+    pub examined: Option<Uuid>,
+    /// The state of that process. Any other process counts as alive.
     pub predecessor: Predecessor,
 }
 
@@ -84,7 +88,12 @@ pub fn register(
         if known.incarnation_id == broker.incarnation_id && !is_alive {
             return Ok(register_again(image, known, broker, rules));
         }
-        check_predecessor(known, registration.predecessor, has_same_disk)?;
+        let predecessor = if registration.examined == Some(known.incarnation_id) {
+            registration.predecessor
+        } else {
+            Predecessor::Alive
+        };
+        check_predecessor(known, predecessor, has_same_disk)?;
         if !has_same_disk || registration.previous_broker_epoch != Some(known.broker_epoch) {
             event = Event::Lost {
                 broker: known.id,
@@ -145,8 +154,6 @@ fn check_predecessor(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use uuid::Uuid;
-
     use super::*;
     use crate::{
         decide::sample_cluster::{Cluster, RULES, log},
@@ -228,6 +235,16 @@ mod tests {
             assert_eq!(code.is_ok(), is_accepted, "{predecessor:?}");
             assert!(is_accepted || code == refused);
         }
+    }
+
+    #[test]
+    fn a_finding_about_one_process_does_not_displace_another() {
+        let mut cluster = Cluster::new(1, &[]);
+        let mut late = cluster.registration(1);
+        late.broker.incarnation_id = Uuid::from_u128(0xdead);
+        cluster.restart(1);
+        let refusal = register(&cluster.image, late, RULES).unwrap_err();
+        assert_eq!(refusal.code, ErrorCode::DuplicateBrokerRegistration);
     }
 
     #[test]

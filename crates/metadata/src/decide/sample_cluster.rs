@@ -237,6 +237,7 @@ impl Cluster {
                 ..Default::default()
             },
             previous_broker_epoch: known.map(|known| known.broker_epoch),
+            examined: known.map(|known| known.incarnation_id),
             predecessor: Predecessor::Gone,
         }
     }

@@ -224,6 +224,7 @@ fn registration(image: &MetadataImage, broker: usize, volume: Volume, epoch: u64
         },
         previous_broker_epoch: matches!(volume, Volume::Intact | Volume::Restored)
             .then_some(epoch - 1),
+        examined: image.brokers.get(&id(broker)).map(|it| it.incarnation_id),
         predecessor: Predecessor::Gone,
     }
 }
