@@ -20,6 +20,7 @@ pub(super) fn build(programs: &Programs, out: &Path, hasty: bool) -> anyhow::Res
     let stage = tempfile::tempdir()?;
     let root = stage.path().join(folder_name());
     copy(&["bin", "config", "docs", "LICENSE", "README.md"], &root)?;
+    copy(&["CHANGELOG.md"], &root)?;
     fs::create_dir(root.join("libs"))?;
     for (name, program) in programs {
         packing::strip(program, &root.join("libs").join(name))?;

@@ -28,6 +28,7 @@ pub(super) fn build(programs: &Programs, out: &Path, hasty: bool) -> anyhow::Res
     )?;
     let documents = root.join("usr/share/doc/odradek");
     copy(&["README.md", "docs", "config", "LICENSE"], &documents)?;
+    copy(&["CHANGELOG.md"], &documents)?;
     fs::rename(documents.join("LICENSE"), documents.join("copyright"))?;
     let control = workspace::read("packaging/debian/control")?
         .replace("@VERSION@", &VERSION.replace('-', "~"))
