@@ -1,5 +1,5 @@
 # Chart values for ../production.yaml: an operator with a standby, and Roles instead of access to every
-# namespace. docs/kubernetes/permissions.md lists what it may do.
+# namespace. docs/kubernetes/install.md#permissions lists what it may do.
 replicas: 2
 namespaces:
   managed: [kafka]

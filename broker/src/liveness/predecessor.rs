@@ -1,7 +1,7 @@
 //! Finds out whether the process that last registered with a node id may still be alive.
 //!
 //! The directory id of a newcomer proves nothing, because its folder may be a copy. So the
-//! controller asks the registered process (docs/adr/0024-clocks-and-copies.md).
+//! controller asks the registered process (docs/design/replication.md#clones-of-a-broker).
 //!
 //! **Invariants:**
 //! - A process that answers is never replaced.

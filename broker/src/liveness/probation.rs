@@ -1,8 +1,9 @@
 //! How long a broker must serve before it gets its leaders back. Pure: time is an argument.
 //!
 //! Clients may still be in reconnect backoff for a broker that has just returned: librdkafka waits
-//! up to 10 s (ADR 0018). The time doubles with each further failure, because every failure of a
-//! leader interrupts its clients. A controlled shutdown is no failure.
+//! up to 10 s (docs/design/replication.md#metadata-responses-during-a-failover). The time doubles
+//! with each further failure, because every failure of a leader interrupts its clients. A
+//! controlled shutdown is no failure.
 
 use std::{collections::BTreeMap, time::Duration};
 

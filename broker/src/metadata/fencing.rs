@@ -1,5 +1,5 @@
 //! Fences brokers in two entries of the metadata log, so that clients do not wait for idle
-//! partitions (docs/adr/0017-busy-partitions-first.md).
+//! partitions (docs/design/replication.md#busy-partitions-fail-over-first).
 
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@
 //! It asks the voters that the metadata log names, and after each round one configured address.
 //! Different brokers begin with different controllers, by node id. The log is not stored on the
 //! disk: a new start reads the newest snapshot and the entries after it
-//! (docs/adr/0012-brokers-without-a-vote.md).
+//! (docs/design/quorum.md#brokers-without-a-vote).
 //!
 //! **Invariant:** this runs on its own thread, so load from clients cannot delay it.
 

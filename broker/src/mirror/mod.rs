@@ -1,6 +1,6 @@
 //! Mirrors: read-only copies of the topics of another Kafka cluster, the *source*, with the same
-//! offsets (ADR 58). They serve migrations and standby clusters. A *promotion* ends the copying of
-//! a topic, and makes it writable.
+//! offsets (docs/design/mirrors.md). They serve migrations and standby clusters. A *promotion* ends
+//! the copying of a topic, and makes it writable.
 //!
 //! - [`source`]: the Kafka client for the source, and its credentials.
 //! - [`fetch`]: the leader of each partition fetches its records from the source.

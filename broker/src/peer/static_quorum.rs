@@ -1,6 +1,7 @@
 //! Creates or joins a static quorum: `controller.quorum.voters` names the voters, and nobody knows
-//! their directory ids in advance (ADR 0028). A quorum of `--initial-controllers` is created in
-//! the same way, because a script can format an empty volume with that list again.
+//! their directory ids in advance (docs/design/quorum.md#empty-disks). A quorum of
+//! `--initial-controllers` is created in the same way, because a script can format an empty volume
+//! with that list again.
 //!
 //! **Invariant:** only the voter with the lowest node id creates the quorum, and only after every
 //! listed voter has answered that it has neither a log nor a vote. So all first entries are equal,

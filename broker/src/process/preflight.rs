@@ -237,7 +237,7 @@ fn gate_problem(config: &Config, listener: &str, error: &SetupError) -> Problem 
         return tls_problem(config, listener, error);
     }
     let what = format!("for the listener {listener}: {error}");
-    let remedy = "see \"Revocation lists\" in docs/reference/security.md";
+    let remedy = "see \"Revocation lists\" in docs/operations/security.md";
     config.settings.problem(crl::KEY, what, remedy)
 }
 

@@ -1,5 +1,6 @@
-//! The relay: replication between racks through object storage (`replication.path=bucket`, ADR 66),
-//! which avoids the cost of cross-zone traffic.
+//! The relay: replication between racks through object storage (`replication.path=bucket`,
+//! docs/design/object-storage.md#replication-through-the-bucket), which avoids the cost of
+//! cross-zone traffic.
 //!
 //! A leader uploads the new records of all its partitions as one temporary object. A follower in
 //! another rack gets references to *chunks* in its fetch response, and downloads them. A chunk is

@@ -1,8 +1,9 @@
 //! The leaders to which this broker has just lost its connection as a follower.
 //!
 //! Clients lose their connections at the same moment, and ask for the new leaders. This broker
-//! helps the clients in two ways (ADR 0018): it delays the Metadata response until the election is
-//! over, and the response still lists the failed broker.
+//! helps the clients in two ways (docs/design/replication.md#metadata-responses-during-a-failover):
+//! it delays the Metadata response until the election is over, and the response still lists the
+//! failed broker.
 
 use std::{collections::BTreeMap, time::Duration};
 

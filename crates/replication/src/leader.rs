@@ -173,7 +173,8 @@ impl Leader {
     }
 
     /// Whether the log may be from an old snapshot: another replica may have more committed
-    /// records, and too few replicas have agreed with this log to commit records (ADR 22).
+    /// records, and too few replicas have agreed with this log to commit records
+    /// (docs/design/replication.md#elections-without-an-in-sync-replica).
     pub(crate) const fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed
     }

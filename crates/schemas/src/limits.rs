@@ -1,4 +1,4 @@
-//! The limits of schemas and records. docs/reference/console.md lists them.
+//! The limits of schemas and records. docs/console.md lists the main ones.
 
 pub(crate) const SCHEMA_BYTES_MAX: usize = 1 << 20;
 

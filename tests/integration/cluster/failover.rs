@@ -1,4 +1,5 @@
-//! How clients find the next leader, and when the old one leads again (ADR 0018).
+//! How clients find the next leader, and when the old one leads again
+//! (docs/design/replication.md#metadata-responses-during-a-failover).
 //!
 //! The assertions about time are lower limits, so a slow machine cannot break them.
 

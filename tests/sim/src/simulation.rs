@@ -144,7 +144,8 @@ impl Simulation {
         self.hear(news)?;
         for peer in &mut self.peers {
             let received = peer.receive(&mut self.world, &mut self.trace);
-            // A broker that is short of descriptors cannot finish such a response (ADR 0037).
+            // A broker that is short of descriptors cannot finish such a response
+            // (docs/design/threads-and-overload.md#reserved-threads-and-descriptors).
             if matches!(received, Err(Interrupted::Closed(_)))
                 && (peer.client.reads_deleted_topic(&mut self.world)
                     || peer.client.uses_older_transactions())

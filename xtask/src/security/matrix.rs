@@ -21,7 +21,7 @@ pub(super) fn ask(setup: &Setup, seed: Option<u64>) -> anyhow::Result<String> {
 /// Prints and counts the differences that the page does not list. A listed difference is a table
 /// row that begins with the request, our answer and Kafka's answer.
 pub(super) fn compare(ours: &str, theirs: &str) -> anyhow::Result<usize> {
-    let page = "docs/internals/compatibility-tests.md";
+    let page = "docs/internals/testing.md";
     let document = fs::read_to_string(workspace::root().join(page))?;
     let cells = ours.lines().count();
     ensure!(

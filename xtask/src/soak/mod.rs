@@ -1,5 +1,5 @@
 //! Three real brokers with all features, unmodified clients and unequal parts, through one fault
-//! after the other. docs/internals/soak-test.md has the checks and their limits.
+//! after the other. docs/internals/testing.md has the checks and their limits.
 //!
 //! - [`presets`] make a [`plan`] from the flags.
 //! - [`programs`], [`settings`] and [`rig`] start the processes.

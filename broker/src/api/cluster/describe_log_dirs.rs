@@ -1,6 +1,6 @@
 //! DescribeLogDirs: the log directory, the space on its file system, and the size of each partition
 //! in it (KIP-113, KIP-827). A broker has one log directory. On request, tagged fields add the
-//! traffic of each partition (docs/adr/0056-balance-by-load.md).
+//! traffic of each partition (docs/design/replication.md#balance-by-load).
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,5 @@
-//! How long a Metadata response waits for the successor of a lost leader (ADR 0018).
+//! How long a Metadata response waits for the successor of a lost leader
+//! (docs/design/replication.md#metadata-responses-during-a-failover).
 
 use std::{
     sync::atomic::{AtomicBool, Ordering},

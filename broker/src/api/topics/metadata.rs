@@ -4,7 +4,8 @@
 //! enabled. Kafka answers that first request with `UnknownTopicOrPartition`, and the client
 //! retries. Here the response waits for the new topic, which takes milliseconds.
 //!
-//! The response also waits if the leader of a named topic has just failed (ADR 0018).
+//! The response also waits if the leader of a named topic has just failed
+//! (docs/design/replication.md#metadata-responses-during-a-failover).
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! Decides whether the wall clock may be trusted (docs/adr/0024-clocks-and-copies.md).
+//! Decides whether the wall clock may be trusted (docs/design/replication.md#wrong-clocks).
 //!
 //! Each clock is known by its *offset*: its time minus the monotonic time of this process. The
 //! offset of a healthy clock hardly changes, so a report of another broker stays valid while that

@@ -1,5 +1,5 @@
 //! The partitions that recently received records. Clients wait for these, so a failover handles
-//! them first (docs/adr/0017-busy-partitions-first.md).
+//! them first (docs/design/replication.md#busy-partitions-fail-over-first).
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! The [`ReplicaState`] under its lock, and the requests that wait for a commit.
 //!
 //! The lock is never held during I/O, so a role changes without waiting for a disk. Lock order:
-//! first the log, then the state (ADR 20).
+//! first the log, then the state (docs/design/replication.md#roles-and-the-logs-lock).
 //!
 //! **Invariant:** a waiter is released only when the high watermark reaches its offset in the
 //! leader epoch of its records. When this epoch ends, all waiters fail.

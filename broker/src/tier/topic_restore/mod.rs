@@ -1,6 +1,6 @@
 //! Restores one topic from the backup into the running cluster, as a new topic. The source is a
-//! *restore point*: a metadata snapshot that the bucket keeps, with the records that it names. ADR
-//! 0042 explains the design.
+//! *restore point*: a metadata snapshot that the bucket keeps, with the records that it names.
+//! docs/design/object-storage.md#restore-of-a-topic explains the design.
 //!
 //! - [`requests`]: answers admin clients' requests about the backup
 //! - [`catalog`]: finds a topic in the restore points

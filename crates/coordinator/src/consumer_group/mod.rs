@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Events change a [`State`] whose copies are cheap, and know nothing of records. A write is the
-//! difference between two copies, and a failed write puts the older copy back (ADR 0032).
+//! difference between two copies, and a failed write puts the older copy back
+//! (docs/design/groups.md#one-state-machine-that-writes-differences).
 //!
 //! - [`heartbeat`]: members join, stay and leave.
 //! - [`classic`]: members of the classic protocol; [`conversion`]: from a classic group and back.

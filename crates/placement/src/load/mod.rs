@@ -1,4 +1,4 @@
-//! Plans the moves that balance disk use and traffic (docs/adr/0056-balance-by-load.md).
+//! Plans the moves that balance disk use and traffic (docs/design/replication.md#balance-by-load).
 //!
 //! - `cluster`: the input, and each broker before and after a plan
 //! - `figures`: decides whether enough was measured

@@ -3,7 +3,7 @@
 //! openraft always fills some histograms. Only its feature `runtime-stats` can read them, and we do
 //! not use this feature. Its histogram library builds 27 MB of tables at the first use. This crate
 //! has the names that openraft calls, and stores nothing. With `runtime-stats`, openraft does not
-//! compile against it. See docs/adr/0010-openraft.md.
+//! compile against it. See docs/design/quorum.md#openraft.
 #![forbid(unsafe_code)]
 
 use std::{fmt, marker::PhantomData};

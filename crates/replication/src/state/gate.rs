@@ -5,7 +5,7 @@
 //! | [`Unserved`] | Until | Meanwhile |
 //! |---|---|---|
 //! | `Starting` | the log has noted the epoch | earlier work may change the log or its start |
-//! | `Unconfirmed` | enough replicas agree with the log | it may be from an old snapshot (ADR 22) |
+//! | `Unconfirmed` | enough replicas agree with the log | it may be from an old snapshot |
 //! | `CatchingUp` | earlier epochs are committed | the high watermark may be too low (KIP-207) |
 
 use odradek_protocol::LeaderEpoch;

@@ -11,8 +11,9 @@ use crate::{brokers::topics::Existing, cluster::observe::pods::BrokerPod};
 /// The most elections in one reconciliation. Each makes clients refresh their metadata.
 pub(super) const ELECTIONS_AT_ONCE: usize = 200;
 
-/// librdkafka waits up to 10 s before it connects again to a broker that has refused it (ADR 0018).
-/// One more second, because Kubernetes cuts its times to whole seconds.
+/// librdkafka waits up to 10 s before it connects again to a broker that has refused it
+/// (docs/design/replication.md#metadata-responses-during-a-failover). One more second, because
+/// Kubernetes cuts its times to whole seconds.
 const CLIENT_BACKOFF: SignedDuration = SignedDuration::from_secs(11);
 
 /// Whether the broker has returned so recently that clients would pause if it became a leader.

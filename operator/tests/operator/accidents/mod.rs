@@ -1,4 +1,4 @@
-//! Walks the table of `docs/internals/accident-tests.md`: each accident happens under a running
+//! Walks the table of `docs/internals/e2e-tests.md`: each accident happens under a running
 //! operator, in virtual time, and must end as its cell says.
 #![allow(clippy::unwrap_used)]
 
@@ -32,7 +32,7 @@ use super::{
 
 const PAGE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../docs/internals/accident-tests.md"
+    "/../docs/internals/e2e-tests.md"
 );
 
 /// Longer than the operator waits after an event.

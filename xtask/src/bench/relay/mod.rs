@@ -1,5 +1,5 @@
 //! Measures replication through the bucket beside direct replication. The method is in
-//! docs/internals/relay-tests.md.
+//! docs/internals/measuring.md.
 //!
 //! - [`subject`]: one cluster, and a round of load on it
 //! - [`sockets`]: the bytes between its brokers
