@@ -101,7 +101,7 @@ async fn stages<B: Brokers>(
         biased; // The work first.
         action = Box::pin(converge(context, resource, names, &gathered, &of_overrides)) => action,
         // Every stage can be interrupted, as by the death of the operator.
-        () = services::deleted(client, names, &gathered.observed) => {
+        () = services::changed(client, names, &gathered.observed) => {
             Ok(Action::requeue(Duration::ZERO))
         }
     }

@@ -268,19 +268,26 @@ async fn a_mistake_is_named_and_restarts_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deleted_service_does_not_wait_for_the_requests_that_need_it() {
-    for name in ["demo-kafka", "demo-brokers"] {
+async fn the_repair_of_a_service_does_not_wait_for_the_requests_that_need_it() {
+    let edit = json!({ "spec": { "selector": { "app": "other" } } });
+    let accidents = ["demo-kafka", "demo-brokers"].map(|it| [(it, None), (it, Some(&edit))]);
+    for &(name, edit) in accidents.as_flattened() {
         let world = World::new(json!({})).await;
+        let selector = world.service(name)["spec"]["selector"].take();
         let began = Instant::now();
         *world.brokers.delay.lock() = Duration::from_secs(30);
-        let delete = async {
+        let accident = async {
             sleep(Duration::from_secs(1)).await;
-            world.server.delete(&format!("{CORE}/services/{name}"));
+            let path = format!("{CORE}/services/{name}");
+            match edit {
+                Some(edit) => world.server.patch(&path, edit.clone()),
+                None => world.server.delete(&path),
+            }
         };
-        tokio::join!(world.reconcile(), delete);
+        tokio::join!(world.reconcile(), accident);
         assert!((1..5).contains(&began.elapsed().as_secs()), "{name}");
         world.reconcile().await;
-        assert!(world.service(name).is_object());
+        assert_eq!(world.service(name)["spec"]["selector"], selector);
     }
 }
 

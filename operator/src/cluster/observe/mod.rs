@@ -8,7 +8,7 @@
 //! - `namespace`: the user and group ids that it assigns
 //! - `bucket_secrets`: the keys and the authorities of the bucket
 //! - [`addresses`]: how brokers are reached
-//! - `services`: a Service that is deleted during a reconciliation
+//! - `services`: a Service that is edited or deleted during a reconciliation
 //! - `broker_admin`: requests about single brokers
 //! - `location`: the namespace that the volumes come from
 //! - `lost_quorum`: whether the quorum may need a recovery
