@@ -18,13 +18,14 @@ pub const MOVES_AT_ONCE: usize = 20;
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// The topic configs that decide which records stay.
-pub const RETENTION_KEYS: [&str; 6] = [
+pub const RETENTION_KEYS: [&str; 7] = [
     "cleanup.policy",
     "delete.retention.ms",
     "min.compaction.lag.ms",
     "remote.storage.enable",
     "retention.bytes",
     "retention.ms",
+    "retention.timestamps.only",
 ];
 
 /// The values of [`RETENTION_KEYS`] for one topic.

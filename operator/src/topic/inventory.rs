@@ -128,11 +128,11 @@ impl Inventory {
 fn keeps_less(key: &str, old: &str, new: &str) -> bool {
     // A negative limit is no limit.
     let limit = |text: &str| text.trim().parse().unwrap_or(u64::MAX);
+    let is_on = |text: &str| text.eq_ignore_ascii_case("true");
     match key {
         "cleanup.policy" => new.split(',').any(|it| !old.contains(it.trim())),
-        "remote.storage.enable" => {
-            old.eq_ignore_ascii_case("true") && !new.eq_ignore_ascii_case(old)
-        }
+        "remote.storage.enable" => is_on(old) && !is_on(new),
+        "retention.timestamps.only" => !is_on(old) && is_on(new),
         _ => limit(new) < limit(old),
     }
 }
@@ -149,6 +149,7 @@ mod tests {
             ("cleanup.policy", "compact", "delete, compact"),
             ("cleanup.policy", "", "delete"),
             ("remote.storage.enable", "true", "false"),
+            ("retention.timestamps.only", "false", "true"),
         ] {
             assert!(keeps_less(key, more, less), "{key}");
             assert!(

@@ -57,6 +57,7 @@ pub(super) fn corrections(
         let deletes = match key.as_str() {
             "cleanup.policy" => true,
             "remote.storage.enable" => old.is_some_and(|it| it == "true"),
+            "retention.timestamps.only" => new.as_deref() != Some("false"),
             key if LIMITS.contains(&key) => {
                 limit(new.as_ref()).unwrap_or(0) < limit(old).unwrap_or(i64::MAX)
             }
@@ -87,6 +88,8 @@ mod tests {
             ("cleanup.policy", None, Some("compact"), true),
             ("remote.storage.enable", Some("true"), None, true),
             ("remote.storage.enable", None, Some("true"), false),
+            ("retention.timestamps.only", None, Some("true"), true),
+            ("retention.timestamps.only", None, Some("false"), false),
             ("max.message.bytes", Some("5"), None, false),
         ] {
             let changes = [(key.to_owned(), new.map(str::to_owned))].into();
