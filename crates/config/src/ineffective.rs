@@ -10,6 +10,7 @@ use crate::{
     Config,
     console::CONSOLE_LISTENER,
     listeners::{self, Listeners},
+    open_ports::PROTOCOL_MAP,
     problem::{Problem, Warning},
     security::{self, ADMIN_LISTENER},
     security_protocol::SecurityProtocol,
@@ -18,7 +19,6 @@ use crate::{
 };
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 /// The keys of the retention with their units in milliseconds, the strongest first.
 const RETENTIONS: [(&str, u64); 3] = [

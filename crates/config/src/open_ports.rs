@@ -12,7 +12,7 @@ use crate::{
     security_protocol::SecurityProtocol,
 };
 
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+pub(crate) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 impl Config {
     /// Whether the admin port needs its token for reading too, and trusts no local account.
