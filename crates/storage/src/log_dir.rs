@@ -90,7 +90,7 @@ impl fmt::Display for PreviousStop {
 /// Writes one byte to the lock file of the log directory `path`, whose content means nothing, and
 /// syncs it. That shows whether the disk works, and how fast.
 pub fn probe(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    let file = disk.open(&path.join(LOCK_FILE), crate::disk::OpenMode::Write)?;
+    let file = disk.open(&path.join(LOCK_FILE), crate::disk::OpenMode::Create)?;
     file.write_all_at(&mut [io::IoSlice::new(b"\n")], 0)?;
     file.sync_data()
 }
