@@ -11,6 +11,7 @@ use anyhow::anyhow;
 use serde_json::Value;
 
 use super::{
+    commits,
     report::{BUSY, COMPILER, OTHERS, THROUGHPUT},
     rows::{Row, number},
     testbed::Testbed,
@@ -65,6 +66,7 @@ pub(super) fn run(
             single_records(testbed, row, title, seconds)
         }
         Row::Idle => idle(testbed, seconds),
+        Row::Commits => commits::run(testbed, seconds),
         _ => batches(testbed, row, title, seconds),
     }
 }
@@ -100,6 +102,7 @@ fn batches(
     let bytes_max = seconds * f64::from(MEGABYTES_PER_SECOND) * 1e6;
     let (mut load, _) = testbed.begin(command.arg(format!("-bytes={bytes_max:.0}")))?;
     let (written, writing) = testbed.step(&mut load)?;
+    let size = size(testbed, title)?;
     let (read, reading) = testbed.step(&mut load)?;
     let gb = number(&written, "bytes")? / 1e9;
     let mut measured = vec![
@@ -110,6 +113,7 @@ fn batches(
         ),
         (title, CPU_PER_GB, writing.brokers.cpu_seconds / gb),
     ];
+    measured.extend(size);
     measured.extend(conditions(title, &writing, client_seconds(&written)?));
     let title = match row {
         Row::LargeBatches => "consume",
@@ -120,6 +124,15 @@ fn batches(
     measured.push((title, CPU_PER_GB, cost));
     measured.extend(conditions(title, &reading, client_seconds(&read)?));
     Ok(measured)
+}
+
+/// The size of the largest broker at the end of a load, before its idle threads end.
+pub(super) fn size(testbed: &Testbed, title: &'static str) -> anyhow::Result<Measured> {
+    let figures = [
+        ("threads of a broker", testbed.threads()?),
+        ("memory of a broker, MB", testbed.memory_mb()?),
+    ];
+    Ok(under(title, figures))
 }
 
 fn single_records(

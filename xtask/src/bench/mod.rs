@@ -3,6 +3,7 @@
 //!
 //! - [`rows`]: the list of measurements.
 //! - [`round`], [`loads`]: the order of the rounds, and their rows.
+//! - [`commits`]: the clients that wait for a coordinator.
 //! - [`testbed`]: three brokers and their client.
 //! - [`sustained`], [`bystander`], [`slow_disks`], [`synced`], [`cold_reader`]: the rows that
 //!   reach the disk; [`slow_disk`]: a disk of limited bandwidth.
@@ -37,6 +38,7 @@ mod bucket;
 mod bystander;
 mod charts;
 mod cold_reader;
+mod commits;
 mod groups;
 mod growth;
 mod limit;
@@ -99,6 +101,9 @@ pub(crate) struct Arguments {
     /// The optimised broker of the baseline, if it is built already.
     #[arg(long, value_name = "FILE", requires = "baseline")]
     baseline_broker: Option<PathBuf>,
+    /// Also measure this build with a setting, such as `log.write.caching=true`, in the same rows.
+    #[arg(long, value_name = "KEY=VALUE", conflicts_with_all = ["against", "baseline"])]
+    baseline_setting: Option<String>,
     /// Megabytes of all replicas in the row `sustained`: 20 000, or 2 000 with `--quick`.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     sustained_mb: Option<u64>,
@@ -142,6 +147,7 @@ pub(crate) struct Bench {
     other_broker: Option<PathBuf>,
     /// The broker of `--baseline`.
     baseline: Option<PathBuf>,
+    baseline_setting: Option<String>,
     folder: PathBuf,
     port: u16,
 }
@@ -186,7 +192,8 @@ fn measure(arguments: &Arguments) -> anyhow::Result<Results> {
     )?;
     let sustained_mb = if arguments.quick { 2_000 } else { 20_000 };
     results.sustained_mb = arguments.sustained_mb.unwrap_or(sustained_mb);
-    results.baseline.clone_from(&arguments.baseline);
+    let setting = arguments.baseline_setting.as_ref();
+    results.baseline = arguments.baseline.as_ref().or(setting).cloned();
     let store = |results: &Results| {
         results.write(&bench.folder.join("results.json"))?;
         if arguments.save {
@@ -243,10 +250,12 @@ impl Bench {
         for other in other_broker.iter().chain(&baseline) {
             remove_from_page_cache(other)?;
         }
+        let baseline_setting = arguments.baseline_setting.clone();
         Ok(Self {
+            baseline: baseline.or_else(|| baseline_setting.as_ref().map(|_| odradek.clone())),
+            baseline_setting,
             odradek,
             other_broker,
-            baseline,
             peer,
             folder: workspace::target_folder("bench")?,
             port: arguments.port,
@@ -260,6 +269,7 @@ impl Bench {
             peer: None,
             other_broker: None,
             baseline: None,
+            baseline_setting: None,
             folder: workspace::target_folder(folder)?,
             port,
         })

@@ -14,7 +14,7 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    charts,
+    charts, commits,
     limit::{LIMIT, TLS_LIMIT},
     loads::{
         CPU_PER_GB, CPU_SHARE, FREEZE, LARGE_BATCHES, LATENCY, LEADER_KILL, MEGABYTES_PER_SECOND,
@@ -23,7 +23,7 @@ use super::{
     report::{
         COMPILER, Figures, MACHINE, OTHERS, SHORT_OF_CPU_PERCENT, THROUGHPUT, Table, short, spread,
     },
-    slow_disks::ONE_SLOW,
+    slow_disks::{HEAVY_RATE, ONE_SLOW},
     sustained, synced,
 };
 use crate::{markdown, peer, statistics::median, workspace};
@@ -59,7 +59,7 @@ pub(super) struct Results {
     pub(super) warm_up_seconds: u32,
     #[serde(default)]
     pub(super) sustained_mb: u64,
-    /// The commit of `--baseline`.
+    /// The commit of `--baseline`, or the setting of `--baseline-setting`.
     pub(super) baseline: Option<String>,
     /// The rounds that all rows have ended so far.
     pub(super) rounds: u32,
@@ -116,18 +116,18 @@ impl Results {
     /// Empty without a baseline.
     pub(super) fn baseline_table(&self) -> String {
         let table = |commit| {
-            self.figures.baseline_table(
-                commit,
-                &[
-                    THROUGHPUT,
-                    CPU_PER_GB,
-                    CPU_SHARE,
-                    TAIL_LATENCY,
-                    sustained::RATE,
-                    sustained::TAIL,
-                    synced::MOST,
-                ],
-            ) + "\n"
+            let mut names = vec![
+                THROUGHPUT,
+                CPU_PER_GB,
+                CPU_SHARE,
+                TAIL_LATENCY,
+                sustained::RATE,
+                sustained::TAIL,
+                synced::MOST,
+                HEAVY_RATE,
+            ];
+            names.extend(commits::LOADS.map(|(_, name)| name));
+            self.figures.baseline_table(commit, &names) + "\n"
         };
         self.baseline.as_deref().map_or_default(table)
     }

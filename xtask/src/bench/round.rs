@@ -16,7 +16,7 @@ use std::{
 use odradek_harness::server::Program;
 
 use super::{
-    Bench, bystander, cold_reader,
+    Bench, bystander, cold_reader, commits,
     limit::{self, LIMIT, TLS_LIMIT},
     loads::{self, CPU_PER_GB, MEGABYTES_PER_SECOND, Measured, under},
     report::{BASELINE, MACHINE, OTHER_COMMIT, Table},
@@ -42,6 +42,7 @@ const PLAINTEXT: &Stage = &[
     (Row::ColdReader, "beside a cold reader", 0.0),
     (Row::PacedReader, "beside a paced cold reader", 0.0),
     (Row::Idle, loads::IDLE, 0.0),
+    (Row::Commits, commits::TITLE, 0.1),
 ];
 const TLS: &Stage = &[
     (Row::TlsBatches, loads::TLS_BATCHES, 0.15),
@@ -62,6 +63,7 @@ const BASELINE_ROWS: &[Row] = &[
     Row::LargeBatches,
     Row::SmallBatches,
     Row::SingleRecords,
+    Row::Commits,
     Row::Sustained,
     Row::Throttled,
     Row::Bystander,
@@ -423,7 +425,7 @@ fn measure(
         Row::ColdReader | Row::PacedReader => cold_reader::run(testbed, row, title, 2.0 * once),
         Row::SingleRecords | Row::WideRecords => loads::run(testbed, row, title, 2.0 * once),
         Row::Synced => synced::run(testbed, once),
-        Row::Idle => loads::run(testbed, row, title, once),
+        Row::Idle | Row::Commits => loads::run(testbed, row, title, once),
         _ => warm_memory(seconds).and_then(|()| loads::run(testbed, row, title, once)),
     };
     testbed.settle().and(measured)

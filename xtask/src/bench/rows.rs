@@ -18,6 +18,8 @@ pub(super) enum Row {
     Lz4,
     /// 1 000 single records a second, with a consumer.
     SingleRecords,
+    /// Transactions, offset commits, a share consumer and Kafka Streams, with Java's client.
+    Commits,
     /// No client.
     Idle,
     /// The start, and the pause of writes after SIGKILL of a leader.

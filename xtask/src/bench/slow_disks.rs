@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{
     bystander,
-    loads::{LATENCY, Measured, under},
+    loads::{LATENCY, Measured, size, under},
     report::BUSY,
     rows::{Row, number},
     sustained::TAIL,
@@ -49,7 +49,7 @@ pub(super) const CLOUD_VOLUMES: Disks = Disks {
     length: 8.0,
 };
 
-const HEAVY_RATE: &str = "the heavy producer, MB/s";
+pub(super) const HEAVY_RATE: &str = "the heavy producer, MB/s";
 const HEAVY_TAIL: &str = "the heavy producer's p99.9, ms";
 
 /// The heavy producer sends what the slow disk writes in `seconds`. Its rate includes the final
@@ -74,6 +74,7 @@ pub(super) fn run(testbed: &mut Testbed, disks: &Disks, seconds: f64) -> anyhow:
         let step = testbed.step(&mut light);
         (heavy.join(), step)
     });
+    let size = size(testbed, disks.title)?;
     let rate = written.map_err(|_| anyhow!("a thread panicked"))??;
     let heavy_delays: Value = heavy.finish()?;
     let delays: Value = light.finish()?;
@@ -84,5 +85,5 @@ pub(super) fn run(testbed: &mut Testbed, disks: &Disks, seconds: f64) -> anyhow:
         (HEAVY_TAIL, number(&heavy_delays, "p999_ms")?),
         (BUSY, step?.1.busy_percent()),
     ];
-    Ok(under(disks.title, figures))
+    Ok([under(disks.title, figures), size].concat())
 }

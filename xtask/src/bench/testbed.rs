@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use super::{
     Bench,
+    report::BASELINE,
     rows::Row,
     usage::{Meter, Reading},
 };
@@ -78,7 +79,8 @@ impl Testbed {
             ..Launch::default()
         };
         let tls = setup.credentials.map(|it| it.settings("broker"));
-        let settings = tls.iter().flatten().chain(&setup.settings);
+        let own = (bench.baseline_setting.iter()).filter(|_| subject == BASELINE);
+        let settings = tls.iter().flatten().chain(&setup.settings).chain(own);
         let settings: Vec<_> = settings.map(String::as_str).collect();
         let folder = match setup.disk {
             Some(disk) => disk.join(subject),
@@ -151,9 +153,14 @@ impl Testbed {
 
     /// Starts a job and runs its first step, in which most jobs only connect.
     pub(super) fn begin(&self, command: &mut Command) -> anyhow::Result<(Dialogue, Value)> {
-        let mut load = Dialogue::start(command.stderr(self.error_output()?))?;
+        let mut load = self.talk_to(command)?;
         let report = load.ask().context("prepare the load")?;
         Ok((load, report))
+    }
+
+    /// Starts a client whose first error explains a failed [run](Self::run).
+    pub(super) fn talk_to(&self, command: &mut Command) -> anyhow::Result<Dialogue> {
+        Dialogue::start(command.stderr(self.error_output()?))
     }
 
     pub(super) fn step(&self, load: &mut Dialogue) -> anyhow::Result<(Value, Reading)> {
@@ -168,6 +175,13 @@ impl Testbed {
     /// The resident memory of the largest broker.
     pub(super) fn memory_mb(&self) -> anyhow::Result<f64> {
         Ok(self.cluster.memory_mb()?.into_iter().fold(0.0, f64::max))
+    }
+
+    /// The threads of the broker that has the most.
+    pub(super) fn threads(&self) -> anyhow::Result<f64> {
+        let count = |pid| Ok(fs::read_dir(format!("/proc/{pid}/task"))?.count());
+        let counts: anyhow::Result<Vec<_>> = self.cluster.pids().map(count).collect();
+        Ok(counts?.into_iter().max().unwrap_or(0) as f64)
     }
 
     /// Leaves an idle disk and free memory for the next load.
