@@ -57,7 +57,9 @@ pub(super) fn corrections(
         let deletes = match key.as_str() {
             "cleanup.policy" => true,
             "remote.storage.enable" => old.is_some_and(|it| it == "true"),
-            "retention.timestamps.only" => new.as_deref() != Some("false"),
+            "retention.timestamps.only" => {
+                old.is_none_or(|it| it != "true") && new.as_deref() != Some("false")
+            }
             key if LIMITS.contains(&key) => {
                 limit(new.as_ref()).unwrap_or(0) < limit(old).unwrap_or(i64::MAX)
             }
