@@ -46,7 +46,8 @@ pub struct Existing {
     pub pinned: BTreeMap<String, String>,
     /// The configs of topics by name; only for the topics that were asked for.
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
-    /// [`MIN_IN_SYNC`] of the same topics, whether they set it or inherit it.
+    /// [`MIN_IN_SYNC`] of the same topics, whether they set it or inherit it. The brokers' default
+    /// follows the replication factor, so it allows any factor, and counts as 1.
     pub min_in_sync: BTreeMap<String, usize>,
     /// Their retention, also whether they set it or inherit it.
     pub retention: BTreeMap<String, Retention>,

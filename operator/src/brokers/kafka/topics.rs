@@ -85,7 +85,11 @@ async fn read_configs(
             values => values?,
         };
         let least = values.iter().find(|it| it.name == MIN_IN_SYNC);
-        if let Some(least) = least.and_then(|it| it.value.as_ref()?.parse().ok()) {
+        let least = least.and_then(|it| match it.source {
+            ConfigSource::Default => Some(1),
+            _ => it.value.as_ref()?.parse().ok(),
+        });
+        if let Some(least) = least {
             existing.min_in_sync.insert(name.clone(), least);
         }
         let value = |key| Some((key, values.iter().find(|it| it.name == key)?.value.clone()?));
