@@ -11,7 +11,6 @@ use anyhow::anyhow;
 use serde_json::Value;
 
 use super::{
-    commits,
     report::{BUSY, COMPILER, OTHERS, THROUGHPUT},
     rows::{Row, number},
     testbed::Testbed,
@@ -66,7 +65,6 @@ pub(super) fn run(
             single_records(testbed, row, title, seconds)
         }
         Row::Idle => idle(testbed, seconds),
-        Row::Commits => commits::run(testbed, seconds),
         _ => batches(testbed, row, title, seconds),
     }
 }

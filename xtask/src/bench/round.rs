@@ -184,7 +184,10 @@ impl Rounds<'_> {
             self.attempt(&format!("{subject}, warm-up of {title}"), || {
                 testbed.create_topic(row)?;
                 if 0.0 < seconds * share {
-                    testbed.run(|it| loads::run(it, row, title, seconds * share))?;
+                    testbed.run(|it| match row {
+                        Row::Commits => commits::run(it, seconds * share),
+                        _ => loads::run(it, row, title, seconds * share),
+                    })?;
                 }
                 Ok(())
             });
@@ -425,7 +428,8 @@ fn measure(
         Row::ColdReader | Row::PacedReader => cold_reader::run(testbed, row, title, 2.0 * once),
         Row::SingleRecords | Row::WideRecords => loads::run(testbed, row, title, 2.0 * once),
         Row::Synced => synced::run(testbed, once),
-        Row::Idle | Row::Commits => loads::run(testbed, row, title, once),
+        Row::Idle => loads::run(testbed, row, title, once),
+        Row::Commits => commits::run(testbed, once),
         _ => warm_memory(seconds).and_then(|()| loads::run(testbed, row, title, once)),
     };
     testbed.settle().and(measured)
