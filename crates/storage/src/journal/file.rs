@@ -5,7 +5,8 @@
 //! number of the oldest frame that a replay still needs.
 //!
 //! New chunks are filled with zeros in advance. The fsync of a frame then changes no file system
-//! metadata, and does not wait for the writes of other files.
+//! metadata, and does not wait for the writes of other files. The file keeps its space across
+//! restarts, so a log directory pays for the zeros once.
 //!
 //! **Invariant:** a chunk gets frames only after an fsynced header has declared it free, either by
 //! a greater length or by a tail beyond its old frames.
@@ -63,17 +64,27 @@ impl JournalFile {
         Ok(Self::existing(disk.open(path, OpenMode::Write)?, second))
     }
 
-    /// Drops all frames, and their disk space. The next frame has the sequence number `tail`.
-    pub(super) fn clear(&mut self, tail: u64, was_corrupt: bool) -> io::Result<()> {
+    /// Drops all frames, and keeps up to `bytes_max` of their space for the next ones, which begin
+    /// at the sequence number `tail`. The new header has no chunks, so a start has nothing to read.
+    /// A corrupt file keeps no space, because it may have a bad sector.
+    pub(super) fn clear(&mut self, tail: u64, bytes_max: u64, was_corrupt: bool) -> io::Result<()> {
         let mut header = self.header.emptied(tail);
+        let mut len = self
+            .handle
+            .len()?
+            .clamp(FRAMES_START, FRAMES_START + bytes_max);
         if was_corrupt {
             header.intact_from = tail;
+            len = FRAMES_START;
         }
         self.write(&header.encode(), header.position())?;
         self.handle.sync_data()?;
-        *self = Self::existing(Arc::clone(&self.handle), header);
+        *self = Self {
+            len,
+            ..Self::existing(Arc::clone(&self.handle), header)
+        };
         // Recovery ignores frames below the tail, so a failed truncation is harmless.
-        let _ = self.handle.set_len(FRAMES_START);
+        let _ = self.handle.set_len(len);
         Ok(())
     }
 

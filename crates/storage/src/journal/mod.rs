@@ -305,10 +305,15 @@ impl Journal {
     /// The number of chunks that the file may have.
     fn chunks_max(&self, queue: &Queue) -> u64 {
         let (used, free) = queue.ring.chunks();
-        let disk_share = self.health.spare_bytes() / FREE_SPACE_DIVISOR;
-        let bytes = self.bytes_max.min(disk_share);
+        let bytes = self.allowed_bytes();
         let allowed = (queue.is_open && queue.may_grow).then_some(bytes / self.chunk_bytes);
         allowed.unwrap_or(0).max(used + free)
+    }
+
+    /// The bytes of chunks that the config and the disk's spare space allow.
+    fn allowed_bytes(&self) -> u64 {
+        let disk_share = self.health.spare_bytes() / FREE_SPACE_DIVISOR;
+        self.bytes_max.min(disk_share)
     }
 
     fn check_online(&self) -> Result<(), LogError> {

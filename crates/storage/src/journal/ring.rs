@@ -3,8 +3,9 @@
 //!
 //! The file consists of fixed-size *chunks*, which are reused like a ring buffer. A chunk holds
 //! *frames*: groups of *entries* (copies of appends) that are written together. Frames fill one
-//! chunk, and then any free one. Their order in the file does not matter, because recovery sorts
-//! them by sequence number. A chunk is free again when the logs of all its frames are flushed.
+//! chunk, and then the one that has been free longest, so that no old record stays for ever. Their
+//! order in the file does not matter, because recovery sorts them by sequence number. A chunk is
+//! free again when the logs of all its frames are flushed.
 //!
 //! **Invariant:** an entry is accepted only if preallocated space is reserved for it. So a full
 //! disk can fail the write of a frame only on a copy-on-write file system.
@@ -30,7 +31,7 @@ pub(super) struct Frame {
 pub(super) struct Ring {
     chunk_bytes: u64,
     /// The file positions of the chunks that have no frame which a replay needs.
-    free: Vec<u64>,
+    free: VecDeque<u64>,
     /// The positions of the other chunks, the oldest first, each with its last sequence number.
     used: VecDeque<(u64, u64)>,
     /// The byte range of the newest chunk that follows its closed frames.
@@ -78,7 +79,7 @@ impl Ring {
             return None;
         }
         if !fits(&self.remaining, FRAME_HEAD_BYTES) {
-            let chunk = self.free.pop()?;
+            let chunk = self.free.pop_front()?;
             self.used.push_back((chunk, sequence));
             self.remaining = chunk..chunk + self.chunk_bytes;
         }
@@ -135,7 +136,7 @@ impl Ring {
     /// Frees the chunks whose frames all have sequence numbers below `tail`.
     pub(super) fn release(&mut self, tail: u64) {
         while let Some((chunk, _)) = self.used.pop_front_if(|it| it.1 < tail) {
-            self.free.push(chunk);
+            self.free.push_back(chunk);
         }
         if self.used.is_empty() {
             self.remaining = 0..0;

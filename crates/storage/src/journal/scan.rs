@@ -37,15 +37,17 @@ pub(super) struct Scanned {
 
 /// The newer of the valid headers.
 pub(super) fn header(file: &dyn DiskFile) -> io::Result<Option<Header>> {
-    let mut bytes = vec![0; FRAMES_START as usize];
-    read_blocks(file, &mut bytes, 0)?;
-    let blocks = bytes.chunks(BLOCK_BYTES as usize);
-    Ok(blocks
-        .filter_map(Header::decode)
-        .max_by_key(|it| it.version))
+    let valid = headers(file)?.into_iter().flatten();
+    Ok(valid.max_by_key(|it| it.version))
 }
 
-/// Reads the whole file, and indexes the frames that a replay needs according to `header`.
+fn headers(file: &dyn DiskFile) -> io::Result<[Option<Header>; 2]> {
+    let mut blocks = [[0; BLOCK_BYTES as usize]; 2];
+    read_blocks(file, blocks.as_flattened_mut(), 0)?;
+    Ok(blocks.map(|it| Header::decode(&it)))
+}
+
+/// Reads the chunks, and indexes the frames that a replay needs according to `header`.
 /// `sealed_below` is from the file [`journal-seal`](super::tampering).
 pub(super) fn frames(
     file: &dyn DiskFile,
@@ -56,7 +58,10 @@ pub(super) fn frames(
     let len = file.len()?;
     let mut sequences = Vec::new();
     let mut synced_below = header.synced_below;
-    let is_readable = for_each_frame(file, len, &mut |position, head, entries| {
+    // An invalid header may have been the newer one, with more chunks.
+    let is_newest = headers(file)?.iter().all(Option::is_some);
+    let end = if is_newest { len.min(header.len) } else { len };
+    let is_readable = for_each_frame(file, end, &mut |position, head, entries| {
         if head.id != header.id || head.sequence < header.tail {
             return;
         }

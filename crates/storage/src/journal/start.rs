@@ -3,7 +3,7 @@
 //! At startup, the file may have *entries* (copies of appends) from before the restart. It is
 //! scanned once, and each log that opens gets its entries for a replay. A log's [`Mark`] says which
 //! entries are valid for it. The logs serve at once, and rely on these entries until they are
-//! flushed. [`Journal::resume`] then empties the file, as a clean shutdown does.
+//! flushed. [`Journal::resume`] then frees the whole file, as a clean shutdown does.
 //!
 //! **Invariant:** the journal accepts no new entry until each log has replayed and flushed its old
 //! entries, or no longer exists.
@@ -96,7 +96,7 @@ impl Journal {
     fn clear_file(&self, file: &mut JournalFile, was_corrupt: bool) -> Result<(), LogError> {
         let tail = self.queue.lock().ring.close();
         // After a failed write the other header stays valid, so a full disk only delays this.
-        let cleared = file.clear(tail, was_corrupt);
+        let cleared = file.clear(tail, self.allowed_bytes(), was_corrupt);
         cleared.map_err(|source| self.error("clear", source))?;
         self.reset_at(tail, true);
         Ok(())

@@ -296,6 +296,43 @@ fn a_restart_syncs_no_log_and_the_old_entries_stay_until_the_logs_are_flushed() 
 }
 
 #[test]
+fn the_file_keeps_its_space_across_restarts_and_its_old_frames_do_not_return() {
+    let len = |it: &Process| it.disk.stat(Path::new(JOURNAL)).unwrap().len;
+    for is_clean in [false, true] {
+        let (mut process, mut log) = Process::with_entries();
+        let grown = len(&process);
+        for end in [5, 6, 7] {
+            if is_clean {
+                log.flush(NOW_MS).unwrap();
+                process.context.journal.clear().unwrap();
+            }
+            process = process.after_power_loss();
+            let opened = process.open("t-0");
+            assert!(opened.1.was_synced);
+            log = opened.0;
+            process.resume();
+            log.flush(NOW_MS).unwrap();
+            assert_eq!(len(&process), grown);
+            assert!(process.acknowledge(&mut log));
+            assert_eq!(len(&process), grown);
+            assert_filled(process.after_power_loss().open("t-0").0.view(), 0, end);
+        }
+    }
+}
+
+#[test]
+fn a_start_after_a_clean_stop_reads_no_chunk() {
+    let (process, mut log) = Process::with_entries();
+    log.flush(NOW_MS).unwrap();
+    process.context.journal.clear().unwrap();
+    let file = process.disk.open(Path::new(JOURNAL), OpenMode::Write);
+    let bad = BadSector(file.unwrap(), FRAMES_START);
+    assert!(FRAMES_START < bad.len().unwrap());
+    let found = scan::frames(&bad, &scan::header(&bad).unwrap().unwrap(), 0).unwrap();
+    assert_eq!((found.corruption, found.entries.len()), (None, 0));
+}
+
+#[test]
 fn all_appends_since_the_last_sync_share_an_entry_unless_they_are_too_many() {
     let (process, mut log) = Process::with_entries();
     for (appends, size, is_journaled) in [(5, 10, true), (5, 1000, false), (1, 10, true)] {
