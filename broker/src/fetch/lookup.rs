@@ -101,7 +101,7 @@ impl<'a> Lookup<'a> {
         ) {
             Ok(Some(admitted)) => {
                 if let Reader::Follower(follower) = self.reader
-                    && self.partition.relay().is_relayed()
+                    && self.partition.is_relayed()
                     && relayed::offer(
                         self.partition,
                         follower.broker,

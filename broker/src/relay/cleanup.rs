@@ -62,12 +62,8 @@ pub(super) async fn sweep(transfers: &Transfers) {
     loop {
         sleep(SWEEP_INTERVAL_WAITS * relay.config.relay.wait).await;
         let before = std::mem::replace(&mut transferred, relay.report.transfers());
-        let is_used = before < transferred
-            || relay
-                .replicas
-                .online()
-                .iter()
-                .any(|it| it.relay().is_relayed());
+        let is_used =
+            before < transferred || relay.replicas.online().iter().any(|it| it.is_relayed());
         if is_used || !garbage.lock().is_empty() {
             sweeps_left = SWEEPS_AFTER_USE;
         }

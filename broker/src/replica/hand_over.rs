@@ -1,5 +1,5 @@
 //! Lets the followers get all acknowledged records, before a leader that still runs gives up its
-//! role. With `acks=1`, an in-sync follower may lack some: its disk is slow, or they are relayed.
+//! role. With `acks=1`, an in-sync follower may lack some, because its disk or link is slow.
 //!
 //! The leader stops acknowledging such records, and waits for its followers. A follower that needs
 //! too long leaves the ISR, so that the election chooses another one.
@@ -39,7 +39,7 @@ impl Replicas {
     /// Prepares an election that the controller has announced. It may replace any leader here.
     pub(crate) async fn prepare_for_election(&self) {
         let until = Instant::now() + NOTICE_TIME_MAX - ANSWER_TIME;
-        self.begin_hand_over(NOTICE_TIME_MAX + ELECTION_TIME);
+        self.services.hand_over_for(NOTICE_TIME_MAX + ELECTION_TIME);
         wait_for_followers(self.online(), until).await;
     }
 
@@ -51,7 +51,7 @@ impl Replicas {
     /// Prepares the elections of a controlled shutdown.
     pub(crate) async fn prepare_to_stop(&self) {
         self.outbox().close(Bypass::HandOver);
-        self.begin_hand_over(STOP_TIME);
+        self.services.hand_over_for(STOP_TIME);
         // A follower ends a download from the relay before it fetches directly.
         let until = Instant::now() + self.config.relay.wait + PATIENCE;
         wait_for_followers(self.online(), until).await;
@@ -64,7 +64,7 @@ impl Replicas {
         }
         let patience = self.config.relay.wait + CATCH_UP_TIME;
         // A leader with a corrupt record still accepts new ones.
-        self.begin_hand_over(patience + ELECTION_TIME);
+        self.services.hand_over_for(patience + ELECTION_TIME);
         wait_for_followers(led, Instant::now() + patience).await;
     }
 
@@ -76,14 +76,9 @@ impl Replicas {
         };
         let mut lagging: Vec<_> = proposing.iter().filter(is_at_risk).cloned().collect();
         if !lagging.is_empty() {
-            self.begin_hand_over(CATCH_UP_TIME + ELECTION_TIME);
+            self.services.hand_over_for(CATCH_UP_TIME + ELECTION_TIME);
             drop_slow_followers(&mut lagging, Instant::now() + CATCH_UP_TIME).await;
         }
-    }
-
-    fn begin_hand_over(&self, duration: Duration) {
-        self.outbox().hand_over_until(Instant::now() + duration);
-        self.services.hand_over_for(duration);
     }
 }
 
@@ -101,7 +96,7 @@ async fn hand_over_until_result(replicas: Weak<Replicas>, metadata: MetadataHand
     };
     let prolonging = async {
         while let Some(running) = replicas.upgrade() {
-            running.begin_hand_over(2 * step);
+            running.services.hand_over_for(2 * step);
             drop(running);
             sleep(step).await;
         }
@@ -116,9 +111,6 @@ async fn hand_over_until_result(replicas: Weak<Replicas>, metadata: MetadataHand
 /// Gives the followers time to get the acknowledged records. Leaves the partitions in `lagging`
 /// whose followers have not made it.
 async fn drop_slow_followers(lagging: &mut Vec<Arc<Partition>>, until: Instant) {
-    for partition in lagging.iter().filter(|it| it.relay().is_relayed()) {
-        partition.relay().wake_followers();
-    }
     wait(lagging, until).await;
     for partition in lagging {
         partition.drop_followers_without_acknowledged();

@@ -112,7 +112,7 @@ impl Saturation {
         self.direct_until.filter(|it| now < *it)
     }
 
-    /// A batch with `acks=all` will wait for the relay.
+    /// The answer for a batch will wait for the relay.
     pub const fn relayed(&mut self, now: Instant) {
         self.relayed_at = Some(now);
     }

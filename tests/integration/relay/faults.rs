@@ -95,7 +95,7 @@ fn a_direct_topic_is_acknowledged_while_a_download_hangs() {
     zones.create("direct", "1:2:3", &[("replication.path", "direct")]);
     zones.assert_all_relayed(|| {
         zones.store.inject(&[Get], Fault::Hang);
-        zones.write_with_acks("t", "waits", 1);
+        zones.append("t", "waits");
         eventually("both downloads hang", || 2 <= zones.store.count(Get).faults);
         (0..5).for_each(|_| zones.write("direct", "passes"));
         for node in [2, 3] {
@@ -182,12 +182,28 @@ fn only_the_partitions_of_a_saturated_producer_go_directly() {
     zones.store.repair();
     zones.store.inject(&[Get], Fault::Hang);
     let faults = zones.store.count(Get).faults;
-    zones.write_with_acks("beside", "waits", 1);
+    zones.append("beside", "waits");
     eventually("both downloads hang", || {
         faults + 2 <= zones.store.count(Get).faults
     });
     (0..5).for_each(|_| zones.write("t", "probe"));
     assert!(zones.log(2, "beside", 0).len() < zones.log(1, "beside", 0).len());
+    zones.store.repair();
+    load.finish(&zones);
+}
+
+#[test]
+fn a_saturated_producer_with_acks_1_goes_directly_too() {
+    let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1")]);
+    let delay = Fault::Delay(Duration::from_millis(200));
+    zones.store.inject(&[Put, Get], delay);
+    let settings = [
+        LEADER_ONLY,
+        ("batch.num.messages", "1"),
+        ("max.in.flight", "5"),
+    ];
+    let load = Load::with(&zones, "t", &settings);
+    zones.write_until_fallback("t", "backlog");
     zones.store.repair();
     load.finish(&zones);
 }

@@ -160,7 +160,7 @@ fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
     ann.tell(first..second, ACCEPT);
     zones.assert_all_relayed(|| {
         zones.store.inject(&[Put], Fault::Hang);
-        zones.write_with_acks("t", "second", 1);
+        zones.append("t", "second");
         assert_eq!(ann.take_within(300), []);
         zones.store.repair();
         assert_eq!(ann.take(), [(second..end, 1)]);
@@ -177,11 +177,11 @@ fn the_largest_timestamp_is_found_while_newer_records_wait_for_the_bucket() {
     let before = offset_at(&mut wire, "t", MAX_TIMESTAMP);
     assert!(0 <= before.0);
     zones.store.inject(&[Put], Fault::Hang);
-    let newest = zones.write_with_acks("t", "waits", 1);
+    zones.append("t", "waits");
     assert_eq!(offset_at(&mut wire, "t", MAX_TIMESTAMP), before);
     zones.store.repair();
     eventually("the commit", || {
-        offset_at(&mut wire, "t", MAX_TIMESTAMP).0 == newest
+        offset_at(&mut wire, "t", MAX_TIMESTAMP).0 == before.0 + 1
     });
 }
 

@@ -18,7 +18,7 @@ use crate::{
 
 pub(super) const IDEMPOTENT: Setting = ("enable.idempotence", "true");
 
-/// This producer does not wait for the followers, so the leader's log stays ahead of them.
+/// This producer has no limit of requests in flight, so the leader's log stays ahead of the ISR.
 pub(super) const LEADER_ONLY: Setting = ("acks", "1");
 
 const PERIOD: Duration = Duration::from_millis(10);

@@ -149,6 +149,14 @@ impl Zones {
         self.partitions(2, topic)[0].leader_id
     }
 
+    /// Whether this broker answers as the leader of partition 0.
+    pub(super) fn leads(&self, node: i32, topic: &str) -> bool {
+        let mut wire = Wire::connect(self.broker(node));
+        let request = produce::request(topic_id(&mut wire, topic), 0, Bytes::new());
+        let response: ProduceResponse = wire.call(VERSION, &request);
+        response.responses[0].partition_responses[0].error_code != ErrorCode::NotLeaderOrFollower
+    }
+
     fn wait_for_whole_isr(&self, topic: &str) {
         for node in NODES {
             eventually("the ISR is whole", || {
@@ -161,6 +169,21 @@ impl Zones {
     /// Writes a record to partition 0 with `acks=all`.
     pub(super) fn write(&self, topic: &str, value: &str) {
         self.write_with_acks(topic, value, -1);
+    }
+
+    /// Puts a record into the leader's log, and does not wait for the followers.
+    pub(super) fn append(&self, topic: &str, value: &str) {
+        let leader = self.leader(topic);
+        let before = self.log(leader, topic, 0).len();
+        let mut wire = Wire::connect(self.broker(leader));
+        let request = ProduceRequest {
+            acks: 0,
+            ..produce::request(topic_id(&mut wire, topic), 0, batch(value))
+        };
+        wire.send(VERSION, &request);
+        eventually("the leader has the record", || {
+            before < self.log(leader, topic, 0).len()
+        });
     }
 
     /// Returns the offset. The only allowed error is that a new leader does not lead yet.

@@ -12,6 +12,7 @@
 //! - [`cluster::relay`]: replication through the bucket, in a third of the seeds.
 //! - [`cluster::slow_store`]: the same under a long and steady load, with `--slow-store`.
 //! - [`cluster::sick_disk`]: a disk that takes seconds for each job, with `--sick-disk`.
+//! - [`cluster::elections`]: a producer with `acks=1` and changing leaders, with `--elections`.
 //! - [`cluster::slow_disk`]: a flood on disks of unequal [`bandwidth`], with `--slow-disk`.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`workloads`]: the clients that only some seeds have.
@@ -71,7 +72,7 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use cluster::{Cluster, blackouts, mirror, relay, sick_disk, slow_disk, slow_store};
+use cluster::{Cluster, blackouts, elections, mirror, relay, sick_disk, slow_disk, slow_store};
 use faults::{AccidentKind, Event, RelayEvent};
 use outcome::Outcome;
 use simulation::Simulation;
@@ -131,6 +132,12 @@ struct Arguments {
         "slow_store", "slow_disk",
     ])]
     sick_disk: bool,
+    /// A producer with `acks=1` writes while leaders are replaced, and their successors lag.
+    #[arg(long, conflicts_with_all = [
+        "accidents", "workloads", "bucket", "controllers", "mirror", "blackouts", "relay",
+        "no_relay", "slow_store", "slow_disk", "sick_disk",
+    ])]
+    elections: bool,
     /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
@@ -165,8 +172,8 @@ impl Arguments {
         }
         let fits_mirror = |it: &AccidentKind| mirror::ACCIDENTS.contains(it);
         ensure!(
-            !(self.slow_disk || self.sick_disk) || self.brokers == 3,
-            "--slow-disk and --sick-disk need --brokers 3"
+            !(self.slow_disk || self.sick_disk || self.elections) || self.brokers == 3,
+            "--slow-disk, --sick-disk and --elections need --brokers 3"
         );
         ensure!(
             !self.mirror || self.accidents().iter().all(fits_mirror),
@@ -188,13 +195,14 @@ impl Arguments {
             (self.slow_store, "--slow-store"),
             (self.slow_disk, "--slow-disk"),
             (self.sick_disk, "--sick-disk"),
+            (self.elections, "--elections"),
         ];
         flags.into_iter().filter(|it| it.0).map(|it| it.1)
     }
 
     /// Whether each seed is a long and steady load, without the usual faults.
     const fn is_load(&self) -> bool {
-        self.slow_store || self.slow_disk || self.sick_disk
+        self.slow_store || self.slow_disk || self.sick_disk || self.elections
     }
 
     /// Whether seeds may add the relay to their other faults.
@@ -305,7 +313,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
         1 => Event::OF_ONE,
         _ if arguments.blackouts => blackouts::EVENTS,
         _ if arguments.slow_store => slow_store::EVENTS,
-        _ if arguments.slow_disk || arguments.sick_disk => &[],
+        _ if arguments.is_load() => &[],
         _ if arguments.mirror => Event::OF_MIRROR,
         _ => Event::OF_SEVERAL,
     };
@@ -358,7 +366,7 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
             mirror::run(brokers, arguments.accidents(), seed, relay, trace)
         }
         brokers => {
-            let controllers = if arguments.controllers { 3 } else { 0 };
+            let controllers = 3 * usize::from(arguments.controllers || arguments.elections);
             let mut cluster = Cluster::new(
                 brokers,
                 controllers,
@@ -376,6 +384,8 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
                 slow_disk::run(cluster)
             } else if arguments.sick_disk {
                 sick_disk::run(cluster)
+            } else if arguments.elections {
+                elections::run(cluster, seed % 2 == 1)
             } else if arguments.blackouts {
                 blackouts::run(cluster)
             } else {

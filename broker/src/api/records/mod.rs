@@ -3,7 +3,7 @@
 //! Beside the handlers:
 //! - [`transactional_produce`]: asks the coordinator before a batch begins a transaction.
 //! - [`produce_head`]: what a request may wait for, from its first bytes.
-//! - [`relayed_produce`]: notices producers for which the relay is too slow.
+//! - [`relay_observer`]: notices producers for which the relay is too slow.
 //! - [`leader_hint`]: names the current leader in an error response.
 //! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
 
@@ -15,6 +15,6 @@ pub(super) mod list_offsets;
 pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;
 pub(super) mod produce_head;
-mod relayed_produce;
+mod relay_observer;
 pub(crate) mod remote_ends;
 pub(super) mod transactional_produce;

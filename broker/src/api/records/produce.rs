@@ -31,12 +31,12 @@ use odradek_storage::{
     append::{Admission, AppendRequest, Appended},
     error::AppendError as LogAppendError,
 };
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::{
     leader_hint::LeaderHints,
-    relayed_produce::{note_answer, note_batch, note_request},
+    relay_observer::RelayObserver,
     transactional_produce::{ADDS_PARTITIONS_FROM, Admissions, admissions, unconfirmed},
 };
 use crate::{
@@ -60,7 +60,7 @@ pub(super) const TOPIC_IDS_FROM: i16 = 13;
 const ZSTD_FROM: i16 = 7;
 
 /// How often a delayed answer for `acks=1` checks that there still is a commit to wait for.
-const HAND_OVER_LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const ISR_LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Enqueues the records and returns the future of the response.
 ///
@@ -73,7 +73,9 @@ pub(in crate::api) fn start(
     let waited = Duration::from_millis(ctx.connection.queued_ms.load(Ordering::Relaxed));
     let acks = check_request(&request, timeout, waited);
     let deadline = Instant::now() + timeout.saturating_sub(waited);
-    note_request(&ctx, &request);
+    if let Some(observer) = RelayObserver::of(&ctx).filter(|_| request.acks != 0) {
+        observer.note_request(&request);
+    }
     let started = Started::new(&ctx, request, acks);
     async move {
         let in_flight = ctx.services.metrics.produces.start();
@@ -98,9 +100,8 @@ pub(in crate::api) fn start(
             metrics.error(ApiKey::Produce, failed.error_code);
             return Err(unacknowledged(failed));
         }
-        let delay = note_answer(&ctx);
-        if !delay.is_zero() {
-            Box::pin(sleep(delay)).await;
+        if let Some(observer) = RelayObserver::of(&ctx) {
+            observer.note_answer().await;
         }
         Ok(Some(response))
     }
@@ -299,8 +300,11 @@ impl StartedTopic {
                     };
                     let records = records.unwrap_or_default();
                     let header = BatchHeader::parse(&records).ok();
-                    if let (Ok(partition), Ok(RequiredAcks::All)) = (&partition, acks) {
-                        note_batch(ctx, partition);
+                    if let Ok(partition) = &partition
+                        && matches!(acks, Ok(RequiredAcks::Leader | RequiredAcks::All))
+                        && let Some(observer) = RelayObserver::of_batch(ctx, partition)
+                    {
+                        observer.note_batch(partition);
                     }
                     let span = header.and_then(|it| Span::of((&name, topic_id, index), &it));
                     let request = AppendRequest {
@@ -482,14 +486,15 @@ impl Enqueued {
             }
         }
         if acks == Ok(RequiredAcks::Leader) {
-            outlast_hand_over(&self.partition, &in_log, deadline).await?;
+            wait_until_acknowledgeable(&self.partition, &in_log, deadline).await?;
         }
         Ok(appended)
     }
 }
 
-/// Delays the answer for `acks=1` while a planned election could lose the records.
-async fn outlast_hand_over(
+/// Delays the answer for `acks=1` while the partition [needs](Partition::acknowledge_early) the
+/// records in its ISR.
+async fn wait_until_acknowledgeable(
     partition: &Partition,
     records: &InLog,
     deadline: Instant,
@@ -497,7 +502,7 @@ async fn outlast_hand_over(
     while !partition.acknowledge_early(records)
         && let Some(committed) = partition.committed(records)
     {
-        let until = Instant::now() + HAND_OVER_LOOK_INTERVAL;
+        let until = Instant::now() + ISR_LOOK_INTERVAL;
         match timeout_at(until, committed).await {
             Ok(committed) => return committed.map_err(|_| ErrorCode::NotLeaderOrFollower),
             Err(_) if deadline <= until => return Err(ErrorCode::RequestTimedOut),

@@ -1,7 +1,10 @@
 //! The records that a leader acknowledges before their commit, with `acks=1`.
 //!
-//! **Invariant:** an acknowledgement notes its offset and then looks for a hand-over. A hand-over
-//! begins and then reads the offsets. So at least one of the two sees the other.
+//! **Invariants:**
+//! - On a relayed topic and during a hand-over, each in-sync replica has a record before it is
+//!   acknowledged.
+//! - An acknowledgement notes its offset and then looks for a hand-over. A hand-over begins and
+//!   then reads the offsets. So at least one of the two sees the other.
 
 use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
@@ -20,13 +23,14 @@ impl PartitionServices {
 }
 
 impl Partition {
-    /// Call this before `records` are acknowledged without a commit. If the leader may be about to
-    /// be replaced, the result is `false`, and the acknowledgement must wait.
+    /// Call this before `records` are acknowledged without a commit. `false` means that the
+    /// acknowledgement must wait for the ISR: the leader may be about to be replaced, or its
+    /// followers are always behind, because the topic is relayed.
     pub(crate) fn acknowledge_early(&self, records: &InLog) -> bool {
         let end = records.appended.last_offset + 1;
         // Below `min.insync.replicas` there is no commit to wait for.
         let isr_has = || self.state(|it| it.leading().is_some_and(|it| it.isr_has_reached(end)));
-        let may = || !self.services.is_handing_over() || isr_has();
+        let may = || !(self.is_relayed() || self.services.is_handing_over()) || isr_has();
         if !may() {
             return false;
         }
@@ -47,8 +51,9 @@ impl Partition {
         self.update(|it| it.drop_followers_below(end));
     }
 
-    /// A truncation may have removed such records of an earlier epoch.
-    fn acknowledged_end(&self) -> i64 {
+    /// The end of the records that were acknowledged early. A truncation may have removed those of
+    /// an earlier epoch.
+    pub(super) fn acknowledged_end(&self) -> i64 {
         let end = self.acknowledged_end.load(SeqCst);
         end.min(self.view.log_end_offset())
     }

@@ -4,8 +4,7 @@
 //!
 //! Appends add their partitions and byte counts, and the relay's upload thread takes them. The
 //! records themselves stay in the logs. Fetches ask the outbox whether new records *bypass* the
-//! relay and go *directly* in the response: at low traffic, after failures, before a leader
-//! election, or at shutdown.
+//! relay and go *directly* in the response: at low traffic, after failures, or at shutdown.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -40,7 +39,6 @@ struct State {
     /// The uploader is woken when this many bytes wait.
     wake_at: Option<u64>,
     paused: Option<(Bypass, Instant)>,
-    hands_over_until: Option<Instant>,
     closed: Option<Bypass>,
 }
 
@@ -86,21 +84,13 @@ impl Outbox {
         let is_low = recent.map(|it| it.1).sum::<u64>() < self.window_bytes_min;
         let low = is_low.then_some(Bypass::LowTraffic);
         let paused = state.paused.filter(|it| now < it.1).map(|it| it.0);
-        let hands_over = (Some(now) < state.hands_over_until).then_some(Bypass::HandOver);
-        state.closed.or(hands_over).or(paused).or(low)
+        state.closed.or(paused).or(low)
     }
 
     /// Sends new records directly, at least until the given time.
     pub(crate) fn pause(&self, reason: Bypass, until: Instant) {
         let paused = &mut self.state.lock().paused;
         *paused = paused.filter(|it| until < it.1).or(Some((reason, until)));
-    }
-
-    /// Prepares a leader election: sends all records directly until the given time, including those
-    /// that are being uploaded.
-    pub(crate) fn hand_over_until(&self, until: Instant) {
-        let known = &mut self.state.lock().hands_over_until;
-        *known = Some(until).max(*known);
     }
 
     /// Sends new records directly for the rest of this process.

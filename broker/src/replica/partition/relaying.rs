@@ -18,6 +18,11 @@ pub(crate) struct PartitionRelay<'a> {
 }
 
 impl Partition {
+    /// Whether the topic is relayed. It is not for a follower in its leader's rack.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.is_relayed.load(Ordering::Acquire)
+    }
+
     pub(crate) const fn relay(&self) -> PartitionRelay<'_> {
         PartitionRelay { partition: self }
     }
@@ -30,11 +35,6 @@ impl PartitionRelay<'_> {
         let partition = self.partition;
         partition.is_relayed.store(is_relayed, Ordering::Release);
         partition.update(|it| it.set_path(path));
-    }
-
-    /// Whether the topic is relayed. It is not for a follower in its leader's rack.
-    pub(crate) fn is_relayed(self) -> bool {
-        self.partition.is_relayed.load(Ordering::Acquire)
     }
 
     /// Takes this partition out of the relay, because one of its producers is saturated.
@@ -65,9 +65,11 @@ impl PartitionRelay<'_> {
 
     /// Answers a follower that has fetched from `offset` in `epoch`, and asks for chunks.
     pub(crate) fn offer(self, follower: BrokerId, epoch: LeaderEpoch, offset: i64) -> Offer {
-        // Only a mirror has uncommitted records with gaps, which the leader must verify.
+        // A follower that has just joined the ISR may lack acknowledged records. Only a mirror has
+        // uncommitted records with gaps, which the leader must verify.
         if offset < self.partition.view.log_end_offset()
-            && (self.partition.is_compacted_at(offset)
+            && (offset < self.partition.acknowledged_end()
+                || self.partition.is_compacted_at(offset)
                 || offset < self.partition.view.purge_point().offset)
         {
             self.partition

@@ -92,7 +92,7 @@ impl Partition {
             let partition = (self.identity.topic_id, self.identity.index);
             self.services.busy.note(partition, now_ms);
         }
-        if self.relay().is_relayed() && self.is_leader() && self.relay().direct_for().is_none() {
+        if self.is_relayed() && self.is_leader() && self.relay().direct_for().is_none() {
             self.services.outbox.appended(bytes, Instant::now());
         }
         // The total comes first, so that no flush subtracts bytes which the total lacks.

@@ -47,7 +47,7 @@ impl FetcherKind {
     fn of(partition: &Partition) -> Self {
         if 0 < partition.replica_lag() {
             Self::CatchUp
-        } else if partition.relay().is_relayed() && partition.relay().direct_for().is_none() {
+        } else if partition.is_relayed() && partition.relay().direct_for().is_none() {
             Self::Relay
         } else {
             Self::Steady

@@ -9,6 +9,7 @@ pub(crate) mod attendant;
 pub(crate) mod auditor;
 pub(crate) mod committer;
 pub(crate) mod consumer;
+pub(crate) mod errand;
 pub(crate) mod flooder;
 pub(crate) mod gambler;
 pub(crate) mod member;

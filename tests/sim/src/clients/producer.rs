@@ -1,4 +1,4 @@
-//! Sends records with `acks=all`, several requests at a time, and remembers their offsets.
+//! Sends records, several requests at a time, and remembers the offsets of the acknowledged ones.
 
 use std::collections::VecDeque;
 
@@ -27,6 +27,8 @@ pub(crate) const FILLER: u8 = b'.';
 pub(crate) struct Producer {
     in_flight: VecDeque<Sent>,
     steady: Option<PartitionIncarnation>,
+    /// `acks=1` in place of `acks=all`.
+    is_leader_enough: bool,
 }
 
 #[derive(Debug)]
@@ -42,6 +44,14 @@ impl Producer {
         Self {
             steady: Some(place),
             ..Self::default()
+        }
+    }
+
+    /// The same with `acks=1`.
+    pub(crate) fn steady_with_acks_1(place: PartitionIncarnation) -> Self {
+        Self {
+            is_leader_enough: true,
+            ..Self::steady(place)
         }
     }
 
@@ -80,7 +90,7 @@ impl Client for Producer {
             ..Default::default()
         };
         let request = ProduceRequest {
-            acks: -1,
+            acks: if self.is_leader_enough { 1 } else { -1 },
             timeout_ms: 30_000,
             topic_data: vec![topic],
             ..Default::default()
@@ -117,7 +127,9 @@ impl Client for Producer {
         let known = world
             .positions
             .of(world.history.name(place), place.partition);
-        known.note_stable(partition.base_offset + numbers.len() as i64);
+        if !self.is_leader_enough {
+            known.note_stable(partition.base_offset + numbers.len() as i64);
+        }
         for (offset, number) in (partition.base_offset..).zip(numbers) {
             world.history.seen(place, offset, number)?;
         }

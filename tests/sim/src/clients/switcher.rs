@@ -12,7 +12,7 @@ const VERSION: i16 = 1;
 
 /// Resource types.
 const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
+pub(super) const BROKER: i8 = 4;
 
 /// Operations.
 const SET: i8 = 0;
@@ -83,7 +83,12 @@ impl Client for Switcher {
 }
 
 /// Sets a key, or deletes it if there is no `value`.
-fn change(resource_type: i8, name: &str, key: &str, value: Option<String>) -> AlterConfigsResource {
+pub(super) fn change(
+    resource_type: i8,
+    name: &str,
+    key: &str,
+    value: Option<String>,
+) -> AlterConfigsResource {
     AlterConfigsResource {
         resource_type,
         resource_name: name.to_owned(),

@@ -8,6 +8,7 @@ mod accidents;
 pub(crate) mod blackouts;
 mod bucket;
 mod checks;
+pub(crate) mod elections;
 mod failed_operation;
 mod grey_failure;
 pub(crate) mod mirror;

@@ -150,6 +150,14 @@ impl Settings {
         }
     }
 
+    /// The same for brokers that sync, and controllers that can tell them of an election.
+    pub(super) fn for_elections(self) -> Self {
+        Self {
+            can_probe: true,
+            ..self.for_slow_disk(true)
+        }
+    }
+
     /// The lines for the broker of `host`, on a machine called `name`. `controllers` are the names
     /// of the machines with voters.
     pub(super) fn lines(self, host: usize, name: &str, controllers: &[String]) -> Vec<String> {

@@ -9,14 +9,11 @@ use odradek_broker::simulation::SimulatedBroker;
 use odradek_protocol::BrokerId;
 
 use super::{
-    Cluster, HEALING_MS_MAX, READING_MS_MAX,
+    Cluster, HEALING_MS_MAX,
     slow_store::{check_whole, create_topics},
-    stepping::{step, until},
+    stepping::{read_acknowledged, step, until},
 };
-use crate::{
-    clients::producer::Producer, invariants::acknowledged_records, outcome::Outcome, panics,
-    peer::Peer,
-};
+use crate::{clients::producer::Producer, outcome::Outcome, panics, peer::Peer};
 
 const PAUSE_MS: u64 = 2000;
 const EVICTION_MS: u64 = 5000;
@@ -75,14 +72,7 @@ fn go_through(cluster: &mut Cluster) -> Result<(), String> {
     }
     cluster.world.is_healing = true;
     until(cluster, HEALING_MS_MAX, check_whole)?;
-    cluster.read_everything();
-    // This run has no groups.
-    cluster.world.unproven.clear();
-    until(cluster, READING_MS_MAX, |it| {
-        let unread = || format!("these partitions cannot be read: {:?}", it.world.unread);
-        it.world.is_read().then_some(()).ok_or_else(unread)
-    })?;
-    acknowledged_records::check_end(&cluster.world.history)
+    read_acknowledged(cluster)
 }
 
 fn check_left_out(cluster: &Cluster, sick: usize) -> Result<(), String> {

@@ -6,7 +6,11 @@
 //! **Invariants:** no produce fails, and no ISR changes. In the first half, under 2 % of the
 //! produced bytes pass between brokers. The network counts them, not the brokers.
 
-use super::{Cluster, HEALING_MS_MAX, READING_MS_MAX, settings::RelaySettings, stepping::until};
+use super::{
+    Cluster, HEALING_MS_MAX,
+    settings::RelaySettings,
+    stepping::{read_acknowledged, until},
+};
 use crate::{
     clients::{
         administrator::Administrator,
@@ -14,7 +18,6 @@ use crate::{
     },
     faults::{Event, RelayEvent},
     history::{PartitionIncarnation, Standing},
-    invariants::acknowledged_records,
     outcome::Outcome,
     panics,
     peer::Peer,
@@ -79,14 +82,7 @@ fn go_through(cluster: &mut Cluster, store: &RelayStore) -> Result<(), String> {
     }
     cluster.world.is_healing = true;
     watch(cluster, PRODUCE_MS_MAX)?;
-    cluster.read_everything();
-    // This run has no groups.
-    cluster.world.unproven.clear();
-    until(cluster, READING_MS_MAX, |it| {
-        let unread = || format!("these partitions cannot be read: {:?}", it.world.unread);
-        it.world.is_read().then_some(()).ok_or_else(unread)
-    })?;
-    acknowledged_records::check_end(&cluster.world.history)?;
+    read_acknowledged(cluster)?;
     cluster.check_relay_cleanup()
 }
 

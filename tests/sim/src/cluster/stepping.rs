@@ -1,7 +1,7 @@
 //! Advances a cluster without injecting faults, and without comparing the logs of its replicas.
 
-use super::Cluster;
-use crate::panics;
+use super::{Cluster, READING_MS_MAX};
+use crate::{invariants::acknowledged_records, panics};
 
 /// Runs the cluster until `check` succeeds, at most for `limit_ms`.
 pub(super) fn until<T>(
@@ -17,6 +17,17 @@ pub(super) fn until<T>(
             return checked;
         }
     }
+}
+
+/// The final read of a run without groups.
+pub(super) fn read_acknowledged(cluster: &mut Cluster) -> Result<(), String> {
+    cluster.read_everything();
+    cluster.world.unproven.clear();
+    until(cluster, READING_MS_MAX, |it| {
+        let unread = || format!("these partitions cannot be read: {:?}", it.world.unread);
+        it.world.is_read().then_some(()).ok_or_else(unread)
+    })?;
+    acknowledged_records::check_end(&cluster.world.history)
 }
 
 pub(super) fn step(cluster: &mut Cluster) -> Result<(), String> {
