@@ -42,6 +42,9 @@ pub trait Broker: Send + Sync + 'static {
     /// Whether some groups have no coordinator, so that no broker lists them.
     fn lacks_coordinators(&self) -> bool;
 
+    /// The same for transactional ids.
+    fn lacks_transaction_coordinators(&self) -> bool;
+
     /// The reports of lost records that nobody has dismissed, for all topics.
     fn loss_reports(&self) -> Vec<LossReport>;
 

@@ -172,8 +172,19 @@ fn without_a_quorum_each_page_and_each_tool_says_so() {
 
 #[test]
 fn no_tool_takes_the_groups_of_live_coordinators_for_all_groups() {
-    let factor = [1, 2, 3].map(|node| (node, "offsets.topic.replication.factor", "1"));
-    let mut cluster = Cluster::start_with(&factor);
+    let keys = [
+        "offsets.topic.replication.factor",
+        "transaction.state.log.replication.factor",
+        "transaction.state.log.min.isr",
+    ];
+    let factors = [1, 2, 3].map(|node| keys.map(|key| (node, key, "1")));
+    let mut cluster = Cluster::start_with(factors.as_flattened());
+    // The search for its coordinator creates `__transaction_state`.
+    said(
+        cluster.broker(1),
+        "transactions -- describe --transactional-id none",
+        "",
+    );
     for arguments in [
         "topics --create --topic orders --replica-assignment 1",
         "consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute",
@@ -191,9 +202,17 @@ fn no_tool_takes_the_groups_of_live_coordinators_for_all_groups() {
         "consumer-groups --describe --all-groups",
         "consumer-groups --reset-offsets --all-groups --all-topics --to-latest --execute",
         "share-groups --describe --all-groups",
+        "share-groups --delete --group unseen",
+        "consumer-groups --list",
+        "share-groups --list",
+        "groups --list",
+        "configs --describe --entity-type groups",
+        "transactions -- list",
     ] {
         let (code, output, error) = said(cluster.broker(1), arguments, "");
         assert_eq!(code, 1, "{arguments}: {output}{error}");
-        assert!(output.contains("its groups are unknown"), "{output}");
+        let said = output + &error;
+        let names_gap = said.contains("the partitions [") && said.contains("are offline");
+        assert!(names_gap, "{arguments}: {said}");
     }
 }

@@ -110,6 +110,12 @@ impl Broker for Backend {
         Coordinator::is_any_missing(&self.documents.services().metadata.image())
     }
 
+    fn lacks_transaction_coordinators(&self) -> bool {
+        let image = self.documents.services().metadata.image();
+        let topic = image.topic(odradek_metadata::completeness::TRANSACTIONS_TOPIC);
+        topic.is_some_and(|it| it.partitions.iter().any(|it| it.leader.is_none()))
+    }
+
     fn loss_reports(&self) -> Vec<LossReport> {
         let image = self.documents.services().metadata.image();
         losses::document(&image, usize::MAX).reports

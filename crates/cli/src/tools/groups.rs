@@ -5,10 +5,11 @@ use odradek_client::{
     admin::{
         group_state::GroupType,
         groups::{GroupFilter, GroupListing},
+        listing::Listing,
     },
 };
 
-use super::reason;
+use super::{print_listing, reason};
 use crate::{
     Outcome,
     connection::ConnectionOptions,
@@ -55,10 +56,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         return usage::refuse::<Options>("Command must include exactly one action: --list.");
     }
     match list(&options).await {
-        Ok(groups) => {
-            output::table(&table(&groups));
-            Outcome::Done
-        }
+        Ok(listed) => print_listing(listed, |groups| output::table(&table(&groups))),
         Err(error) => {
             output::error(&format!("Error: {}", reason(&error)));
             Outcome::Failed
@@ -66,7 +64,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn list(options: &Options) -> Result<Vec<GroupListing>, Error> {
+async fn list(options: &Options) -> Result<Listing<Vec<GroupListing>>, Error> {
     let types = if options.share {
         vec![GroupType::Share]
     } else if options.streams {
@@ -81,7 +79,7 @@ async fn list(options: &Options) -> Result<Vec<GroupListing>, Error> {
         ..Default::default()
     };
     let admin = Admin::new(options.connection.config("kafka-groups"));
-    let groups = admin.list_groups(&filter).await?;
+    let listed = admin.list_known_groups(&filter).await?;
     let is_meant = |group: &GroupListing| {
         // An empty protocol type means that a consumer committed offsets without joining.
         let is_of_consumers = matches!(group.protocol_type.as_str(), "" | "consumer");
@@ -89,7 +87,7 @@ async fn list(options: &Options) -> Result<Vec<GroupListing>, Error> {
         (is_of_consumers || !options.consumer)
             && protocol.is_none_or(|protocol| *protocol == group.protocol_type)
     };
-    Ok(groups.into_values().filter(is_meant).collect())
+    Ok(listed.map(|it| it.into_values().filter(is_meant).collect()))
 }
 
 fn table(groups: &[GroupListing]) -> Table {

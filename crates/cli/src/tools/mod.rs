@@ -1,7 +1,6 @@
 //! The tools, one file each, under the names of Kafka's scripts without `kafka-` and `.sh`.
 //! `throttle` is shared by the tools that move partitions, `group_admin` by the tools that
-//! administer groups, `coordinators` by those that need all groups or transactions, and `printing`
-//! by the console consumers.
+//! administer groups, and `printing` by the console consumers.
 //!
 //! Each tool has its `Options` and its `run`. Large tools are folders, and keep computations apart
 //! from requests. `dump_log` reads files, and is the only tool that uses `odradek_storage`.
@@ -23,7 +22,6 @@ mod console_producer;
 mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf_test;
-mod coordinators;
 mod delete_records;
 mod dump_log;
 mod features;
@@ -51,9 +49,12 @@ mod topics;
 mod transactions;
 
 use clap::CommandFactory;
-use odradek_client::Error;
+use odradek_client::{
+    Error,
+    admin::listing::{Gap, Listing},
+};
 
-use crate::{Outcome, usage};
+use crate::{Outcome, output, usage};
 
 macro_rules! tools {
     ($( $variant:ident = $name:literal, $module:ident; )*) => {
@@ -178,4 +179,18 @@ fn joined<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> Strin
 
 const fn plural(count: usize) -> &'static str {
     if count == 1 { "" } else { "s" }
+}
+
+/// Prints the known part of a list, and then its gaps on standard error.
+fn print_listing<T>(listing: Listing<T>, print: impl FnOnce(T)) -> Outcome {
+    print(listing.known);
+    for gap in &listing.gaps {
+        let verb = if gap.is_certain() { "is" } else { "may be" };
+        output::error(&format!("The list {verb} incomplete: {gap}."));
+    }
+    if listing.gaps.iter().any(Gap::is_certain) {
+        Outcome::Failed
+    } else {
+        Outcome::Done
+    }
 }

@@ -10,11 +10,11 @@ use odradek_client::{
     Admin, Error, ErrorCode, TopicPartition,
     admin::{
         producers::ActiveProducer,
-        transactions::{OpenTransaction, TransactionDescription},
+        transactions::{OpenTransaction, TransactionDescription, TransactionListing},
     },
 };
 
-use super::{coordinators::check_transaction_coordinators, reason};
+use super::{print_listing, reason};
 use crate::{Outcome, connection::ConnectionOptions, output};
 
 /// Prints transactions and producers, and aborts hanging transactions.
@@ -106,7 +106,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Command::List {
             duration_filter,
             transactional_id_pattern,
-        } => list(&admin, duration_filter, transactional_id_pattern.as_deref()).await,
+        } => {
+            let listed = list(&admin, duration_filter, transactional_id_pattern.as_deref()).await;
+            return listed.unwrap_or_else(|problem| fail(&problem));
+        }
         Command::Describe { transactional_id } => describe(&admin, &transactional_id).await,
         Command::DescribeProducers { partition } => {
             describe_producers(&admin, partition.into()).await
@@ -140,35 +143,36 @@ pub(crate) async fn run(options: Options) -> Outcome {
             find_hanging(&admin, search, max_transaction_timeout).await
         }
     };
-    match done {
-        Ok(()) => Outcome::Done,
-        Err(problem) => {
-            output::error(&problem);
-            Outcome::Failed
-        }
-    }
+    done.map_or_else(|problem| fail(&problem), |()| Outcome::Done)
+}
+
+fn fail(problem: &str) -> Outcome {
+    output::error(problem);
+    Outcome::Failed
 }
 
 async fn list(
     admin: &Admin,
     longer_than_ms: Option<i64>,
     id_pattern: Option<&str>,
-) -> Result<(), String> {
-    let listed = admin.list_transactions(longer_than_ms, id_pattern).await;
+) -> Result<Outcome, String> {
+    let listed = admin.list_known_transactions(longer_than_ms, id_pattern);
     let failed = |error| format!("Failed to list transactions: {error}");
-    let rows = listed.map_err(failed)?.into_iter().map(|it| {
+    let row = |it: TransactionListing| {
         let coordinator = it.coordinator_id.to_string();
         let producer = it.producer_id.to_string();
         [it.id, coordinator, producer, it.state]
-    });
+    };
     let titles = [
         "TransactionalId",
         "Coordinator",
         "ProducerId",
         "TransactionState",
     ];
-    print(titles, rows);
-    check_transaction_coordinators(admin).await.map_err(failed)
+    let listed = listed.await.map_err(failed)?;
+    Ok(print_listing(listed, |it| {
+        print(titles, it.into_iter().map(row));
+    }))
 }
 
 async fn describe(admin: &Admin, id: &str) -> Result<(), String> {
@@ -367,8 +371,7 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
 /// The transactions that the coordinators know, by producer id.
 async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDescription>, Error> {
     let mut known = BTreeMap::new();
-    // The transactions of an offline partition would look as if they hung.
-    check_transaction_coordinators(admin).await?;
+    // The transactions of an offline partition would look as if they hung, so a gap fails.
     for listed in admin.list_transactions(None, None).await? {
         match admin.describe_transaction(&listed.id).await {
             Ok(description) => {

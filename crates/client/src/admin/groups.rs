@@ -29,6 +29,7 @@ use super::{
     Admin,
     by_coordinator::ByGroup,
     group_state::{GroupState, GroupType},
+    listing::Listing,
 };
 use crate::{
     TopicPartition,
@@ -128,27 +129,33 @@ pub struct MemberTarget {
 }
 
 impl Admin {
-    /// The groups of all coordinators that pass the filter, by id.
+    /// The groups of all coordinators that pass the filter, by id. Fails if one is missing.
     pub async fn list_groups(
         &self,
         filter: &GroupFilter,
     ) -> Result<BTreeMap<String, GroupListing>, Error> {
-        let cluster = self.describe_settled_cluster().await?;
-        let mut groups = BTreeMap::new();
-        for id in cluster.brokers.keys() {
-            let listed = self.ask(
+        self.list_known_groups(filter).await?.complete()
+    }
+
+    /// The same for the coordinators that answer.
+    pub async fn list_known_groups(
+        &self,
+        filter: &GroupFilter,
+    ) -> Result<Listing<BTreeMap<String, GroupListing>>, Error> {
+        let ask = |id| {
+            self.ask(
                 "list groups",
-                Target::Broker(*id),
+                Target::Broker(id),
                 |connection| list_request(filter, connection),
                 |answer| {
                     Error::check("list groups", answer.error_code, None)?;
                     Ok(answer.groups)
                 },
-            );
-            let listed = listed.await?.into_iter().map(listing);
-            groups.extend(listed.map(|group| (group.id.clone(), group)));
-        }
-        Ok(groups)
+            )
+        };
+        let listed = self.list_everywhere("__consumer_offsets", ask).await?;
+        let by_id = |group: GroupListing| (group.id.clone(), group);
+        Ok(listed.map(|groups| groups.into_iter().map(listing).map(by_id).collect()))
     }
 
     /// Describes consumer groups of both protocols. A group that does not exist gets

@@ -11,6 +11,7 @@
 //! - [`groups`], [`group_offsets`], [`group_state`]: consumer groups and their committed offsets
 //! - [`share_groups`]: the members and start offsets of share groups
 //! - [`by_coordinator`]: requests about many groups at once
+//! - [`listing`]: lists from all coordinators, with their gaps
 //! - `leaders`: sends requests about partitions to their leaders
 //! - [`offsets`]: the start and end offsets of partitions, and offsets by time
 //! - [`records`]: delete the oldest records
@@ -37,6 +38,7 @@ pub mod group_offsets;
 pub mod group_state;
 pub mod groups;
 pub(crate) mod leaders;
+pub mod listing;
 pub mod load;
 pub mod log_dirs;
 pub mod mirrors;

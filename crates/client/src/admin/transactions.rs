@@ -10,7 +10,7 @@ use odradek_protocol::messages::{
     },
 };
 
-use super::{Admin, leaders::Question, offsets::ByPartition};
+use super::{Admin, leaders::Question, listing::Listing, offsets::ByPartition};
 use crate::{
     ErrorCode, TopicPartition,
     cluster::{Target, coordinators::Kind},
@@ -66,19 +66,27 @@ pub struct OpenTransaction {
 impl Admin {
     /// The transactional ids of all coordinators. With `longer_than_ms` only those whose
     /// transaction has been open for longer. With `id_pattern` only those that match this regular
-    /// expression as a whole (KIP-1152).
+    /// expression as a whole (KIP-1152). Fails if a coordinator is missing.
     pub async fn list_transactions(
         &self,
         longer_than_ms: Option<i64>,
         id_pattern: Option<&str>,
     ) -> Result<Vec<TransactionListing>, Error> {
-        let cluster = self.describe_settled_cluster().await?;
-        let mut transactions = Vec::new();
-        for coordinator_id in cluster.brokers.keys().copied() {
-            let listed = self.ask(
+        let listed = self.list_known_transactions(longer_than_ms, id_pattern);
+        listed.await?.complete()
+    }
+
+    /// The same for the coordinators that answer.
+    pub async fn list_known_transactions(
+        &self,
+        longer_than_ms: Option<i64>,
+        id_pattern: Option<&str>,
+    ) -> Result<Listing<Vec<TransactionListing>>, Error> {
+        let ask = |coordinator_id| {
+            self.ask(
                 "list transactions",
                 Target::Broker(coordinator_id),
-                |connection| {
+                move |connection| {
                     let version = connection.version_of::<ListTransactionsRequest>()?;
                     if id_pattern.is_some() && version < PATTERN_VERSION {
                         let message = "this broker is too old to filter by a pattern".to_owned();
@@ -94,20 +102,20 @@ impl Admin {
                         ..Default::default()
                     })
                 },
-                |answer| {
+                move |answer| {
                     Error::check("list transactions", answer.error_code, None)?;
-                    Ok(answer.transaction_states)
+                    let listed = answer.transaction_states.into_iter();
+                    let listed = listed.map(|it| TransactionListing {
+                        id: it.transactional_id,
+                        coordinator_id,
+                        producer_id: it.producer_id,
+                        state: it.transaction_state,
+                    });
+                    Ok(listed.collect())
                 },
-            );
-            let listed = listed.await?.into_iter();
-            transactions.extend(listed.map(|it| TransactionListing {
-                id: it.transactional_id,
-                coordinator_id,
-                producer_id: it.producer_id,
-                state: it.transaction_state,
-            }));
-        }
-        Ok(transactions)
+            )
+        };
+        self.list_everywhere("__transaction_state", ask).await
     }
 
     /// Describes a transactional id, as its coordinator knows it.

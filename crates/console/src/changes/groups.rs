@@ -12,6 +12,7 @@ use crate::{
         groups::{self, Group},
         topics,
     },
+    pages::group::find,
     show::{
         command::Command,
         form::Field,
@@ -171,7 +172,7 @@ pub(super) async fn delete_offsets<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>,
     let admin = &visit.admin;
     let topic = visit.params.required("topic")?;
     visit.require(Operation::Read, ResourceType::Topic, topic)?;
-    let group = groups::find(admin, visit.params.required("group")?).await?;
+    let group = find(visit, visit.params.required("group")?).await?;
     let mut positions = groups::positions_of(admin, &group).await?;
     positions.retain(|it| it.topic == topic);
     if positions.is_empty() {
@@ -245,7 +246,7 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
 }
 
 async fn idle_group(visit: &Visit<'_>) -> Result<Group, Problem> {
-    let group = groups::find(&visit.admin, visit.params.required("group")?).await?;
+    let group = find(visit, visit.params.required("group")?).await?;
     if !group.is_idle() {
         return Err(Problem::conflict(
             "The group has members. Stop its consumers first.",

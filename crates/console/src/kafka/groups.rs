@@ -20,7 +20,7 @@ use odradek_protocol::messages::{
 };
 
 use super::{
-    ask, check,
+    ask, ask_all, check,
     topics::{self, OffsetSpec},
 };
 use crate::web::problem::Problem;
@@ -90,11 +90,8 @@ impl Position {
 }
 
 pub(crate) async fn list(admin: &Admin) -> Result<Listing, Problem> {
-    let brokers = Box::pin(admin.describe_cluster()).await?.brokers;
-    let request = ListGroupsRequest::default();
-    let answers = join_all(brokers.keys().map(|id| ask(admin, Some(*id), &request))).await;
     let mut listing = Listing::default();
-    for (coordinator, answer) in brokers.into_keys().zip(answers) {
+    for (coordinator, answer) in ask_all(admin, &ListGroupsRequest::default()).await? {
         match answer.and_then(|it| check("list groups", it.error_code).map(|()| it.groups)) {
             Ok(groups) => listing.groups.extend(groups.into_iter().map(|it| Group {
                 id: it.group_id,

@@ -16,6 +16,7 @@ pub(crate) mod topics;
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use odradek_client::{
     Admin, Error, ErrorCode,
     admin::configs::{ConfigDetail, ConfigResource, ConfigValue},
@@ -43,6 +44,16 @@ pub(crate) async fn ask<R: Request>(
 ) -> Result<R::Response, Problem> {
     let call = async { Ok::<_, Error>(admin.connection(broker).await?.call(request).await?) };
     Ok(within_limit(Box::pin(call)).await??)
+}
+
+/// Sends one request to each broker. Returns their ids with the answers.
+pub(crate) async fn ask_all<R: Request>(
+    admin: &Admin,
+    request: &R,
+) -> Result<Vec<(i32, Result<R::Response, Problem>)>, Problem> {
+    let brokers = Box::pin(admin.describe_cluster()).await?.brokers;
+    let answers = join_all(brokers.keys().map(|id| ask(admin, Some(*id), request))).await;
+    Ok(brokers.into_keys().zip(answers).collect())
 }
 
 /// All configs of a resource. The broker leaves the values of secrets out.

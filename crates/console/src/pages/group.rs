@@ -90,7 +90,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
 }
 
 /// A group that no broker lists may still exist, if its coordinator is missing.
-async fn find(visit: &Visit<'_>, id: &str) -> Result<groups::Group, Problem> {
+pub(crate) async fn find(visit: &Visit<'_>, id: &str) -> Result<groups::Group, Problem> {
     match groups::find(&visit.admin, id).await {
         Err(_) if visit.broker.lacks_coordinators() => Err(Problem::unavailable(NO_COORDINATOR)),
         found => found,

@@ -17,7 +17,7 @@ mod bucket_health;
 mod busiest;
 mod configs;
 mod deleted_topics;
-mod group;
+pub(crate) mod group;
 mod groups;
 mod health;
 mod listing;

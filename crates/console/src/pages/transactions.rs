@@ -3,12 +3,16 @@
 //! Describe on the topic shows that a partition waits. Read shows the producer, and Describe on the
 //! transactional id shows its name and age.
 
-use odradek_client::{TopicPartition, admin::transactions::TransactionListing};
-use odradek_protocol::acl::{Operation, ResourceType};
+use odradek_client::TopicPartition;
+use odradek_protocol::{
+    acl::{Operation, ResourceType},
+    messages::list_transactions::{ListTransactionsRequest, TransactionState},
+};
 
 use super::health::LONG_TRANSACTION_MS;
 use crate::{
     kafka::{
+        ask_all,
         topics::{self, Figures, OffsetSpec, Topic},
         within_limit,
     },
@@ -41,8 +45,7 @@ pub(super) async fn holding_back(visit: &Visit<'_>, topic: &Topic, ends: &Figure
         return Vec::new();
     }
     held.sort_by_key(|(_, stable, end)| stable - end);
-    let listed = within_limit(Box::pin(visit.admin.list_transactions(None, None))).await;
-    let listed = listed.ok().and_then(Result::ok).unwrap_or_default();
+    let listed = list(visit).await;
     let mut findings = Vec::new();
     for &(index, stable, end) in held.iter().take(EXPLAINED_MAX) {
         let owner = within_limit(Box::pin(owner(
@@ -71,12 +74,41 @@ pub(super) async fn holding_back(visit: &Visit<'_>, topic: &Topic, ends: &Figure
     findings
 }
 
+/// The transactional ids of the coordinators that answer.
+#[derive(Default)]
+struct Listed {
+    known: Vec<TransactionState>,
+    /// The coordinators that are missing.
+    gaps: Vec<String>,
+}
+
+async fn list(visit: &Visit<'_>) -> Listed {
+    let mut listed = Listed::default();
+    let answers = ask_all(&visit.admin, &ListTransactionsRequest::default()).await;
+    if answers.is_err() || visit.broker.lacks_quorum() {
+        listed
+            .gaps
+            .push("the list of brokers is unknown".to_owned());
+    }
+    if visit.broker.lacks_transaction_coordinators() {
+        let gap = "a partition of __transaction_state is offline";
+        listed.gaps.push(gap.to_owned());
+    }
+    for (id, answer) in answers.into_iter().flatten() {
+        match answer {
+            Ok(it) if !it.error_code.is_error() => listed.known.extend(it.transaction_states),
+            _ => listed.gaps.push(format!("broker {id} has not answered")),
+        }
+    }
+    listed
+}
+
 /// Describes the transaction that begins at `offset`.
 async fn owner(
     visit: &Visit<'_>,
     partition: TopicPartition,
     offset: i64,
-    listed: &[TransactionListing],
+    listed: &Listed,
 ) -> Option<(Tone, String)> {
     if !visit.may(Operation::Read, ResourceType::Topic, &partition.topic) {
         return None;
@@ -92,14 +124,21 @@ async fn owner(
         .iter()
         .find(|it| it.transaction_start == Some(offset))?
         .id;
-    let Some(TransactionListing { id, .. }) = listed.iter().find(|it| it.producer_id == producer)
-    else {
-        let text = format!(
-            "It belongs to producer {producer}. Either you may not describe its transactional id, \
-             or it hangs: see “odradek transactions find-hanging”."
-        );
+    let Some(found) = listed.known.iter().find(|it| it.producer_id == producer) else {
+        let reason = if listed.gaps.is_empty() {
+            "Either you may not describe its transactional id, or it hangs: see “odradek \
+             transactions find-hanging”."
+                .to_owned()
+        } else {
+            format!(
+                "Its transactional id is unknown: {}.",
+                listed.gaps.join(", and ")
+            )
+        };
+        let text = format!("It belongs to producer {producer}. {reason}");
         return Some((Tone::Neutral, text));
     };
+    let id = &found.transactional_id;
     let described = visit.admin.describe_transaction(id).await.ok()?;
     let age_ms = (jiff::Timestamp::now().as_millisecond() - described.started_ms?).max(0) as f64;
     let [age, timeout] = [age_ms, described.timeout_ms.into()].map(duration);

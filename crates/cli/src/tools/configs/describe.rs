@@ -7,6 +7,7 @@ use odradek_client::{
     admin::{
         configs::{ConfigDetail, ConfigKind, ConfigResource, ConfigSource, ConfigValue},
         groups::GroupFilter,
+        listing::Listing,
     },
 };
 
@@ -36,7 +37,7 @@ pub(super) async fn run(options: &Options) -> Result<(), Failure> {
                 .collect()
         }
         Selection::EveryMetrics => every_metrics(&admin).await?.into_iter().collect(),
-        Selection::EveryGroup => every_group(&admin).await?.into_iter().collect(),
+        Selection::EveryGroup => Vec::from_iter(every_group(&admin).await?.complete()?),
         Selection::EveryBroker => {
             let cluster = admin.describe_cluster().await?;
             let listed: Vec<_> = cluster.brokers.into_keys().collect();
@@ -88,7 +89,10 @@ async fn exists(admin: &Admin, resource: &ConfigResource) -> Result<bool, Failur
             }
         }
         ConfigResource::BrokerDefaults => true,
-        ConfigResource::Group(_) => every_group(admin).await?.contains(resource),
+        ConfigResource::Group(_) => {
+            let listed = every_group(admin).await?;
+            listed.known.contains(resource) || listed.complete()?.contains(resource)
+        }
         ConfigResource::ClientMetrics(_) => every_metrics(admin).await?.contains(resource),
     })
 }
@@ -100,11 +104,15 @@ async fn every_metrics(admin: &Admin) -> Result<BTreeSet<ConfigResource>, Error>
 
 /// All existing groups, and groups that are configured but have no member yet. Brokers before Kafka
 /// 4.1 list only existing groups.
-async fn every_group(admin: &Admin) -> Result<BTreeSet<ConfigResource>, Error> {
-    let groups = admin.list_groups(&GroupFilter::default()).await?;
-    let mut every: BTreeSet<_> = groups.into_keys().map(ConfigResource::Group).collect();
+async fn every_group(admin: &Admin) -> Result<Listing<BTreeSet<ConfigResource>>, Error> {
+    let groups = admin.list_known_groups(&GroupFilter::default()).await?;
+    let mut every = groups.map(|it| {
+        it.into_keys()
+            .map(ConfigResource::Group)
+            .collect::<BTreeSet<_>>()
+    });
     match admin.list_config_resources(&[ConfigKind::Group]).await {
-        Ok(configured) => every.extend(configured),
+        Ok(configured) => every.known.extend(configured),
         Err(Error::Call(CallError::Unserved { .. })) => {}
         Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {}
         Err(error) => return Err(error),

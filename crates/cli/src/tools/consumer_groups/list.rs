@@ -1,5 +1,7 @@
 //! `--list`: the groups of consumers, with their states and types if these are asked for.
 
+use std::collections::BTreeMap;
+
 use odradek_client::{
     Admin,
     admin::{
@@ -10,12 +12,12 @@ use odradek_client::{
 
 use super::options::Listing;
 use crate::{
-    output,
+    Outcome, output,
     table::{Column, Table},
-    tools::group_admin::failure::Failure,
+    tools::{group_admin::failure::Failure, print_listing},
 };
 
-pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<(), Failure> {
+pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<Outcome, Failure> {
     let types = listing.types.clone().unwrap_or_default();
     let filter = GroupFilter {
         states: listing.states.clone().unwrap_or_default(),
@@ -25,7 +27,11 @@ pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<(), Failure
             types
         },
     };
-    let groups = admin.list_groups(&filter).await?;
+    let listed = admin.list_known_groups(&filter).await?;
+    Ok(print_listing(listed, |groups| print(listing, groups)))
+}
+
+fn print(listing: &Listing, groups: BTreeMap<String, GroupListing>) {
     let groups: Vec<_> = groups.into_values().filter(is_of_consumers).collect();
     if listing.states.is_none() && listing.types.is_none() {
         for group in &groups {
@@ -34,7 +40,6 @@ pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<(), Failure
     } else {
         output::table(&table(listing, &groups));
     }
-    Ok(())
 }
 
 /// Whether this is a consumer group, or a group that never had members and only has offsets.

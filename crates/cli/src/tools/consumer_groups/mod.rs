@@ -21,10 +21,7 @@ use regex::Regex;
 
 use self::options::Action;
 pub(crate) use self::options::Options;
-use super::{
-    coordinators::check_group_coordinators,
-    group_admin::{self, failure::Failure, selection::Groups},
-};
+use super::group_admin::{self, failure::Failure, selection::Groups};
 use crate::{Outcome, output, usage};
 
 /// The warning of Kafka's tool for a reset with neither `--dry-run` nor `--execute`.
@@ -56,7 +53,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 async fn perform(admin: &Admin, action: Action) -> Result<Outcome, Failure> {
     match action {
-        Action::List(listing) => list::list(admin, &listing).await?,
+        Action::List(listing) => return list::list(admin, &listing).await,
         Action::Describe(groups, view) => describe::describe(admin, &groups, view).await?,
         Action::Reset(reset) => return reset::reset(admin, &reset).await,
         Action::Delete(groups) => return delete::groups(admin, &groups).await,
@@ -94,7 +91,6 @@ async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, Failur
     match groups {
         Groups::Named(ids) => Ok(ids.clone()),
         Groups::All => {
-            check_group_coordinators(admin).await?;
             let filter = GroupFilter {
                 types: vec![GroupType::Classic, GroupType::Consumer],
                 ..Default::default()

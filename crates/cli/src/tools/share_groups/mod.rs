@@ -15,18 +15,19 @@ use odradek_client::{
     admin::{
         group_state::{GroupState, GroupType},
         groups::{GroupFilter, GroupListing},
+        listing::Listing,
     },
 };
 
 pub(crate) use self::options::Options;
 use self::options::{Action, Reset};
-use super::coordinators::check_group_coordinators;
 use super::group_admin::{
     self, complain,
     failure::{Failure, exception, sentence},
     planning, print_error, print_table,
     selection::{Groups, Scope, Subject, View},
 };
+use super::print_listing;
 use crate::{Outcome, output, usage};
 
 const KIND: &str = "share";
@@ -49,20 +50,19 @@ pub(crate) async fn run(options: Options) -> Outcome {
 async fn listed(
     admin: &Admin,
     states: Vec<GroupState>,
-) -> Result<BTreeMap<String, GroupListing>, Error> {
+) -> Result<Listing<BTreeMap<String, GroupListing>>, Error> {
     let types = vec![GroupType::Share];
-    admin.list_groups(&GroupFilter { states, types }).await
+    admin
+        .list_known_groups(&GroupFilter { states, types })
+        .await
 }
 
 async fn list(admin: &Admin, states: Option<Vec<GroupState>>) -> Result<Outcome, Failure> {
-    if let Some(states) = states {
-        output::table(&tables::states(listed(admin, states).await?.into_values()));
-    } else {
-        for id in listed(admin, Vec::new()).await?.keys() {
-            output::line(id);
-        }
-    }
-    Ok(Outcome::Done)
+    let listed = listed(admin, states.clone().unwrap_or_default()).await?;
+    Ok(print_listing(listed, |groups| match states {
+        Some(_) => output::table(&tables::states(groups.into_values())),
+        None => groups.keys().for_each(|id| output::line(id)),
+    }))
 }
 
 async fn describe(
@@ -74,8 +74,8 @@ async fn describe(
     let ids = match groups {
         Groups::Named(ids) => ids.clone(),
         Groups::All => {
-            check_group_coordinators(admin).await?;
-            listed(admin, Vec::new()).await?.into_keys().collect()
+            let listed = listed(admin, Vec::new()).await?;
+            listed.complete()?.into_keys().collect()
         }
     };
     for group in group_admin::found(groups, admin.describe_share_groups(&ids).await)? {
@@ -136,13 +136,15 @@ fn refuse(reason: &str) -> Outcome {
 
 /// Deletes only groups that are listed as share groups, because the request deletes any kind.
 async fn delete(admin: &Admin, groups: Groups) -> Result<Outcome, Failure> {
-    let known = listed(admin, Vec::new()).await?;
+    let listed = listed(admin, Vec::new()).await?;
+    // Only a complete list proves that a group does not exist.
+    let known = match &groups {
+        Groups::Named(ids) if ids.iter().all(|it| listed.known.contains_key(it)) => listed.known,
+        _ => listed.complete()?,
+    };
     let ids: BTreeSet<String> = match groups {
         Groups::Named(ids) => ids.into_iter().collect(),
-        Groups::All => {
-            check_group_coordinators(admin).await?;
-            known.keys().cloned().collect()
-        }
+        Groups::All => known.keys().cloned().collect(),
     };
     let mut empty = Vec::new();
     let mut results = BTreeMap::new();
