@@ -180,7 +180,7 @@ pub(crate) fn start(
     {
         return Err(CloseConnection::NotABroker { key });
     }
-    if !is_broker && !request.is_handshake() && services.staleness.is_stale() {
+    if !is_broker && !request.is_handshake() && !services.staleness.is_serving() {
         return Err(CloseConnection::StaleMetadata);
     }
     if services.audit.is_on() {

@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     disks::{self, DiskNews},
+    fitness::{Fencing, Fitness, Impairment},
     observer::{Heartbeat, Observer, Standing, Wish},
     reachability::{Reachability, Report},
     times,
@@ -174,21 +175,40 @@ impl Heartbeats {
         }
     }
 
-    /// Why the cluster does not use this running broker, for `/readyz`. A missing controller is no
-    /// such reason: the partitions still serve. The operator takes the word "unfences" as the sign
-    /// that this process has registered once.
-    pub(crate) fn exclusion(&self) -> Option<&'static str> {
+    /// Why the cluster does not use this running broker. A missing controller is no such reason:
+    /// the partitions still serve.
+    pub(crate) fn exclusion(&self) -> Option<Impairment> {
         let image = self.metadata.image();
         let Some(known) = image.brokers.get(&self.me.node_id) else {
-            return Some("fenced: this broker was unregistered, so no controller unfences it");
+            return Some(Impairment::Unregistered);
         };
         let rejection = *self.rejection.borrow();
         if known.incarnation_id != self.me.incarnation_id || rejection == Some(Rejection::Displaced)
         {
-            return Some("fenced: another process has registered with the node.id of this broker");
+            return Some(Impairment::Displaced);
         }
-        (known.fenced || rejection.is_some())
-            .then_some("fenced: waiting until the controller unfences this broker")
+        (known.fenced || rejection.is_some()).then_some(Impairment::Fenced)
+    }
+
+    /// The impairments of this node's disk.
+    pub(crate) fn fitness_of_disk(&self) -> Fitness {
+        let of_logs = self.health.offline().map(|reason| Impairment::FailedLogs {
+            reason: reason.to_owned(),
+            has_only_copies: has_only_copies(&self.metadata.image(), self.me.node_id),
+        });
+        let of_metadata = self.metadata.health().failure();
+        let voter = self.metadata.voter();
+        let is_full = voter.is_some_and(|it| it.view().is_out_of_space());
+        Fitness::default()
+            .with(of_logs)
+            .with(of_metadata.map(|it| Impairment::FailedMetadataLog(it.to_owned())))
+            .with(is_full.then_some(Impairment::FullMetadataLog))
+            .with(
+                self.replicas
+                    .hung_disk
+                    .is_hung()
+                    .then_some(Impairment::HungDisk),
+            )
     }
 
     /// Asks the controller for permission to stop, and waits for it. Other brokers then lead the
@@ -261,16 +281,9 @@ impl Heartbeats {
     }
 
     async fn beat(&self, wants: Wish, acted_index: u64) -> Result<Standing, BeatError> {
-        let is_full = self
-            .metadata
-            .voter()
-            .is_some_and(|it| it.view().is_out_of_space());
-        if is_full || self.metadata.health().failure().is_some() {
-            // This broker no longer receives metadata, so it does not learn of elections. Other
-            // brokers must take over its partitions.
-            return Err(BeatError::other(
-                "the metadata log has failed, or has no space",
-            ));
+        let fencing = self.fitness_of_disk().fencing();
+        if fencing == Fencing::BySilence {
+            return Err(BeatError::other("the metadata log cannot be written"));
         }
         let image = self.metadata.image();
         let me = image.brokers.get(&self.me.node_id);
@@ -278,10 +291,6 @@ impl Heartbeats {
         let me = me.ok_or_else(|| BeatError::other("this process is not registered any more"))?;
         let clock = self.replicas.clock();
         times::note(clock, me.id, &image, &[]);
-        // The records on a failed disk can still be read. A hung disk would hold up every new
-        // partition, and every ISR that its replica joins.
-        let is_useless = self.replicas.hung_disk.is_hung()
-            || self.health.offline().is_some() && !has_only_copies(&image, me.id);
         let brokers = image.brokers.values();
         let others = brokers.filter(|it| it.id != me.id && it.is_active());
         let others: Vec<_> = others.map(|it| it.id).collect();
@@ -295,7 +304,7 @@ impl Heartbeats {
             reachability: self.reachability.report(),
             disk: self.replicas.disk_report(metadata_wait, &others),
             wants: match wants {
-                Wish::Serve if is_useless && has_successor => Wish::BeFenced,
+                Wish::Serve if fencing == Fencing::Requested && has_successor => Wish::BeFenced,
                 wants => wants,
             },
         };

@@ -1,6 +1,7 @@
 //! Finds out which brokers are alive, and fences the others.
 //!
 //! - [`heartbeats`]: on every broker: sends heartbeats to the active controller.
+//! - [`fitness`]: on every node: its impairments, and the table of their effects.
 //! - [`observer`]: on the active controller: unfences live brokers, and fences dead ones.
 //! - [`sessions`]: each broker's last heartbeat, and the session timeouts.
 //! - [`life_lines`]: the connections on which heartbeats arrive.
@@ -24,6 +25,7 @@
 
 pub(crate) mod controllers;
 pub(crate) mod disks;
+pub(crate) mod fitness;
 pub(crate) mod heartbeats;
 mod isolation;
 mod leaders;

@@ -26,7 +26,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::heartbeats::Heartbeats;
+use super::{fitness::Impairment, heartbeats::Heartbeats};
 use crate::{
     metadata::MetadataHandle,
     peer::{dial::Dialler, directory},
@@ -72,6 +72,11 @@ impl Staleness {
     /// Whether this broker is fenced or has lost its leaders, and its metadata does not show that.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_stale.load(Relaxed)
+    }
+
+    /// Whether the requests of clients are answered. No other impairment refuses them.
+    pub(crate) fn is_serving(&self) -> bool {
+        !self.is_stale() || Impairment::StaleMetadata.effects().is_serving
     }
 
     /// Resolves the next time that this broker becomes stale after this call.

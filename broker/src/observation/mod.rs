@@ -6,6 +6,7 @@
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`; [`fresh_login`]: its lockout.
+//! - [`impairments`]: the reasons for `/readyz` and against a restart.
 //! - [`shared_check`]: one check of the files for concurrent requests.
 //! - [`config_warnings`]: the settings that do not work as they are written.
 //! - [`losses`]: the document of `/v1/lost-records`.
@@ -22,6 +23,7 @@ mod duties;
 mod elections;
 mod fresh_login;
 mod gauges;
+mod impairments;
 pub(crate) mod losses;
 pub(crate) mod monitor;
 mod recovery;
@@ -66,7 +68,7 @@ use self::{gauges::Gauges, traffic::TrafficMetrics, zones::ZoneMetrics};
 use crate::{
     api::{context::Services, records::remote_ends},
     coordinator::{lag::PartitionLag, transaction::markers::Lane},
-    liveness::{controllers::OwnRegistration, heartbeats::Heartbeats},
+    liveness::{fitness::Impairment, heartbeats::Heartbeats},
     metadata::voters::InitialVoters,
     mirror::coordinator::MirrorMetrics,
     network::Network,
@@ -76,7 +78,7 @@ use crate::{
         admin_http::{self, Admin, AdminServer, GroupDocument},
         admin_port::{AdminPort, Site},
         broker_routes::{self, Soon},
-        health::{Readiness, Stage},
+        health::Readiness,
         membership::{self, Cluster, Membership},
         process::Process,
         watchdog::Watchdog,
@@ -146,7 +148,7 @@ impl Observed {
         let on = runtime.clone();
         let of_cluster = Arc::clone(&observed);
         let of_restarts = Arc::clone(&observed);
-        let failure = Box::new(move || of_failure.failure());
+        let failure = Box::new(move || of_failure.why_not_ready());
         let group = Box::new(move |id| group(Arc::clone(&of_group), on.clone(), id));
         let cluster = Box::new(move || of_cluster.cluster());
         let on = runtime.clone();
@@ -211,86 +213,6 @@ impl Observed {
         }
     }
 
-    /// Why this broker is not ready, other than an unfinished start.
-    fn failure(&self) -> Option<String> {
-        let of_logs = self
-            .dir
-            .health()
-            .offline()
-            .map(|reason| format!("the log directory has failed: {reason}"));
-        let of_metadata = || {
-            let reason = self.quorum.failure()?;
-            Some(format!("the metadata log has failed: {reason}"))
-        };
-        let lasting = of_logs.or_else(of_metadata);
-        if self.readiness.stage() != Stage::Ready {
-            return lasting;
-        }
-        let is_hung = self.services.replicas.hung_disk.is_hung();
-        let of_cluster = || self.exclusion().map(str::to_owned);
-        lasting
-            .or_else(|| is_hung.then(|| "the disk does not answer".to_owned()))
-            .or_else(of_cluster)
-            .or_else(|| self.closed_listener())
-    }
-
-    /// A listener of the file stops the start if it cannot open. One with dynamic configs does not,
-    /// so that these can be corrected. A listener that was added later does not count: one wrong
-    /// port must not take all brokers out of their load balancer.
-    fn closed_listener(&self) -> Option<String> {
-        let file = &self.services.config;
-        let image = self.services.metadata.image();
-        if file.is_controller_only() || file.listener_values(&image.configs).is_empty() {
-            return None;
-        }
-        let dynamic = file.listener_values(&image.configs);
-        let is_wanted = |name: &&String| {
-            dynamic.get("listeners").is_none_or(|all| {
-                let mut names = all.split(',').filter_map(|it| it.split_once(':'));
-                names.any(|it| it.0.trim().eq_ignore_ascii_case(name))
-            })
-        };
-        let open = self.addresses.borrow();
-        let mut names = file
-            .listeners
-            .open
-            .iter()
-            .map(|it| &it.name)
-            .filter(is_wanted);
-        let name = names.find(|name| open.iter().all(|it| it.name != **name))?;
-        Some(format!("the listener {name} is not open; the log says why"))
-    }
-
-    fn exclusion(&self) -> Option<&'static str> {
-        let Services {
-            config,
-            metadata,
-            identity,
-            ..
-        } = &*self.services;
-        if metadata
-            .voter()
-            .is_some_and(|it| it.view().is_out_of_space())
-        {
-            return Some("the metadata log has no space: free some on this disk");
-        }
-        if !config.is_controller_only() {
-            let is_stale = self.services.staleness.is_stale();
-            let stale = match self.services.replicas.slow_disks.slow_for() {
-                Some(_) => {
-                    "the disk is slow: waiting for new metadata, in which other brokers lead"
-                }
-                None => "fenced: waiting for new metadata, in which a controller unfences it",
-            };
-            return self
-                .heartbeats
-                .exclusion()
-                .or_else(|| is_stale.then_some(stale));
-        }
-        let is_registered = OwnRegistration::new(metadata, identity).is_in(&metadata.image());
-        (!is_registered).then_some("fenced: catching up with the metadata quorum")
-    }
-
     pub(crate) fn cluster(&self) -> ClusterStatus {
         let metadata = &self.services.metadata;
         let image = metadata.image();
@@ -332,10 +254,10 @@ impl Observed {
                 defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
             });
         (safety.locked_out, safety.lockout) = lockout.map(|(id, why)| (id.0, why)).unzip();
-        // Without a quorum, the metadata keeps naming live brokers and full ISRs.
-        let staleness = &self.services.staleness;
-        safety.quorum_goes_on &= !staleness.lacks_quorum() && !staleness.is_stale();
-        safety.is_safe &= safety.quorum_goes_on && safety.lockout.is_none();
+        let fitness = self.fitness();
+        safety.quorum_goes_on &= fitness.may_restart();
+        let fitness = fitness.with(safety.lockout.clone().map(Impairment::Lockout));
+        safety.is_safe &= fitness.may_restart();
         safety
     }
 

@@ -1,11 +1,8 @@
 //! Whether the broker is ready. The [`watchdog`](super::watchdog) knows whether it is alive.
 //!
 //! *Ready* means that clients can connect. It becomes true when the broker has opened its
-//! partitions and its listeners. It stays true during temporary problems, such as a full disk, and
-//! becomes false when the broker stops. It is also false when the log directory or the metadata log
-//! has failed, because only a restart can end this. Consumers can still read then;
-//! docs/design/disk-failures.md has the reasons. And it is false while the broker is fenced, but
-//! not while the cluster only lacks a controller.
+//! partitions and its listeners, and false when the broker stops. In between, the table of
+//! impairments in `liveness/fitness.rs` decides.
 
 use std::fmt;
 
