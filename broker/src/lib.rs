@@ -20,6 +20,7 @@
 //! - [`liveness`]: finds out which brokers are alive, and fences the others.
 //! - [`node`]: a broker without its sockets: builds the parts, starts and stops them in order.
 //! - [`process`]: ports, signals and the checks before a start.
+//! - [`preparation`]: decides whether a config works, by reading its files.
 //! - [`machine`]: files, time, ids, the network and threads. The simulation replaces them.
 //! - [`authentication`]: certificates, keys of tokens, and limits for unknown clients.
 //! - [`audit`]: the audit log.
@@ -47,6 +48,7 @@ mod network;
 mod node;
 mod observation;
 mod peer;
+pub mod preparation;
 #[cfg(feature = "process")]
 mod process;
 mod quota;

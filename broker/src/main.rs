@@ -12,7 +12,7 @@ use odradek_broker::{
     broker::{Broker, End},
     config::{self, Config, Loaded, Surroundings, problem::Problems},
     format::{self, FormatOptions},
-    new_cluster,
+    new_cluster, preparation,
     recover_quorum::{Timing, recover_quorum},
     start_error::StartError,
     telemetry::{logging, probe},
@@ -36,9 +36,13 @@ struct Flags {
     /// Sets one configuration key, and overrides the file. May be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Checks the configuration, reports every problem and unknown key, and starts nothing.
+    /// Checks the configuration and the files that it names, reports every problem and unknown key,
+    /// and starts nothing.
     #[arg(long)]
     check: bool,
+    /// Lets --check skip certificates and keys, because they are on another machine.
+    #[arg(long, requires = "check")]
+    skip_files: bool,
     /// Asks the running broker with this configuration whether it is ready, and starts nothing.
     #[arg(long, conflicts_with = "check")]
     ready: bool,
@@ -161,6 +165,9 @@ fn run_loaded(
         }
         for default in loaded.config.safer_defaults() {
             tracing::info!("{default}");
+        }
+        if !flags.skip_files {
+            preparation::check(&loaded.config)?;
         }
         return Ok(());
     }

@@ -42,6 +42,7 @@ use crate::{
         start_error::StartError,
     },
     observation::ListenerAddress,
+    peer::security::PeerSecurity,
     replica::Replicas,
 };
 
@@ -216,6 +217,7 @@ impl SimulatedBroker {
             &config,
             &machine,
             own.clone(),
+            PeerSecurity::default(),
             files_max,
             &mut metrics,
             AuditLog::default(),

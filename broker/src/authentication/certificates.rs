@@ -7,11 +7,7 @@
 use std::{fmt, fs, os::unix::fs::MetadataExt as _, path::PathBuf, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
-use odradek_config::security::ListenerTls;
-use odradek_security::tls::{
-    TlsError, TlsSettings,
-    crl::{CrlFile, SetupError},
-};
+use odradek_security::tls::{TlsError, TlsSettings};
 use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
 use tokio_util::sync::CancellationToken;
@@ -61,7 +57,7 @@ enum Unusable {
 
 /// See [`check_dates`].
 #[derive(Debug, thiserror::Error)]
-#[error("the new certificate has expired, or is not valid yet")]
+#[error("the certificate in the keystore has expired, or is not valid yet")]
 pub(crate) struct OutOfDate;
 
 impl<T> fmt::Debug for Renewed<T> {
@@ -186,15 +182,6 @@ pub(crate) fn check_dates(settings: &TlsSettings) -> Result<(), OutOfDate> {
     let now = UnixTime::now().as_secs();
     let is_valid = settings.validity().is_none_or(|it| it.contains(&now));
     is_valid.then_some(()).ok_or(OutOfDate)
-}
-
-/// Reads the files of a listener as a start does. Blocks.
-pub(crate) fn check_tls(tls: &ListenerTls) -> Result<(), SetupError> {
-    tls.settings.server(tls.client_auth)?;
-    if let Some(path) = &tls.crl_file {
-        CrlFile::open(path, &tls.settings, None)?;
-    }
-    Ok(())
 }
 
 /// Blocks.

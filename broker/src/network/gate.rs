@@ -6,12 +6,11 @@
 
 use std::{io, net::IpAddr, sync::Arc};
 
-use odradek_config::security::{ListenerSecurity, ListenerTls};
 use odradek_security::{
     distinguished_name::{self, UnreadableCertificate},
     mapping_rules::MappingRules,
     tls::{
-        crl::{CrlFile, Refused, SetupError},
+        crl::{CrlFile, Refused},
         server::ServerTls,
         unsupported::explain_handshake,
     },
@@ -31,10 +30,11 @@ use crate::{
         token_groups,
     },
     authentication::{
-        certificates::Renewed,
+        listener_certificates::ListenerCertificates,
         newcomers::{LoginSlot, Newcomers},
     },
     disk::DiskPool,
+    preparation::Protection,
     telemetry::metrics::Metrics,
 };
 
@@ -44,15 +44,6 @@ pub(crate) struct Gate {
     tls: Option<watch::Sender<Arc<ListenerCertificates>>>,
     sasl: Option<watch::Sender<Arc<SaslRules>>>,
     revocations: RevocationFeed,
-}
-
-/// A listener's own certificates, and the rules for client certificates.
-#[derive(Debug)]
-struct ListenerCertificates {
-    own: Arc<Renewed<ServerTls>>,
-    crls: Option<Arc<CrlFile>>,
-    mapping_rules: MappingRules,
-    accepts_plaintext: bool,
 }
 
 /// An admitted client.
@@ -111,44 +102,35 @@ impl NotAdmitted {
 }
 
 impl Gate {
-    /// Reads the certificates. Blocks.
-    pub(crate) fn open(security: &ListenerSecurity) -> Result<Self, SetupError> {
-        let tls = security
-            .tls
-            .clone()
-            .map(|tls| ListenerCertificates::open(tls, None))
-            .transpose()?;
-        let sasl = security.sasl.clone().map(SaslRules::new).map(Arc::new);
-        Ok(Self {
+    pub(crate) fn new(Protection { tls, sasl }: Protection) -> Self {
+        Self {
             tls: tls.map(Arc::new).map(watch::Sender::new),
-            sasl: sasl.map(watch::Sender::new),
+            sasl: sasl
+                .map(SaslRules::new)
+                .map(Arc::new)
+                .map(watch::Sender::new),
             revocations: RevocationFeed::new(),
-        })
+        }
     }
 
-    /// Uses new settings of the same protocol for the next handshakes and logins. After an error
-    /// nothing has changed. Blocks.
-    pub(crate) fn change(&self, security: &ListenerSecurity) -> Result<(), SetupError> {
-        if let (Some(tls), Some(new)) = (&self.tls, &security.tls) {
-            let old = Arc::clone(&tls.borrow());
-            let new = ListenerCertificates::open(new.clone(), old.crls.as_deref())?;
+    /// Uses new settings of the same protocol for the next handshakes and logins.
+    pub(crate) fn change(&self, protection: Protection) {
+        if let (Some(tls), Some(new)) = (&self.tls, protection.tls) {
             tls.send_replace(Arc::new(new));
         }
-        if let (Some(sasl), Some(new)) = (&self.sasl, &security.sasl) {
+        if let (Some(sasl), Some(new)) = (&self.sasl, protection.sasl) {
             let old = Arc::clone(&sasl.borrow());
-            let new = SaslRules::new(new.clone());
+            let new = SaslRules::new(new);
             if let (Some(old), Some(new)) = (&old.token_keys, &new.token_keys) {
                 new.inherit(old);
             }
             sasl.send_replace(Arc::new(new));
         }
-        Ok(())
     }
 
-    /// Why the listener's CRLs would refuse its own certificate. Blocks.
-    pub(crate) fn refusal_of_own_certificate(&self) -> Option<Refused> {
-        let crls = self.tls.as_ref()?.borrow().crls.clone()?;
-        crls.refusal_of_own_certificate()
+    /// The CRLs in use.
+    pub(crate) fn crls(&self) -> Option<Arc<CrlFile>> {
+        self.tls.as_ref()?.borrow().crls.clone()
     }
 
     /// Whether the listener uses TLS.
@@ -202,7 +184,9 @@ impl Gate {
         };
         // With SASL the principal comes from the login, not from the certificate.
         let certificate = chain.first().filter(|_| sasl.is_none());
-        let principal = certificate.map(|it| tls.principal(it)).transpose()?;
+        let principal = certificate
+            .map(|it| principal(it, &tls.mapping_rules))
+            .transpose()?;
         Ok(Admitted {
             transport,
             principal,
@@ -310,35 +294,13 @@ async fn with_newest<T, F: Future<Output = ()>>(
     }
 }
 
-impl ListenerCertificates {
-    fn open(config: ListenerTls, old_crls: Option<&CrlFile>) -> Result<Self, SetupError> {
-        let ListenerTls {
-            settings,
-            client_auth,
-            crl_file,
-            mapping_rules,
-            accepts_plaintext,
-        } = config;
-        let crls = crl_file
-            .map(|path| CrlFile::open(&path, &settings, old_crls))
-            .transpose()?;
-        let own = match crls.clone() {
-            Some(crls) => Renewed::open(settings, move |it| crls.server(it, client_auth))?,
-            None => Renewed::open(settings, move |settings| settings.server(client_auth))?,
-        };
-        Ok(Self {
-            own: Arc::new(own),
-            crls,
-            mapping_rules,
-            accepts_plaintext,
-        })
-    }
-
-    fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, NotAdmitted> {
-        let subject = distinguished_name::subject(certificate)?;
-        match self.mapping_rules.apply(&subject) {
-            Some(name) => Ok(Principal::user(name)),
-            None => Err(NotAdmitted::NoRule(subject)),
-        }
+fn principal(
+    certificate: &CertificateDer<'_>,
+    rules: &MappingRules,
+) -> Result<Principal, NotAdmitted> {
+    let subject = distinguished_name::subject(certificate)?;
+    match rules.apply(&subject) {
+        Some(name) => Ok(Principal::user(name)),
+        None => Err(NotAdmitted::NoRule(subject)),
     }
 }

@@ -104,6 +104,7 @@ impl Node {
         config: &Arc<Config>,
         machine: &Machine,
         controller_address: String,
+        peers: PeerSecurity,
         files_max: usize,
         registry: &mut Registry,
         audit: AuditLog,
@@ -111,7 +112,7 @@ impl Node {
         let recovered = Box::pin(recover_quorum::if_requested(machine, config)).await;
         recovered.map_err(StartError::state("recover the quorum"))?;
         let dir = Arc::new(open_directory(config, machine)?);
-        let dialler = dialler(config, machine, &dir)?;
+        let dialler = dialler(config, machine, &dir, peers)?;
         let mut joins_later = false;
         let mut static_quorum = None;
         let mut reader_files = None;
@@ -430,7 +431,12 @@ fn open_directory(config: &Config, machine: &Machine) -> Result<LogDir, LogDirEr
 }
 
 /// Connects to other nodes with the identity of this start.
-fn dialler(config: &Config, machine: &Machine, dir: &LogDir) -> Result<Dialler, StartError> {
+fn dialler(
+    config: &Config,
+    machine: &Machine,
+    dir: &LogDir,
+    security: PeerSecurity,
+) -> Result<Dialler, StartError> {
     let incarnation_id = if config.is_controller_only() {
         Ok(machine.random.uuid())
     } else {
@@ -442,20 +448,23 @@ fn dialler(config: &Config, machine: &Machine, dir: &LogDir) -> Result<Dialler, 
         directory_id: dir.identity().directory_id,
         incarnation_id: incarnation_id.map_err(StartError::system(REMEMBER))?,
     };
-    dialler_as(config, machine, identity)
+    Ok(dialler_as(config, machine, identity, security))
 }
 
-fn dialler_as(config: &Config, machine: &Machine, me: PeerIdentity) -> Result<Dialler, StartError> {
-    Ok(Dialler {
+fn dialler_as(
+    config: &Config,
+    machine: &Machine,
+    me: PeerIdentity,
+    security: PeerSecurity,
+) -> Dialler {
+    Dialler {
         me,
         network: machine.network.clone(),
         resolver: Arc::default(),
         setup_timeout: config.replication.connection_setup_timeout,
         budget: None,
-        security: PeerSecurity::open(&config.peers).map_err(StartError::state(
-            "read the certificates for connections to other brokers",
-        ))?,
-    })
+        security,
+    }
 }
 
 /// The addresses for this node's voter. `own` is its address for other controllers.

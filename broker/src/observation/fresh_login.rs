@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
-use odradek_config::{Config, console::CONSOLE_LISTENER, security::ADMIN_LISTENER};
+use odradek_config::problem::Problem;
 use odradek_connection::Address;
 use odradek_protocol::{
     BrokerId,
@@ -15,20 +15,18 @@ use odradek_protocol::{
         peer_hello::{CONTROLLER, PROBE},
     },
 };
-use odradek_security::tls::server::ClientAuth;
 use tokio::{runtime::Handle, time::timeout};
 
 use super::Observed;
 use crate::{
     api::context::Services,
-    authentication::certificates::{check_dates, check_tls},
     diagnostics::error_chain::ErrorChain,
-    peer::{dial::DialError, directory, security::PeerSecurity},
-    telemetry::permission::check_token_file,
+    peer::{dial::DialError, directory},
+    preparation::{FILES_ARE_LATE, FILES_TIME_MAX, Fault, prepare},
 };
 
 /// A node that does not answer in this time proves nothing. A login takes several round trips, and
-/// its refusal waits for `connection.failed.authentication.delay.ms`. The files get as long.
+/// its refusal waits for `connection.failed.authentication.delay.ms`.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The time for a question to another broker, besides that of its own checks.
@@ -78,11 +76,9 @@ impl Observed {
     async fn unusable_files(&self) -> Option<String> {
         let services = Arc::clone(&self.services);
         let reading = self.file_check.run(move || check_files(&services));
-        match timeout(ANSWER_TIME_MAX, reading).await {
+        match timeout(FILES_TIME_MAX, reading).await {
             Ok(Some(checked)) => checked.err().map(|it| self.shown(&it)),
-            Ok(None) | Err(_) => {
-                Some("the TLS files and secrets could not be read in time".to_owned())
-            }
+            Ok(None) | Err(_) => Some(FILES_ARE_LATE.to_owned()),
         }
     }
 
@@ -158,64 +154,22 @@ impl Observed {
     }
 }
 
-/// Reads the files that a start reads: those of the config file, and then those of the dynamic
-/// configs. Blocks.
+/// Prepares a start, with the secrets and the dynamic configs of now. Blocks.
 fn check_files(services: &Services) -> Result<(), String> {
+    let cannot_start = |problem: &Problem| format!("the node could not start: {problem}");
     let reloaded = services.config.with_secrets_reloaded();
-    let file = &reloaded.map_err(|it| format!("the node could not start: {}", it.0[0]))?;
-    let dynamic = file.with_listeners(&services.metadata.image().configs);
-    let dynamic = dynamic.map_err(|problem| format!("a listener could not start: {problem}"))?;
-    let failed = |name: &str, error: &dyn std::error::Error| {
-        format!("the listener {name} could not start: {}", ErrorChain(error))
+    let file = reloaded.map_err(|it| cannot_start(&it.0[0]))?;
+    let prepared = prepare(&file, Some(&services.metadata.image().configs));
+    if let Some(problem) = prepared.problems().next() {
+        return Err(cannot_start(problem));
+    }
+    // A restart cannot harm a listener whose certificate has expired already.
+    let has_expired = |name: &str| {
+        services.metrics.certificate_expiry(name).get() <= services.clock.now_ms() / 1000
     };
-    for config in [file, &dynamic] {
-        for (name, security) in &config.security {
-            let checked = security.tls.as_ref().map_or(Ok(()), check_tls);
-            checked.map_err(|error| failed(name, &error))?;
-        }
+    let is_old = |it: &&Fault| it.is_out_of_date && it.listener.as_deref().is_some_and(has_expired);
+    match prepared.faults.iter().find(|it| !is_old(it)) {
+        Some(fault) => Err(format!("a listener would not work: {}", fault.problem)),
+        None => Ok(()),
     }
-    PeerSecurity::open(&file.peers).map_err(|error| {
-        let error = ErrorChain(&error);
-        format!("the TLS files for connections to other nodes are unusable: {error}")
-    })?;
-    let listeners = dynamic.listeners.open.iter();
-    for listener in listeners.chain(&dynamic.listeners.controller) {
-        let name = &listener.name;
-        // A restart cannot harm a listener whose certificate has expired already.
-        if let Some(tls) = &dynamic.security[name].tls
-            && services.clock.now_ms() / 1000 < services.metrics.certificate_expiry(name).get()
-        {
-            check_dates(&tls.settings).map_err(|error| failed(name, &error))?;
-        }
-    }
-    let console = file.console.as_ref().and_then(|it| it.tls.as_ref());
-    for (name, tls) in [
-        (ADMIN_LISTENER, file.admin_tls.as_ref()),
-        (CONSOLE_LISTENER, console),
-    ] {
-        let checked = tls.map(|it| it.server(ClientAuth::None)).transpose();
-        checked.map_err(|error| failed(name, &error))?;
-    }
-    if let Some(path) = &file.admin_token_file {
-        check_token_file(path).map_err(|error| format!("admin.token.file: {error}"))?;
-    }
-    check_own_subject(file)
-}
-
-/// A node closes the connection of a subject without a mapping rule, as if it were stopping.
-fn check_own_subject(config: &Config) -> Result<(), String> {
-    for name in config.listeners_between_nodes() {
-        if let Some(security) = config.security.get(name).filter(|it| it.sasl.is_none())
-            && let Some(tls) = &security.tls
-            && tls.client_auth != ClientAuth::None
-            && let Some(subject) = tls.settings.subject()
-            && tls.mapping_rules.apply(&subject).is_none()
-        {
-            return Err(format!(
-                "no rule of ssl.principal.mapping.rules of the listener {name} matches this node's \
-                 subject {subject:?}"
-            ));
-        }
-    }
-    Ok(())
 }

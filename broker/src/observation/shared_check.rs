@@ -3,9 +3,11 @@
 //! A check may hang on its volume, so it takes no thread that clients depend on. Requests share
 //! its result, because a queue of checks would outlast their time limit on a busy machine.
 
-use std::{sync::Arc, thread, time::Instant};
+use std::{sync::Arc, time::Instant};
 
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::Mutex;
+
+use crate::preparation::on_own_thread;
 
 /// The last result and its time. It is locked while a check runs.
 #[derive(Debug, Default)]
@@ -26,15 +28,12 @@ impl SharedCheck {
         if let Some((_, finding)) = last.as_ref().filter(|(ended, _)| asked < *ended) {
             return Some(finding.clone());
         }
-        let (sender, receiver) = oneshot::channel();
         let work = move || {
             let finding = check();
             *last = Some((Instant::now(), finding.clone()));
-            let _ = sender.send(finding);
+            finding
         };
-        let thread = thread::Builder::new().name("file-check".to_owned());
-        thread.spawn(work).ok()?;
-        receiver.await.ok()
+        on_own_thread(work).await
     }
 }
 

@@ -47,6 +47,7 @@ use crate::{
         ListenerAddress, Observed,
         monitor::{self, Monitor},
     },
+    preparation::Stores,
     telemetry::{admin_http::AdminServer, admin_port::AdminPort, health::Readiness},
 };
 
@@ -112,10 +113,11 @@ impl Broker {
         let mut listeners = bound.listeners;
         let controller = bound.controller;
         let admin = bound.admin;
+        let peers = bound.peers;
         let machine = machine(&config, bound.stores);
         let mut registry = Registry::default();
         let port = admin.as_ref();
-        let waiting = prepare(&config, &machine, port, &mut signals, &mut registry);
+        let waiting = await_format(&config, &machine, port, &mut signals, &mut registry);
         let audit = runtime.block_on(waiting)?;
         let (addresses, controller_address) =
             addresses(&config, &listeners, controller.as_ref())
@@ -123,7 +125,7 @@ impl Broker {
 
         let own = controller_address.clone();
         let log = audit.log.clone();
-        let opened = Node::open(&config, &machine, own, files_max, &mut registry, log);
+        let opened = Node::open(&config, &machine, own, peers, files_max, &mut registry, log);
         let node = runtime.block_on(opened)?;
         audit.count_start();
         let services = &node.services;
@@ -319,7 +321,7 @@ fn client_ports(
 
 /// The real machine. A jump of its clock must last from one check of retention to the next, before
 /// the broker believes it.
-fn machine(config: &Config, [store, relay_store]: preflight::Stores) -> Machine {
+fn machine(config: &Config, [store, relay_store]: Stores) -> Machine {
     Machine {
         clock: Clock::system(config.storage.retention_check_interval),
         store,
@@ -388,7 +390,7 @@ async fn unless_stopped(
 }
 
 /// Starts the audit log, and waits until the data folder is formatted, which is its first change.
-async fn prepare(
+async fn await_format(
     config: &Config,
     machine: &Machine,
     port: Option<&Arc<AdminPort>>,

@@ -16,11 +16,11 @@ use tokio_util::sync::CancellationToken;
 use super::preflight;
 use crate::{
     api::context::Services,
-    diagnostics::error_chain::ErrorChain,
     machine::tasks::Tasks,
     metadata::registration,
     network::{Network, gate::Gate, listener::Listener},
     observation::ListenerAddress,
+    preparation,
 };
 
 /// The time from a failed registration to the next one.
@@ -179,15 +179,18 @@ impl ClientPorts {
     }
 
     /// Applies the TLS and SASL settings in `config` to a gate. Returns whether that succeeded.
-    async fn protect(&self, gate: &Arc<Gate>, config: &Config, name: &str) -> bool {
-        let gate = Arc::clone(gate);
-        let security = config.security[name].clone();
-        let error = match self.services.disk.run(move || gate.change(&security)).await {
-            Ok(Ok(())) => {
+    async fn protect(&self, gate: &Gate, config: &Arc<Config>, name: &str) -> bool {
+        let config = Arc::clone(config);
+        let listener = name.to_owned();
+        let crls = gate.crls();
+        let read = move || preparation::protection(&config, &listener, crls.as_deref());
+        let error = match self.services.disk.run(read).await {
+            Ok(Ok(protection)) => {
+                gate.change(protection);
                 tracing::info!("changed TLS and SASL of the listener {name}");
                 return true;
             }
-            Ok(Err(error)) => ErrorChain(&error).to_string(),
+            Ok(Err(problem)) => problem.to_string(),
             Err(error) => error.to_string(),
         };
         tracing::error!("cannot change TLS and SASL of the listener {name}: {error}");
@@ -204,7 +207,8 @@ impl ClientPorts {
         let new = configured.clone();
         let opening = self.services.disk.run(move || {
             let _inside = runtime.enter();
-            preflight::open_listener(&wanted, &new)
+            let protection = preparation::protection(&wanted, &new.name, None)?;
+            preflight::bind_listener(&wanted, &new, protection)
         });
         let listener = opening.await??;
         let bound = listener.local_address()?;

@@ -1,4 +1,4 @@
-//! Checks the ports, the data folder and the credentials of the bucket before the start.
+//! Binds the ports of a [prepared](crate::preparation) config, and checks the data folder.
 //!
 //! **Invariant:** this module creates and changes no file. It finds all problems together, so that
 //! they can be solved before the next start. The ports stay bound, so that no other process can
@@ -14,28 +14,22 @@ use std::{
 
 use odradek_config::{
     Config,
-    console::CONSOLE_LISTENER,
     listeners::Address,
     problem::{Problem, Problems},
     quorum::QuorumRole,
-    security::ADMIN_LISTENER,
 };
-use odradek_security::tls::{
-    TlsError, TlsSettings,
-    crl::{self, SetupError},
-    server::{ClientAuth, ServerTls},
-};
+use odradek_security::tls::server::ServerTls;
 use odradek_storage::{
     disk::{Disk, RealDisk},
     log_dir::{self, LOCK_FILE, PartitionDir},
 };
-use odradek_tier::store::Store;
 use rustix::fs::Access;
 
 use crate::{
     authentication::certificates::Renewed,
-    diagnostics::error_chain::ErrorChain,
     network::{gate::Gate, listener::Listener},
+    peer::security::PeerSecurity,
+    preparation::{self, Https, Protection, Stores},
     telemetry::{admin_port::AdminPort, permission::Permission},
 };
 
@@ -55,10 +49,8 @@ pub(crate) struct Ports {
     /// `None` when it is switched off.
     pub(crate) console: Option<ConsolePort>,
     pub(crate) stores: Stores,
+    pub(crate) peers: PeerSecurity,
 }
-
-/// The clients for `tier.url` and for the relay. They have sent no request yet.
-pub(crate) type Stores = [Option<Arc<dyn Store>>; 2];
 
 /// The bound port of the web console.
 #[derive(Debug)]
@@ -68,101 +60,67 @@ pub(crate) struct ConsolePort {
     pub(crate) tls: Option<Arc<Renewed<ServerTls>>>,
 }
 
-/// Binds all ports and checks the data folder. Call it inside a tokio runtime.
+/// Reads all files, binds all ports and checks the data folder. Call it inside a tokio runtime.
 pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
-    let mut problems = Vec::new();
+    let mut prepared = preparation::prepare(config, None);
+    let mut problems: Vec<_> = prepared.problems().cloned().collect();
     let mut bind = |listener: &odradek_config::listeners::Listener| {
-        open_listener(config, listener)
+        let protection = prepared.listeners.remove(&listener.name)?.ok()?;
+        bind_listener(config, listener, protection)
             .map_err(|problem| problems.push(problem))
             .ok()
     };
     let listeners: Vec<_> = config.listeners.open.iter().filter_map(&mut bind).collect();
     let controller = config.listeners.controller.as_ref().and_then(&mut bind);
-    let admin = admin_port(config, &mut problems).map(Arc::new);
+    let admin_tls = prepared.admin_token.and(prepared.admin_tls).ok();
+    let admin = admin_port(config, admin_tls, &mut problems).map(Arc::new);
     // The console comes last, so that its default takes no port from the others.
-    let console = console_port(config, &mut problems);
+    let console = console_port(config, prepared.console_tls.ok(), &mut problems);
     problems.extend(directory_problem(config));
     problems.extend(role_problem(config));
-    let stores = open_stores(config).map_err(|problem| problems.push(problem));
-    if problems.is_empty() {
-        Ok(Ports {
+    match (prepared.stores, prepared.peers) {
+        (Ok(stores), Ok(peers)) if problems.is_empty() => Ok(Ports {
             listeners,
             controller,
             admin,
             console,
-            stores: stores.unwrap_or_default(),
-        })
-    } else {
-        Err(Problems(problems))
+            stores,
+            peers,
+        }),
+        _ => Err(Problems(problems)),
     }
 }
 
-/// Reads the keys and the certificates for the bucket.
-#[cfg(feature = "process")]
-fn open_stores(config: &Config) -> Result<Stores, Problem> {
-    let open = |settings: Option<_>| {
-        let opened = settings
-            .map(odradek_tier::cloud::CloudStore::open)
-            .transpose();
-        let store =
-            opened.map_err(|error| odradek_config::tier::problem(&config.settings, error))?;
-        Ok::<_, Problem>(store.map(|it| Arc::new(it) as _))
-    };
-    Ok([
-        open(config.tier.store.as_ref())?,
-        open(config.relay.store.as_ref())?,
-    ])
-}
-
-/// The simulation brings its own store.
-#[cfg(not(feature = "process"))]
-fn open_stores(_: &Config) -> Result<Stores, Problem> {
-    Ok([None, None])
-}
-
-/// Reads the certificates of a listener, and binds its port. Blocks. Call it inside a tokio
-/// runtime.
-pub(crate) fn open_listener(
+/// Blocks. Call it inside a tokio runtime.
+pub(crate) fn bind_listener(
     config: &Config,
     listener: &odradek_config::listeners::Listener,
+    protection: Protection,
 ) -> Result<Listener, Problem> {
-    let gate = Gate::open(&config.security[&listener.name]);
-    let gate = Arc::new(gate.map_err(|error| gate_problem(config, &listener.name, &error))?);
-    if config
-        .listeners_between_nodes()
-        .any(|it| it == listener.name)
-        && let Some(refused) = gate.refusal_of_own_certificate()
-    {
-        let name = &listener.name;
-        let what = format!("the listener {name} would lock the other nodes out: {refused}");
-        let remedy = "add a current CRL of the brokers' CA, or give the brokers a listener \
-                      without CRLs";
-        return Err(config.settings.problem(crl::KEY, what, remedy));
-    }
+    let gate = Arc::new(Gate::new(protection));
     let bind = |address| Listener::bind(&listener.name, &gate, address, &config.network);
     bind_any(&listener.bind, bind)
         .map_err(|error| port_problem(config, "listeners", &listener.bind, &error))
 }
 
-/// Binds the admin port, and reads its certificate and its token. `None` if the port is switched
-/// off, or a problem was added.
-fn admin_port(config: &Config, problems: &mut Vec<Problem>) -> Option<AdminPort> {
+/// Binds the admin port, and reads its token. `None` if the port is switched off, or has a problem.
+/// `tls` is `None` if its files have one.
+fn admin_port(
+    config: &Config,
+    tls: Option<Https>,
+    problems: &mut Vec<Problem>,
+) -> Option<AdminPort> {
     let address = config.admin_listener.as_ref()?;
     let socket = bind_any(address, TcpListener::bind)
         .map_err(|error| problems.push(port_problem(config, "admin.listener", address, &error)));
-    let tls = open_https(config, ADMIN_LISTENER, config.admin_tls.clone());
-    let tls = tls.map_err(|problem| problems.push(problem));
+    let tls = tls?;
     let bound = socket.as_ref().ok().and_then(|it| it.local_addr().ok());
     let is_loopback = bound.is_some_and(|bound| bound.ip().is_loopback());
-    let permission = Permission::new(config.admin_token_file.as_ref(), is_loopback);
-    let permission = permission.map_err(|error| {
-        let key = "admin.token.file";
-        let remedy = "write a secret into that file";
-        problems.push(config.settings.problem(key, error.to_string(), remedy));
-    });
+    let permission = Permission::new(config.admin_token_file.as_ref(), is_loopback)
+        .map_err(|error| problems.push(preparation::token_problem(config, &error)));
     Some(AdminPort {
         socket: socket.ok()?,
-        tls: tls.ok()?,
+        tls,
         permission: permission.ok()?,
         is_private: config.is_admin_port_private(),
         local_name: (is_loopback && !config.allows_anonymous_admins())
@@ -170,9 +128,12 @@ fn admin_port(config: &Config, problems: &mut Vec<Problem>) -> Option<AdminPort>
     })
 }
 
-/// Binds the port of the console, and reads its certificate. Only a port that the configuration
-/// names can be a problem.
-fn console_port(config: &Config, problems: &mut Vec<Problem>) -> Option<ConsolePort> {
+/// Binds the port of the console. Only a port that the configuration names can be a problem.
+fn console_port(
+    config: &Config,
+    tls: Option<Https>,
+    problems: &mut Vec<Problem>,
+) -> Option<ConsolePort> {
     let console = config.console.as_ref()?;
     let socket = if let Some(address) = &console.listener {
         let add = |error| problems.push(port_problem(config, "console.listener", address, &error));
@@ -181,23 +142,10 @@ fn console_port(config: &Config, problems: &mut Vec<Problem>) -> Option<ConsoleP
         let mut ports = CONSOLE_PORTS.chain([0]);
         ports.find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok())
     };
-    let tls = open_https(config, CONSOLE_LISTENER, console.tls.clone());
-    let tls = tls.map_err(|problem| problems.push(problem));
     Some(ConsolePort {
         socket: socket?,
-        tls: tls.ok()?.map(Arc::new),
+        tls: tls?.map(Arc::new),
     })
-}
-
-/// Reads the certificate of the HTTP port `name`, if the port has one.
-fn open_https(
-    config: &Config,
-    name: &str,
-    settings: Option<TlsSettings>,
-) -> Result<Option<Renewed<ServerTls>>, Problem> {
-    let open = |settings| Renewed::open(settings, |settings| settings.server(ClientAuth::None));
-    let tls = settings.map(open).transpose();
-    tls.map_err(|error| tls_problem(config, name, &error))
 }
 
 /// Binds the first address of `address` that works. A host name may have several addresses, and
@@ -230,25 +178,6 @@ fn bind_any<T>(address: &Address, bind: impl Fn(SocketAddr) -> io::Result<T>) ->
         }
     }
     Err(failure)
-}
-
-fn gate_problem(config: &Config, listener: &str, error: &SetupError) -> Problem {
-    if let SetupError::Tls(error) = error {
-        return tls_problem(config, listener, error);
-    }
-    let what = format!("for the listener {listener}: {error}");
-    let remedy = "see \"Revocation lists\" in docs/operations/security.md";
-    config.settings.problem(crl::KEY, what, remedy)
-}
-
-fn tls_problem(config: &Config, listener: &str, error: &TlsError) -> Problem {
-    let key = match error {
-        TlsError::NoTruststore | TlsError::NoRoots => "ssl.truststore.location",
-        _ => "ssl.keystore.location",
-    };
-    let what = format!("for the listener {listener}: {}", ErrorChain(error));
-    let remedy = "docs/operations/security.md shows how to make certificates";
-    config.settings.problem(key, what, remedy)
 }
 
 fn port_problem(config: &Config, key: &str, address: &Address, error: &io::Error) -> Problem {

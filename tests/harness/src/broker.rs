@@ -342,6 +342,11 @@ impl Broker {
         self.process = spawn(&self.server, &self.directory);
     }
 
+    /// Whether `--check` accepts the configuration of the next start.
+    pub fn passes_check(&self) -> bool {
+        run(self.server.command().arg("--check")).status.success()
+    }
+
     /// Changes a configuration key for the next start.
     pub fn set(&mut self, key: &str, value: &str) {
         self.server.set(&format!("{key}={value}"));

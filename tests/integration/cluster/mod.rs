@@ -26,6 +26,7 @@
 //! - [`moves`]: partitions that move to other brokers.
 //! - [`balance`]: which partitions should move, and how fast.
 //! - [`operating`]: brokers that are drained and removed.
+//! - [`preparation`]: each answer about a config agrees with a real restart.
 //! - [`protected`]: mutual TLS and an authorizer between the brokers.
 //! - [`quotas`]: quotas of forwarded requests, and none for brokers.
 //! - [`racks`]: consumers that read from the nearest replica.
@@ -73,6 +74,7 @@ mod overload;
 mod pinning;
 mod power_loss;
 mod preload;
+mod preparation;
 mod protected;
 mod proxy;
 mod queues;

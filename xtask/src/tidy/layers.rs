@@ -25,6 +25,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tier relay",
             "replica",
             "metadata",
+            "preparation",
             "peer",
             "telemetry",
             "audit authentication",

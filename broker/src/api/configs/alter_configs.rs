@@ -20,15 +20,13 @@ use odradek_protocol::{
         AlterConfigsResponse,
     },
 };
+use tokio::time::timeout;
 
 use super::{config_resource, dead_letters};
 use crate::{
     api::{context::RequestContext, error_code, topic_log},
-    authentication::{
-        certificates::{check_dates, check_tls},
-        token_keys::has_keys,
-    },
-    diagnostics::error_chain::ErrorChain,
+    authentication::token_keys::has_keys,
+    preparation::{self, FILES_ARE_LATE, FILES_TIME_MAX, on_own_thread},
 };
 
 /// How long the response waits for the change to take effect on this broker. A timeout does not
@@ -96,9 +94,12 @@ pub(in crate::api) async fn check_listeners(
         return Ok(());
     }
     let config = Arc::clone(config);
-    let check = move || check_files(&config, &before.configs, &after.configs);
-    let checked = ctx.services.disk.run(check).await;
-    let checked = checked.unwrap_or_else(|lost| Err(lost.to_string()));
+    let check = move || check_change(&config, &before.configs, &after.configs);
+    let checked = timeout(FILES_TIME_MAX, on_own_thread(check)).await;
+    let checked = checked
+        .ok()
+        .flatten()
+        .unwrap_or_else(|| Err(FILES_ARE_LATE.to_owned()));
     let refusal = |problem| Refusal::new(ErrorCode::InvalidRequest, problem);
     for oauth in checked.map_err(refusal)? {
         if !Box::pin(has_keys(&oauth)).await {
@@ -165,40 +166,47 @@ fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
     }
 }
 
-/// Checks the new listeners, and reads the certificates of each listener whose config keys change.
-/// Returns the OAuth settings that give a listener a new URL of its keys. Blocks the thread.
-fn check_files(
+/// Refuses a change that leaves one of the listeners that it touches with a fault. Returns the
+/// OAuth settings that give a listener a new URL of its keys. Blocks.
+fn check_change(
     file: &Config,
     before: &ConfigsImage,
     after: &ConfigsImage,
 ) -> Result<Vec<ListenerOAuth>, String> {
-    let old = file.overlaid(before);
+    let old = file
+        .with_listeners(before)
+        .unwrap_or_else(|_| file.overlaid(before));
     let new = file.with_listeners(after).map_err(|it| it.to_string())?;
     file.check_own_login(&old, &new)
+        .and_then(|()| new.check_new_listener_values(&old, before, after))
         .map_err(|it| it.to_string())?;
-    new.check_new_listener_values(&old, before, after)
-        .map_err(|it| it.to_string())?;
-    for listener in &new.listeners.open {
+    let is_touched = |name: &str| preparation::differs(&old, &new, name);
+    let prepared = preparation::prepare(file, Some(after));
+    let mut faults = prepared.faults.iter();
+    let fault = faults.find(|it| it.listener.as_deref().is_none_or(is_touched));
+    if let Some(fault) = fault {
+        return Err(fault.problem.to_string());
+    }
+    for listener in new.listeners.open.iter().filter(|it| is_touched(&it.name)) {
         let name = &listener.name;
-        if let Some(tls) = &new.security[name].tls
-            && !new.settings.is_same_for_listener(&old.settings, name)
+        // The listener returns to the keys of the config file.
+        if let Some(Err(problem)) = prepared.listeners.get(name)
+            && !preparation::differs(file, &new, name)
         {
-            let failed = |error: &dyn std::error::Error| {
-                format!("for the listener {name}: {}", ErrorChain(error))
-            };
-            check_tls(tls).map_err(|error| failed(&error))?;
-            check_dates(&tls.settings).map_err(|error| failed(&error))?;
-            let host = &listener.advertised.host;
-            let before = old.security.get(name).and_then(|it| it.tls.as_ref());
-            let mut old_listeners = old.listeners.open.iter();
-            if old_listeners.any(|it| it.name == *name && it.advertised.host == *host)
-                && before.is_some_and(|it| it.settings.is_for_host(host))
-                && !tls.settings.is_for_host(host)
-            {
-                return Err(format!(
-                    "for the listener {name}: the new certificate is not one for the server {host}"
-                ));
-            }
+            return Err(problem.to_string());
+        }
+        let host = &listener.advertised.host;
+        let is_for_host = |config: &Config| {
+            let mut listeners = config.listeners.open.iter();
+            let tls = config.security.get(name)?.tls.as_ref()?;
+            listeners
+                .any(|it| it.name == *name && it.advertised.host == *host)
+                .then(|| tls.settings.is_for_host(host))
+        };
+        if is_for_host(&old) == Some(true) && is_for_host(&new) == Some(false) {
+            return Err(format!(
+                "for the listener {name}: the new certificate is not one for the server {host}"
+            ));
         }
     }
     let oauth = |config: &Config, name| config.security.get(name)?.sasl.as_ref()?.oauth.clone();

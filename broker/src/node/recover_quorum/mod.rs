@@ -23,7 +23,7 @@ use odradek_storage::{
 };
 
 use self::{plan::Plan, request::Request};
-use super::{dialler_as, start_error::StartError, voter_addresses};
+use super::{PeerSecurity, dialler_as, start_error::StartError, voter_addresses};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     machine::Machine,
@@ -130,7 +130,10 @@ async fn recover_on(
     let survivor = Survivor::read(disk, &log, key)?;
     let servers = voter_addresses(config, String::new()).bootstrap_servers;
     let servers: Vec<_> = servers.into_iter().map(Bytes::from).collect();
-    let transport = QuorumTransport::new(dialler_as(config, machine, me)?);
+    let security = PeerSecurity::open(&config.peers).map_err(StartError::state(
+        "read the certificates for connections to other brokers",
+    ))?;
+    let transport = QuorumTransport::new(dialler_as(config, machine, me, security));
     survivor.check(&transport, &servers).await?;
 
     let image = replay(&survivor).map_err(RecoveryError::Replay)?;

@@ -157,7 +157,7 @@ impl Brokers for KafkaBrokers {
     async fn check(&self, properties: &str) -> io::Result<Result<(), String>> {
         // The operator can write no file: the configuration goes through a pipe.
         let mut broker = Command::new(&self.program)
-            .args(["--check", "/dev/stdin"])
+            .args(["--check", "--skip-files", "/dev/stdin"])
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
