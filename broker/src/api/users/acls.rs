@@ -2,6 +2,9 @@
 //!
 //! Without an authorizer ACLs have no effect, so these requests are refused. The error messages are
 //! the same as Apache Kafka's, because some clients look for that text.
+//!
+//! Only the Kubernetes operator may use them all the same. It stores the ACLs of its users before
+//! the first broker enforces them, or that broker would deny these users.
 
 use odradek_metadata::{
     AccessRule, ResourcePattern,
@@ -29,6 +32,13 @@ use crate::api::{context::RequestContext, error_code};
 const NOTHING_TO_DESCRIBE: &str = "No Authorizer is configured on the broker";
 const NOTHING_TO_CHANGE: &str = "No Authorizer is configured.";
 
+/// The subject of the operator's certificate.
+const OPERATOR: &str = "CN=operator,O=odradek";
+
+fn is_served(ctx: &RequestContext) -> bool {
+    ctx.services.authorizer.is_some() || ctx.connection.principal().name() == OPERATOR
+}
+
 fn no_authorizer(message: &str) -> Refusal {
     Refusal::new(ErrorCode::SecurityDisabled, message)
 }
@@ -47,9 +57,10 @@ pub(in crate::api) async fn describe(
         operation: request.operation,
         permission: request.permission_type,
     };
-    let checked = match &ctx.services.authorizer {
-        None => Err(no_authorizer(NOTHING_TO_DESCRIBE)),
-        Some(_) => filter.check(),
+    let checked = if is_served(ctx) {
+        filter.check()
+    } else {
+        Err(no_authorizer(NOTHING_TO_DESCRIBE))
     };
     if let Err(refusal) = checked {
         return DescribeAclsResponse {
@@ -94,11 +105,11 @@ pub(in crate::api) async fn create(
 ) -> CreateAclsResponse {
     let rules: Vec<_> = request.creations.into_iter().map(binding).collect();
     let wanted = rules.len();
-    let created = if ctx.services.authorizer.is_none() {
-        vec![Err(no_authorizer(NOTHING_TO_CHANGE)); wanted]
-    } else {
+    let created = if is_served(ctx) {
         let created = ctx.services.metadata.create_access_rules(rules).await;
         created.unwrap_or_else(|error| vec![Err(error_code::of_change(&error)); wanted])
+    } else {
+        vec![Err(no_authorizer(NOTHING_TO_CHANGE)); wanted]
     };
     let added = created.iter().filter(|created| created.is_ok()).count();
     if 0 < added {
@@ -124,11 +135,11 @@ pub(in crate::api) async fn delete(
 ) -> DeleteAclsResponse {
     let filters: Vec<_> = request.filters.into_iter().map(rule_filter).collect();
     let wanted = filters.len();
-    let deleted = if ctx.services.authorizer.is_none() {
-        vec![Err(no_authorizer(NOTHING_TO_CHANGE)); wanted]
-    } else {
+    let deleted = if is_served(ctx) {
         let deleted = ctx.services.metadata.delete_access_rules(filters).await;
         deleted.unwrap_or_else(|error| vec![Err(error_code::of_change(&error)); wanted])
+    } else {
+        vec![Err(no_authorizer(NOTHING_TO_CHANGE)); wanted]
     };
     let removed: usize = deleted.iter().flatten().map(Vec::len).sum();
     if 0 < removed {
