@@ -18,7 +18,7 @@ use odradek_metadata::{
         leaderless::{self, UncleanElection},
         log_starts::raise_log_starts,
         losses::change_losses,
-        mirror::{change_mirrors, tombstones},
+        mirror::change_mirrors,
         shortage::{Short, falling_short},
     },
     records,
@@ -192,12 +192,6 @@ impl Controller {
             _ => None,
         };
         let is_config = matches!(request, Request::AlterConfigs { .. });
-        let is_access = matches!(
-            request,
-            Request::CreateAccessRules { .. }
-                | Request::DeleteAccessRules { .. }
-                | Request::AlterQuotas { .. }
-        );
         let topics = &self.internal_topics;
         let rules = self.rules;
         let mut decided = match request {
@@ -236,8 +230,6 @@ impl Controller {
         } else if is_config {
             let moves = internal_topics::extend_after_cordon(image, records, topics, rules);
             records.extend(moves);
-        } else if is_access {
-            records.extend(tombstones::of_change(image, records));
         }
         decided
     }

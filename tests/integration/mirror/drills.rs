@@ -69,6 +69,67 @@ async fn a_topic_that_production_deletes_during_a_drill_stays_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn production_never_accepts_a_drill_unless_it_becomes_a_failover() {
+    let pair = standby(setup, "").await;
+    says(&pair.target, "promote --all-topics --drill", "Promoted");
+    let back = turned(pair);
+    wait_for_reason(&back, "t", "Drill").await;
+    fails(&back.target, RECOPY, "for a drill");
+    says(&back.source, "promote --all-topics --force", "Promoted");
+    wait_for_reason(&back, "t", "Diverged").await;
+    says(&back.target, RECOPY, "Deleted t");
+    back.wait_in_sync("t").await;
+    says(&back.target, "describe", "Owner:   the source");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_claim_is_accepted_while_one_topic_shows_that_the_clients_have_stayed() {
+    let pair = standby(setup, "").await;
+    create_topic(&pair.source, "quiet", 1, &[]).await;
+    pair.wait_in_sync("quiet").await;
+    pair.force(&["t", "quiet"]).await;
+    append(&pair.source, "t", 3..4);
+    let back = turned(pair);
+    wait_for_reason(&back, "t", "Diverged").await;
+    fails(&back.target, RECOPY, "t has got 1 offset(s) here");
+    append(&back.target, "quiet", 0..1);
+    append(&back.target, "t", 4..5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_commits_and_revocations_of_the_old_owner_reach_the_new_one() {
+    let pair = standby(with_acls, "--acls").await;
+    let acls = ["--topic t", "--group *"].map(|it| format!("--allow-principal User:gone {it}"));
+    for acl in &acls {
+        tool(&pair.source, &format!("acls --add {acl}"));
+    }
+    commit(&pair.source, "late", 1);
+    says(&pair.target, WAIT, "InSync");
+    // The old owner does not reverse, and the new one reads nothing, until both have changed.
+    says(&pair.source, "pause", "");
+    says(&pair.target, SWITCH, "Promoted");
+    says(&pair.target, "pause", "");
+    commit(&pair.source, "late", 3);
+    commit(&pair.source, "young", 2);
+    for acl in &acls {
+        tool(&pair.source, &format!("acls --remove --force {acl}"));
+    }
+    let back = turned(pair);
+    says(&back.target, "resume", "");
+    status_when(&back.target, NAME, "the hand-over", |status| {
+        status.notes.iter().any(|it| it.contains("has yet to read"))
+    })
+    .await;
+    says(&back.source, "resume", "");
+    back.wait_in_sync("t").await;
+    for broker in [&back.source, &back.target] {
+        wait_for_offset(broker, "late", Some(3));
+        wait_for_offset(broker, "young", Some(2));
+        wait_for_acl(broker, "User:gone", false);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_recopy_keeps_the_configs_that_mirrors_leave_alone() {
     let pair = standby(setup, "").await;
     let key = "unclean.leader.election.enable";

@@ -22,19 +22,22 @@ consume "$EAST" 15 24
 eventually prints orders,0,24 bin/kafka-consumer-groups.sh --bootstrap-server "$WEST" --group billing \
     --reset-offsets --all-topics --to-current --dry-run --export
 bin/odradek mirror describe --bootstrap-server "$WEST" --mirror east --wait
+# These records are acknowledged, and not copied before the disaster.
+bin/odradek mirror pause --bootstrap-server "$WEST" --mirror east
+produce "$EAST" 101 103
 kill -STOP "$EAST_PID"
 step '--force'
+bin/odradek mirror resume --bootstrap-server "$WEST" --mirror east
 produce "$WEST" 31 40
 consume "$WEST" 25 34
 
 kill -CONT "$EAST_PID"
-produce "$EAST" 101 103
 step 'mirror export'
 test "$(wc -l <lost.jsonl)" = 3
 step 'west --all-topics --fence-source'
 consume "$EAST" 35 40
 
-bin/odradek mirror promote --bootstrap-server "$WEST" --mirror east --all-topics --force
+step '--drill'
 step "east --topics '.*' --execute"
 eventually prints InSync bin/odradek mirror describe --bootstrap-server "$WEST" --mirror east
 refuses "$WEST"

@@ -117,6 +117,18 @@ fn change(
         action::PAUSE => (Change::Pause { mirror }, "mirror paused"),
         action::RESUME => (Change::Resume { mirror }, "mirror resumed"),
         action::DELETE => (Change::Delete { mirror }, "mirror deleted"),
+        action::PROMOTE if request.promotion == promotion::DRILL => {
+            check_unfenced(image, &request.topics)?;
+            let topic_ids = ids()?;
+            (
+                Change::StartDrill {
+                    mirror,
+                    topic_ids,
+                    now_ms,
+                },
+                "drill requested",
+            )
+        }
         action::PROMOTE => {
             let (mode, what) = mode(request.promotion)?;
             if mode == PromotionMode::Forced {

@@ -4,6 +4,7 @@
 //! - A copy never replaces an offset that the group has committed here since the topic became a
 //!   copy. After the promotion a copy is not above the promoted end, unless the source now copies
 //!   the topic from here. Both are checked under the shard's lock.
+//! - The old owner of a topic keeps its offsets until the new owner has read them.
 //! - Only copies are deleted, and the originals of offsets that the source has copied.
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -13,7 +14,9 @@ use odradek_coordinator::{
     group::{GroupError, OffsetsAge},
     kind::AnyGroup,
 };
-use odradek_metadata::{MetadataImage, TopicImage};
+use odradek_metadata::{
+    MetadataImage, TopicImage, decide::mirror::ownership::has_role, mirror::ownership::Role,
+};
 use odradek_protocol::{LeaderEpoch, TopicPartition, Uuid};
 
 use super::{
@@ -163,6 +166,10 @@ impl Coordinator {
                         false
                     }
                     Some(ours) => ours.offset < offset || it.offset < ours.offset && !has_started,
+                    // The old owner has copied nothing from here yet.
+                    None if reversed.contains(&id) && has_role(&image, id, Role::TakingOver) => {
+                        !has_members && !has_started
+                    }
                     // The source's news may be its copy of a group that is deleted here since.
                     None if reversed.contains(&id) && ours.is_empty() => false,
                     None => news.contains(&id) && !has_members && !has_started,
@@ -305,7 +312,7 @@ fn merge(
     let mut merge = Merge::default();
     for it in source
         .iter()
-        .filter(|it| image.mirrors.state(it.topic.id).is_mirrored())
+        .filter(|it| has_role(image, it.topic.id, Role::Copy))
     {
         let topic = Arc::clone(&it.topic.name);
         let partition = it.partition;
@@ -354,7 +361,7 @@ fn gone(
     let gone = ours.iter().filter(|(topic, partition, it)| {
         (it.origin == Origin::Copied || has_our_offsets)
             && complete.contains(&it.topic_id)
-            && image.mirrors.state(it.topic_id).is_mirrored()
+            && has_role(image, it.topic_id, Role::Copy)
             && !present.contains(&(it.topic_id, *partition))
             && !ours.is_in_flight(topic, *partition)
     });

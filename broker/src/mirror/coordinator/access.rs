@@ -10,12 +10,11 @@ use odradek_metadata::{
     MetadataImage,
     decide::mirror::{
         access::{
-            Merged, copy_access, fence, has_acl, is_cancelled_fence, keep_closed, named_topic,
+            Merged, copy_access_with, fence, has_acl, is_cancelled_fence, keep_closed, named_topic,
         },
-        drill::copy_in_drill,
-        tombstones,
+        ownership::of_pair,
     },
-    mirror::Change,
+    mirror::{Change, ownership::Role},
 };
 use odradek_mirror::acls::{UNUSED_NAME, covers, hidden, loses_all_acls, probes};
 use odradek_protocol::{
@@ -25,7 +24,7 @@ use odradek_protocol::{
         create_acls::AclCreation,
         describe_acls::DescribeAclsRequest,
         describe_client_quotas::{DescribeClientQuotasRequest, EntryData},
-        mirror::{MirrorProblem, promotion, state},
+        mirror::MirrorProblem,
     },
 };
 use uuid::Uuid;
@@ -34,27 +33,28 @@ use super::{
     context::Context,
     findings::{Findings, check, condense, problem, unanswered},
     observation::{HIDDEN, SourceTopics, StoredMirror, UNFENCED},
+    observe,
+    ownership::role_of,
     protections,
     source_rules::{acls, any_acl, broker_configs},
 };
-use crate::mirror::source::{Source, mirrors_of};
+use crate::mirror::source::Source;
 
 const OPEN: &str = "allow.everyone.if.no.acl.found";
 
 /// The most metadata log entries for one merge. The next round does the rest.
 const ENTRIES_MAX: usize = 50;
 
-/// Copies the ACLs and quotas once, if the mirror has these options.
-pub(super) async fn copy(ctx: &Context) -> Findings {
+/// Copies the ACLs and quotas once, if the mirror has these options. The topics `taken` follow the
+/// source a last time.
+pub(super) async fn copy(ctx: &Context, taken: &[Uuid]) -> Findings {
     let mut findings = Findings::default();
     let Some(stored) = ctx.stored().filter(|it| !it.mirror.is_paused) else {
         return findings;
     };
-    let expired = Box::pin(expire_tombstones(ctx, &stored)).await;
-    if !stored.has_copies() {
+    if !stored.has_copies() && taken.is_empty() {
         return findings;
     }
-    findings.problems.extend(expired.err());
     let source = ctx.source(&stored);
     let mut acls = None;
     let mut quotas = None;
@@ -77,17 +77,7 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
             Err(problem) => findings.problems.push(problem),
         }
     }
-    let mut drill = None;
-    if acls.is_some() || quotas.is_some() {
-        match drilled(&source, &stored).await {
-            Ok(found) => drill = found,
-            Err(problem) => {
-                findings.problems.push(problem);
-                return findings;
-            }
-        }
-    }
-    let next = || merge(ctx, acls.clone(), quotas.clone(), drill);
+    let next = || merge(ctx, taken, acls.clone(), quotas.clone());
     let (mut change, mut merged) = next();
     if let Err(problem) = check_removals(&source, &stored, &merged).await {
         findings.problems.push(problem);
@@ -110,43 +100,6 @@ pub(super) async fn copy(ctx: &Context) -> Findings {
         .extend(write_denied_note(&ctx.parts.metadata.image(), &stored));
     findings.with_access = findings.problems.is_empty() && merged.records.is_empty();
     findings
-}
-
-/// A tombstone marks an ACL or a quota that was deleted here, so that it is not copied back from a
-/// source that mirrors this cluster. Expiry comes before each merge, because a tombstone blocks the
-/// copying of its rule.
-async fn expire_tombstones(ctx: &Context, stored: &StoredMirror) -> Result<(), MirrorProblem> {
-    if !tombstones::exist(&ctx.parts.metadata.image(), &ctx.name) {
-        return Ok(());
-    }
-    let source = ctx.source(stored);
-    let ours = &stored.mirror.settings;
-    let mut theirs = mirrors_of(&source.any_broker().await?)
-        .await?
-        .unwrap_or_default()
-        .mirrors;
-    theirs.retain(|it| stored.image.cluster_id.as_deref() == Some(&it.source_cluster_id));
-    let mut acls = None;
-    let mut quotas = None;
-    if ours.copies_acls && theirs.iter().any(|it| it.spec.acls) {
-        acls = all_acls(ctx, &source, stored).await?;
-    }
-    if ours.copies_quotas && theirs.iter().any(|it| it.spec.quotas) {
-        quotas = Some(all_quotas(&source).await?.unwrap_or_default());
-    }
-    let mirror = ctx.name.clone();
-    let now_ms = ctx.parts.clock.now_ms();
-    let image = ctx.parts.metadata.image();
-    if !tombstones::expire(&image, &mirror, acls.as_deref(), quotas.as_deref(), now_ms).is_empty() {
-        ctx.commit(Change::ExpireTombstones {
-            mirror,
-            acls,
-            quotas,
-            now_ms,
-        })
-        .await?;
-    }
-    Ok(())
 }
 
 fn report(merged: &Merged, findings: &mut Findings) {
@@ -234,11 +187,9 @@ pub(super) async fn acls_for_new_topics(
     if !stored.mirror.settings.copies_acls {
         return Ok(None);
     }
-    expire_tombstones(ctx, stored).await?;
     let source = ctx.source(stored);
     let acls = all_acls(ctx, &source, stored).await?;
-    let drill = drilled(&source, stored).await?;
-    let (change, merged) = merge(ctx, acls, None, drill);
+    let (change, merged) = merge(ctx, &[], acls, None);
     check_removals(&source, stored, &merged).await?;
     Ok(Some(change))
 }
@@ -252,7 +203,8 @@ async fn check_removals(
 ) -> Result<(), MirrorProblem> {
     let copies = stored.topics().into_iter().filter(|it| it.is_copy());
     let names: Vec<_> = copies.map(|it| it.name().to_owned()).collect();
-    if !merged.removes_general_rules()
+    if names.is_empty()
+        || !merged.removes_general_rules()
         || without_original(source, stored, &names).await?.len() < names.len()
     {
         return Ok(());
@@ -362,48 +314,30 @@ pub(super) async fn check_lists_all_groups(source: &Source) -> Result<(), Mirror
     }
 }
 
-/// One of our selected topics whose copy the source has promoted without a planned switch. That may
-/// be a drill, whose rules must not reach production.
-async fn drilled(source: &Source, stored: &StoredMirror) -> Result<Option<Uuid>, MirrorProblem> {
-    let image = &stored.image;
-    let theirs = mirrors_of(&source.any_broker().await?).await?;
-    let theirs = theirs.unwrap_or_default().mirrors.into_iter();
-    let theirs = theirs.filter(|it| image.cluster_id.as_deref() == Some(&it.source_cluster_id));
-    let selection = stored.selection()?;
-    let promoted = theirs.flat_map(|it| it.topics).find(|it| {
-        it.state == state::PROMOTED
-            && selection.copies_topic(&it.name)
-            && it.promotion != promotion::FENCED
-            && image.topic_by_id(it.source_topic_id).is_some()
-    });
-    Ok(promoted.map(|it| it.source_topic_id))
-}
-
 /// The change that merges these rules of the source, and its result as far as this broker can tell.
-/// `drilled` must be read after the rules.
 fn merge(
     ctx: &Context,
+    taken: &[Uuid],
     acls: Option<Vec<AclCreation>>,
     quotas: Option<Vec<EntryData>>,
-    drilled: Option<Uuid>,
 ) -> (Change, Merged) {
     let image = ctx.parts.metadata.image();
     let mirror = ctx.name.clone();
-    if let (Some(original), Some(acls)) = (drilled, &acls) {
-        let merged = copy_in_drill(&image, &mirror, original, acls);
-        let change = Change::CopyInDrill {
+    let merged = copy_access_with(&image, &mirror, taken, acls.as_deref(), quotas.as_deref());
+    let change = if taken.is_empty() {
+        Change::CopyAccess {
             mirror,
-            original,
-            acls: acls.clone(),
-        };
-        return (change, merged);
-    }
-    let quotas = quotas.filter(|_| drilled.is_none());
-    let merged = copy_access(&image, &mirror, acls.as_deref(), quotas.as_deref());
-    let change = Change::CopyAccess {
-        mirror,
-        acls,
-        quotas,
+            acls,
+            quotas,
+        }
+    } else {
+        let topic_ids = taken.to_vec();
+        Change::CopyLastAccess {
+            mirror,
+            topic_ids,
+            acls,
+            quotas,
+        }
     };
     (change, merged)
 }
@@ -423,6 +357,15 @@ async fn all_acls(
                 && named_topic(it)
                     .is_none_or(|name| selection.copies_topic(name) || stored.topic(name).is_some())
         });
+        if of_pair(&stored.image, &stored.mirror).is_some() {
+            // The source's copy of a topic that we have deleted must not bring its ACLs back.
+            let peers = observe::peers(source, stored).await?;
+            let theirs = peers.iter().flat_map(|it| &it.topics);
+            let copies = theirs.filter(|it| matches!(role_of(it), Role::Copy | Role::Drill));
+            let mut deleted: BTreeSet<_> = copies.map(|it| it.name.as_str()).collect();
+            deleted.retain(|it| stored.image.topic(it).is_none());
+            all.retain(|it| named_topic(it).is_none_or(|name| !deleted.contains(name)));
+        }
         let config = ctx.parts.replicas.live_config().now();
         let authorization = config.authorization.as_ref();
         let is_open = authorization.is_none_or(|it| it.allow_without_rules);

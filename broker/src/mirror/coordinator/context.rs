@@ -166,6 +166,9 @@ impl Context {
         &self,
         changes: Vec<Change>,
     ) -> Result<Vec<Result<(), MirrorProblem>>, MirrorProblem> {
+        if changes.is_empty() {
+            return Ok(Vec::new());
+        }
         let results = Box::pin(self.parts.metadata.change_mirrors(changes)).await;
         let results = results.map_err(|error| {
             let message = format!("{error}; if this lasts, check the controllers of this cluster");

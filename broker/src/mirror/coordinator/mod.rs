@@ -12,6 +12,7 @@
 //! - [`protections`]: warns if the source is stricter; [`source_rules`]: reads its ACLs and
 //!   configs.
 //! - [`blank`]: replaces an existing topic that has never had a record.
+//! - [`hand_over`]: ends a planned switch, and guards the recopy after a forced one.
 //! - [`promoter`]: runs promotions; [`fence`]: stops the source's producers, and is the only code
 //!   that changes the source.
 //!
@@ -22,6 +23,7 @@ mod access;
 mod blank;
 mod context;
 mod fence;
+mod hand_over;
 mod metrics;
 mod observe;
 mod promoter;
@@ -31,7 +33,7 @@ mod source_rules;
 mod sync;
 
 use odradek_mirror::coordinator::{
-    configs, discovery, findings, lag, observation, promotion, recopy, status,
+    configs, discovery, findings, lag, observation, ownership, promotion, recopy, status,
 };
 
 pub(crate) use context::Parts;

@@ -6,7 +6,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -18,7 +17,7 @@ use odradek_protocol::messages::{
     broker_document::MIRROR_PROGRESS,
     list_offsets::{LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic},
     metadata::{MetadataResponse, MetadataResponseTopic},
-    mirror::{MirrorProblem, MirrorTopicStatus, promotion, state},
+    mirror::{MirrorProblem, MirrorStatus},
     offset_for_leader_epoch::{
         OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
     },
@@ -30,7 +29,7 @@ use super::{
     discovery::{TopicAction, topic_action},
     findings::problem,
     observation::{
-        Observation, Reports, SourcePartition, SourceTopic, SourceTopics, StoredMirror, Topic,
+        self, Observation, Reports, SourcePartition, SourceTopic, SourceTopics, StoredMirror, Topic,
     },
 };
 use crate::mirror::source::{Source, mirrors_of};
@@ -79,13 +78,7 @@ pub(super) async fn for_promotion(
     if let Ok(found) = &mut observation.source
         && !topics.iter().any(|it| it.record.is_forced())
     {
-        let source = ctx.source(stored);
-        let marked =
-            with_metadata_timeout(&source, stored, mark_copies(&source, stored, found)).await;
-        add_ends(&source, found, End::Log).await;
-        if let Err(problem) = marked {
-            observation.source = Err(problem);
-        }
+        add_ends(&ctx.source(stored), found, End::Log).await;
     }
     observation
 }
@@ -97,7 +90,7 @@ pub(super) async fn for_sync(
     stored: &StoredMirror,
 ) -> Result<SourceTopics, MirrorProblem> {
     let mut topics = list_topics(source, stored, None).await?;
-    mark_copies_if_needed(source, stored, &mut topics).await?;
+    mark_copies(source, stored, &mut topics).await?;
     let is_taken = |name: &String, topic: &mut SourceTopic| {
         topic.is_odradek && matches!(topic_action(stored, name, topic), TopicAction::Skip(_))
     };
@@ -175,12 +168,7 @@ async fn observe(ctx: &Context, stored: &StoredMirror, only: Option<&[Topic<'_>]
         let mut topics = with_metadata_timeout(&source, stored, listed).await?;
         add_ends(&source, &mut topics, End::HighWatermark).await;
         // This comes last, or records that the source has mirrored from us could count as its own.
-        with_metadata_timeout(
-            &source,
-            stored,
-            mark_copies_if_needed(&source, stored, &mut topics),
-        )
-        .await?;
+        with_metadata_timeout(&source, stored, mark_copies(&source, stored, &mut topics)).await?;
         Ok(topics)
     };
     Observation {
@@ -263,21 +251,6 @@ async fn catch_up(ctx: &Context, observation: &mut Observation) {
     }
 }
 
-/// Like [`mark_copies`], but skips the request in the usual case, in which we copy all topics.
-async fn mark_copies_if_needed(
-    source: &Source,
-    stored: &StoredMirror,
-    topics: &mut SourceTopics,
-) -> Result<(), MirrorProblem> {
-    if topics
-        .keys()
-        .all(|name| stored.topic(name).is_some_and(Topic::is_copy))
-    {
-        return Ok(());
-    }
-    mark_copies(source, stored, topics).await
-}
-
 /// Marks the topics that the source has from its own mirrors.
 async fn mark_copies(
     source: &Source,
@@ -285,38 +258,19 @@ async fn mark_copies(
     topics: &mut SourceTopics,
 ) -> Result<(), MirrorProblem> {
     let answer = mirrors_of(&source.any_broker().await?).await?;
-    for topic in topics.values_mut() {
-        topic.is_odradek = answer.is_some();
-    }
-    for mirror in answer.unwrap_or_default().mirrors {
-        let is_ours = stored.image.cluster_id.as_deref() == Some(&mirror.source_cluster_id);
-        let spec = is_ours.then(|| Arc::new(mirror.spec));
-        for topic in topics.values_mut().filter(|it| it.peer.is_none()) {
-            topic.peer.clone_from(&spec);
-        }
-        for copy in mirror.topics {
-            if let Some(topic) = topics
-                .get_mut(&copy.name)
-                .filter(|it| it.id == copy.topic_id)
-            {
-                topic.is_mirrored = copy.state != state::PROMOTED;
-                topic.as_copy = is_ours.then_some(copy);
-                topic.peer = spec.clone().or_else(|| topic.peer.take());
-            }
-        }
-    }
-    // A drill does not make the standby the active cluster.
-    let may_be_drill = |it: &MirrorTopicStatus| {
-        it.promotion != promotion::FENCED && stored.image.topic_by_id(it.source_topic_id).is_some()
-    };
-    let is_copy =
-        |it: &&SourceTopic| it.is_outgoing() || it.as_copy.as_ref().is_some_and(may_be_drill);
-    let outgoing = topics.values().filter(is_copy).count();
-    let is_standby = stored.copies().len().max(1) <= outgoing;
-    for topic in topics.values_mut() {
-        topic.is_on_standby = is_standby;
-    }
+    observation::mark_copies(stored, topics, answer.map(|it| it.mirrors));
     Ok(())
+}
+
+/// The source's mirrors of this cluster.
+pub(super) async fn peers(
+    source: &Source,
+    stored: &StoredMirror,
+) -> Result<Vec<MirrorStatus>, MirrorProblem> {
+    let answer = mirrors_of(&source.any_broker().await?).await?;
+    let mut mirrors = answer.unwrap_or_default().mirrors;
+    mirrors.retain(|it| stored.is_peer(it));
+    Ok(mirrors)
 }
 
 /// Reads this offset of each partition from its leader in the source.

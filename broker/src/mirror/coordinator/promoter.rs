@@ -223,7 +223,7 @@ impl Running<'_> {
         let mut configs = sync::topics(self.ctx, self.stored, found)
             .await?
             .topic_problems;
-        let access = Box::pin(access::copy(self.ctx)).await.problems;
+        let access = Box::pin(access::copy(self.ctx, &[])).await.problems;
         Ok(by_topic(&self.topics, |topic| {
             let own = configs.remove(topic.name()).into_iter().flatten();
             own.chain(access.clone()).collect()

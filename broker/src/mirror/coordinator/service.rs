@@ -27,6 +27,7 @@ use uuid::Uuid;
 use super::{
     context::{Context, Parts, Peers, Sample},
     findings::{Job, problem},
+    hand_over,
     observation::StoredMirror,
     observe, promoter, recopy, status, sync,
 };
@@ -103,9 +104,13 @@ impl Coordinators {
             return Some("The mirror does not exist, so nothing is deleted.".to_owned());
         };
         let name = stored.image.topic_by_id(topic)?.name.to_string();
-        let status = self.status(stored, false).await;
+        let status = self.status(stored.clone(), false).await;
         if let Some(obstacle) = recopy::obstacle(&status, topic) {
             return Some(format!("{obstacle}, so nothing is deleted."));
+        }
+        let ctx = self.context(mirror);
+        if let Some(obstacle) = Box::pin(hand_over::obstacle(&ctx, &stored, topic)).await {
+            return Some(obstacle);
         }
         if !recopy::keeps_offsets(&status, topic) {
             return None;
@@ -153,6 +158,15 @@ impl Coordinators {
             .collect()
     }
 
+    fn context(&self, mirror: &str) -> Context {
+        Context {
+            name: mirror.to_owned(),
+            parts: Arc::clone(&self.parts),
+            peers: Arc::clone(&self.peers),
+            memory: Mutex::default(),
+        }
+    }
+
     /// Starts and stops coordinators to match the metadata.
     fn follow(&self, tasks: &TaskTracker) {
         let image = self.parts.metadata.image();
@@ -161,12 +175,7 @@ impl Coordinators {
         running.retain(|name, _| is_mine(name));
         for mirror in image.mirrors.iter().filter(|it| is_mine(&it.name)) {
             running.entry(mirror.name.clone()).or_insert_with(|| {
-                let ctx = Arc::new(Context {
-                    name: mirror.name.clone(),
-                    parts: Arc::clone(&self.parts),
-                    peers: Arc::clone(&self.peers),
-                    memory: Mutex::default(),
-                });
+                let ctx = Arc::new(self.context(&mirror.name));
                 let stop = CancellationToken::new();
                 let work = coordinate(Arc::clone(&ctx));
                 tasks.spawn(stop.clone().run_until_cancelled_owned(work));

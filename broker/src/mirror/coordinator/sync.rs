@@ -13,8 +13,8 @@ use std::{
 
 use odradek_metadata::{
     ConfigMap, ResourceKind,
-    decide::mirror::recopy,
-    mirror::{self, Change, ConfigValue},
+    decide::mirror::{ownership::has_role, recopy},
+    mirror::{self, Change, ConfigValue, ownership::Role},
 };
 use odradek_mirror::{ConfigRule, config_rule};
 use odradek_protocol::messages::{
@@ -26,18 +26,19 @@ use tokio::time::timeout;
 use super::{
     access, blank, configs,
     context::Context,
-    discovery::{TopicAction, shared_access, topic_action},
+    discovery::{TopicAction, topic_action},
     findings::{Findings, Job, check, condense, problem, unanswered},
+    hand_over,
     observation::{SourceTopic, SourceTopics, StoredMirror},
-    observe,
+    observe, ownership,
     promotion::by_topic,
 };
 
 /// The topics in one request for configs, and in one entry of the metadata log.
 const TOPICS_AT_ONCE: usize = 200;
 
-/// The retry interval after an incomplete sync of offsets, as while a group coordinator loads.
-const GROUPS_RETRY: Duration = Duration::from_secs(1);
+/// The interval during a planned switch, and after an incomplete sync of offsets.
+const RETRY: Duration = Duration::from_secs(1);
 
 /// Copies topics, ACLs and quotas.
 pub(super) async fn follow_topics(ctx: &Context) {
@@ -47,10 +48,17 @@ pub(super) async fn follow_topics(ctx: &Context) {
         ctx.report(Job::Topics, found.unwrap_or_else(Findings::failed));
         let mut access = Findings::default();
         if is_reached {
-            access = Box::pin(access::copy(ctx)).await;
+            access = Box::pin(access::copy(ctx, &[])).await;
         }
         ctx.report(Job::Access, access);
-        pause(ctx, &stored, ctx.interval()).await;
+        let is_urgent =
+            is_reached && !stored.mirror.is_paused && ownership::is_handing_over(&stored);
+        let time = if is_urgent {
+            ctx.interval().min(RETRY)
+        } else {
+            ctx.interval()
+        };
+        pause(ctx, &stored, time).await;
     }
 }
 
@@ -65,7 +73,7 @@ pub(super) async fn follow_groups(ctx: &Context) {
         let time = if can_wait || stored.mirror.is_paused {
             ctx.interval()
         } else {
-            ctx.interval().min(GROUPS_RETRY)
+            ctx.interval().min(RETRY)
         };
         ctx.report(Job::Groups, found.unwrap_or_else(Findings::failed));
         pause(ctx, &stored, time).await;
@@ -124,7 +132,9 @@ pub(super) async fn groups(
         groups: report.count(),
         with_offsets: if report.is_complete() {
             let topics = stored.topics().into_iter();
-            let settled = topics.filter(|it| it.is_copy() && !report.is_overtaken(it.name()));
+            let is_copy = |id| has_role(&stored.image, id, Role::Copy);
+            let settled =
+                topics.filter(|it| is_copy(it.image.id) && !report.is_overtaken(it.name()));
             settled.map(|it| it.image.id).collect()
         } else {
             BTreeSet::new()
@@ -147,6 +157,16 @@ async fn discover(ctx: &Context, mut stored: StoredMirror) -> Result<Findings, M
     }
     let found = observe::for_sync(&ctx.source(&stored), &stored).await?;
     let mut findings = topics(ctx, &stored, &found).await?;
+    if let Some(peers) = found
+        .values()
+        .next()
+        .map(|it| &it.peers)
+        .filter(|it| !it.is_empty())
+    {
+        let noted = Box::pin(hand_over::note_claims(ctx, &stored, peers)).await;
+        let finished = Box::pin(hand_over::finish_takeovers(ctx, &stored, peers)).await;
+        findings.problems.extend(noted.and(finished).err());
+    }
     Box::pin(access::check_acls(
         &ctx.source(&stored),
         &stored,
@@ -165,8 +185,11 @@ pub(super) async fn topics(
 ) -> Result<Findings, MirrorProblem> {
     let mut round = Round::default();
     let mut followed = Vec::new();
-    if let Some(change) = shared_access(stored, found) {
-        ctx.commit(change).await?;
+    if let Some(source) = found.values().next() {
+        let results = ctx
+            .commit_all(ownership::changes(stored, &source.peers))
+            .await?;
+        results.into_iter().collect::<Result<(), _>>()?;
     }
     for (name, source) in found.iter().filter(|it| !it.1.partitions.is_empty()) {
         match topic_action(stored, name, source) {

@@ -4,10 +4,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::join_all;
+use odradek_metadata::TopicImage;
 use odradek_protocol::{
     BrokerId,
     messages::list_offsets::{
@@ -25,6 +27,29 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 type PartitionsByTopic<'a> = BTreeMap<&'a str, Vec<ListOffsetsPartition>>;
 
 impl Groups {
+    /// The sum of our high watermarks in each topic; `None` if a leader has not answered.
+    pub(crate) async fn summed_ends(&self, topics: &[&TopicImage]) -> Vec<Option<i64>> {
+        let mut partitions = Vec::new();
+        for &topic in topics {
+            let topic = Arc::new(topic.clone());
+            partitions.extend(
+                (0..topic.partitions.len() as i32).map(|partition| SourceOffset {
+                    topic: Arc::clone(&topic),
+                    partition,
+                    offset: 0,
+                    leader_epoch: None,
+                    metadata: String::new(),
+                }),
+            );
+        }
+        let mut ends = self.high_watermarks(&partitions).await.into_iter();
+        let sum = |topic: &&TopicImage| {
+            let own: Vec<_> = ends.by_ref().take(topic.partitions.len()).collect();
+            own.into_iter().sum()
+        };
+        topics.iter().map(sum).collect()
+    }
+
     /// Our high watermark in the partition of each offset; `None` if its leader has not answered.
     pub(super) async fn high_watermarks(&self, offsets: &[SourceOffset]) -> Vec<Option<i64>> {
         let mut by_leader = BTreeMap::<BrokerId, PartitionsByTopic<'_>>::new();

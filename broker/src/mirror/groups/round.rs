@@ -262,6 +262,10 @@ impl Groups {
         let topics = &followed;
         let unchanged = read::unchanged(&source, &self.metadata.image(), topics).await?;
         let reversed = read::reversed(&source, &self.metadata.image(), topics).await;
+        if reversed.is_none() {
+            let problem = "the source has not said which promoted topics it copies";
+            report.problems.insert(problem.to_owned());
+        }
         for (group, offsets) in &mut found {
             for it in &offsets.stable {
                 let key = (group.name().into(), it.topic.id, it.partition);

@@ -292,7 +292,7 @@ impl MetadataImage {
 }
 
 /// The rule that `record` adds or removes.
-pub(crate) fn access_rule_of(record: &AccessRuleRecord) -> (ResourcePattern, AccessRule) {
+fn access_rule_of(record: &AccessRuleRecord) -> (ResourcePattern, AccessRule) {
     let pattern = ResourcePattern {
         resource_type: record.resource_type,
         pattern_type: record.pattern_type,

@@ -31,9 +31,7 @@ use crate::records::ControllerRecord;
 
 pub use acls::{AccessRule, AclsImage, ResourcePattern};
 pub use apply::{ApplyError, EntryId};
-pub(crate) use apply::{
-    access_rule_of, access_rule_record, config_record, partition_record, registration_record,
-};
+pub(crate) use apply::{access_rule_record, config_record, partition_record, registration_record};
 pub use brokers::{BrokerImage, Endpoint};
 pub use configs::{ConfigMap, ConfigResource, ConfigsImage, ResourceKind};
 pub use mirrors::MirrorsImage;

@@ -10,7 +10,10 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::records::{OffsetRange, Promoted, PromotionMode, Settings};
+use super::{
+    ownership::Ownership,
+    records::{OffsetRange, Promoted, PromotionMode, Settings},
+};
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
@@ -90,20 +93,25 @@ wire_enum! {
         ClaimFence { topic_id: Uuid, } = 29,
         /// Lets the mirror copy a topic again that was promoted and then deleted.
         Unretire { mirror: String, topic: String, } = 30,
-        /// The source has taken over with our ACLs and quotas, so from now on they follow it.
-        ShareAccess { mirror: String, takeover: Takeover, } = 31,
         /// Deletes a fenced topic that had no record in these leader epochs, for a copy.
         DropBlank { topic_id: Uuid, leader_epochs: Vec<i32>, } = 32,
-        /// Forgets deleted rules that the source has lacked for long. Null stands for a kind of
-        /// rule that the source does not copy from us.
-        ExpireTombstones {
+        /// The source has taken over with our ACLs and quotas, so from now on they follow it.
+        ShareAccess { mirror: String, takeover: Takeover, } = 35,
+        /// Like a forced `StartPromotion`, with a claim that the source never accepts.
+        StartDrill { mirror: String, topic_ids: Vec<Uuid>, now_ms: i64, } = 36,
+        /// Replaces the ownership of a topic, if it still is the one that was `seen`.
+        SetOwnership { topic_id: Uuid, seen: Ownership, next: Ownership, } = 37,
+        /// Raises the term of the rules that name no topic. The term decides who owns them.
+        RaisePairTerm { mirror: String, term: i64, } = 38,
+        /// The source's topic `claimant` claims ours, whose high watermarks add up to `end` now.
+        NoteClaim { mirror: String, topic_id: Uuid, claimant: Uuid, end: i64, } = 39,
+        /// Like `CopyAccess`, and also for these topics, which this cluster is taking over.
+        CopyLastAccess {
             mirror: String,
+            topic_ids: Vec<Uuid>,
             acls: Option<Vec<AclCreation>>,
             quotas: Option<Vec<EntryData>>,
-            now_ms: i64,
-        } = 33,
-        /// Like `CopyAccess`, during what may be a drill with the source's copy of `original`.
-        CopyInDrill { mirror: String, original: Uuid, acls: Vec<AclCreation>, } = 34,
+        } = 40,
     }
 }
 
@@ -120,8 +128,6 @@ message! {
         pub topics: Vec<String>;
         /// Whether it has taken over all topics, and so all other rules.
         pub is_complete: bool;
-        /// Our topics that it has taken over by force.
-        pub diverged: Vec<Uuid>;
     }
 
     /// A topic as the source describes it.

@@ -1,6 +1,7 @@
 //! Mirrors: read-only copies of another cluster's topics, with the same offsets.
 //!
 //! - `records`: the durable state of a mirror, of its topics and of their partitions
+//! - [`ownership`]: which of two clusters owns a topic, and the rules that name no topic
 //! - `change`: the steps that brokers propose, and that `decide::mirror` checks
 //!
 //! ```text
@@ -13,6 +14,7 @@
 //! the leader epochs. So in one epoch a log has one writer: the mirror, the producers, or nobody.
 
 mod change;
+pub mod ownership;
 mod records;
 
 pub use change::{Change, ConfigValue, PromotedTopic, SourceTopic, Takeover};

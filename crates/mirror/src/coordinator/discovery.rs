@@ -8,21 +8,21 @@
 //! **Invariant:** an existing topic becomes a copy only after such a switch, which leaves equal
 //! logs. A new copy replaces an existing topic only if that has never had a record.
 
-use std::collections::BTreeSet;
-
 use odradek_metadata::{
     TopicImage,
-    decide::mirror::ledger::{is_shared, is_taken},
-    mirror::{Change, Takeover, TopicState},
+    decide::mirror::ownership::has_role,
+    mirror::{TopicState, ownership::Role},
 };
 use odradek_protocol::messages::mirror::{MirrorProblem, promotion};
 use uuid::Uuid;
 
 use super::{
     findings::problem,
-    observation::{DIVERGED, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror, Topic},
+    observation::{
+        DIVERGED, DRILL, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror, Topic,
+    },
+    ownership::{pair, role_of},
 };
-use crate::Selection;
 
 /// The mirror's action for one source topic.
 #[derive(Debug, PartialEq, Eq)]
@@ -52,6 +52,13 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
     if source.is_outgoing() {
         return TopicAction::Outgoing;
     }
+    if source.as_copy.as_ref().map(role_of) == Some(Role::Drill) {
+        return TopicAction::Skip(problem(
+            DRILL,
+            "the source has promoted its copy for a drill; end that with `odradek mirror recopy` \
+             in the source",
+        ));
+    }
     let Some(local) = stored.image.topic(name) else {
         if stored.mirror.has_retired(name, source.id) {
             return TopicAction::Skip(problem(
@@ -69,7 +76,7 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
             ));
         }
         let is_unclaimed = source.as_copy.is_none() && !source.is_used();
-        if is_unclaimed && source.is_on_standby {
+        if is_unclaimed && is_active(stored, source) {
             return TopicAction::Skip(problem(
                 "TopicOnlyOnStandby",
                 "it has no record, and a copy would be read-only on the active cluster; delete it \
@@ -122,18 +129,24 @@ pub fn replaceable<'a>(
         it.generation == 0 && (it.state == TopicState::Writable || it.fenced_by == BLANK_FENCE)
     });
     let is_original =
-        !source.is_odradek || source.peer.is_none() && stored.has_copies() || source.is_used();
+        !source.is_odradek || source.peers.is_empty() && stored.has_copies() || source.is_used();
     let is_in_the_way =
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
     let is_in_the_way = is_in_the_way
         && !stored.mirror.has_retired(name, source.id)
         && (deleted_original(stored, source).is_none() || stored.awaits_recopy(name));
-    let is_forced = |it: &Topic<'_>| it.record.is_promoted() && it.record.is_forced();
-    let is_active = found.values().any(SourceTopic::is_outgoing)
-        || source.peer.is_some() && stored.topics().iter().any(is_forced);
-    (stored.has_durability_level() && is_in_the_way && is_ordinary && is_original && !is_active)
-        .then_some(local)
+    let is_replaceable = stored.has_durability_level() && is_in_the_way && is_ordinary;
+    (is_replaceable && is_original && !is_active(stored, source)).then_some(local)
+}
+
+/// Whether the source mirrors this cluster too, and the clients are here: this cluster owns the
+/// pair, or has claimed topics after a disaster.
+fn is_active(stored: &StoredMirror, source: &SourceTopic) -> bool {
+    let is_claim = |it: Topic<'_>| has_role(&stored.image, it.image.id, Role::Claim);
+    !source.peers.is_empty()
+        && (pair(stored, &source.peers).is_some_and(|it| it.is_ours)
+            || stored.topics().into_iter().any(is_claim))
 }
 
 /// The id of our original, if the source has promoted its copy without a planned switch, and
@@ -142,71 +155,4 @@ fn deleted_original(stored: &StoredMirror, source: &SourceTopic) -> Option<Uuid>
     let copy = source.as_copy.as_ref().filter(|_| !source.is_outgoing())?;
     let id = copy.source_topic_id;
     (copy.promotion != promotion::FENCED && stored.image.topic_by_id(id).is_none()).then_some(id)
-}
-
-/// Like [`deleted_original`], but only after a recopy. The promotion may be a drill, during which
-/// this cluster's users go on deleting topics.
-fn given_up(stored: &StoredMirror, name: &str, source: &SourceTopic) -> Option<Uuid> {
-    let is_recopied = stored.awaits_recopy(name) || stored.topic(name).is_some_and(Topic::is_copy);
-    deleted_original(stored, source).filter(|_| is_recopied)
-}
-
-/// With mirrors in both directions: the change that lets our own ACLs and quotas follow the
-/// source's from now on. It is due each time the source takes topics over, and after this cluster's
-/// first promotion.
-pub fn shared_access(stored: &StoredMirror, found: &SourceTopics) -> Option<Change> {
-    let image = &*stored.image;
-    let mirror = &stored.mirror.name;
-    let peer = found
-        .values()
-        .find_map(|it| it.as_copy.as_ref().and(it.peer.as_ref()));
-    let peer = peer.filter(|it| stored.has_durability_level() && (it.acls || it.quotas))?;
-    let mut takeover = Takeover {
-        acls: peer.acls,
-        quotas: peer.quotas,
-        excluded_principals: peer.excluded_principals.clone(),
-        ..Takeover::default()
-    };
-    let mut has_given_up = false;
-    let mut has_diverged = false;
-    for (name, source) in found {
-        let action = topic_action(stored, name, source);
-        if matches!(action, TopicAction::Reverse(_)) {
-            takeover.topics.push(name.clone());
-        } else if let Some(id) = given_up(stored, name, source) {
-            if !is_taken(image, mirror, id) {
-                takeover.topics.push(name.clone());
-                has_given_up = true;
-            }
-            takeover.diverged.push(id);
-        } else {
-            has_diverged |= matches!(action, TopicAction::Skip(it) if it.reason == DIVERGED);
-        }
-    }
-    let is_first =
-        !is_shared(image, mirror) && stored.topics().iter().any(|it| it.record.is_promoted());
-    if takeover.topics.is_empty() && !is_first {
-        return None;
-    }
-    // After a disaster, the source begins to copy the topics that it had not got before.
-    let has_all = has_given_up || !found.values().any(SourceTopic::is_outgoing);
-    takeover.is_complete = !takeover.topics.is_empty() && !has_diverged && has_all;
-    if takeover.is_complete {
-        let ours = stored.selection().ok()?;
-        let theirs = Selection::new(&peer.topics, &peer.excluded_topics).ok()?;
-        let names = image.acls.iter().map(|it| &*it.0.name);
-        let absent = names.filter(|it| {
-            image.topic(it).is_none() && ours.copies_topic(it) && theirs.copies_topic(it)
-        });
-        takeover.topics.extend(
-            absent
-                .collect::<BTreeSet<_>>()
-                .into_iter()
-                .map(str::to_owned),
-        );
-    }
-    Some(Change::ShareAccess {
-        mirror: mirror.clone(),
-        takeover,
-    })
 }

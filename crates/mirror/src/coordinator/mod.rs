@@ -4,6 +4,7 @@
 //!
 //! - [`observation`]: the input, a snapshot of the source cluster, our leaders and our metadata.
 //! - [`discovery`]: which source topics get a copy; [`configs`]: the config changes of a copy.
+//! - [`ownership`]: which of two clusters that mirror each other owns a topic or a rule.
 //! - [`promotion`]: the next step of a promotion, or its blockers.
 //! - [`fence`]: the ACL that stops the source's producers during a promotion.
 //! - [`recopy`]: whether a topic may be deleted and copied again.
@@ -15,6 +16,7 @@ pub mod fence;
 pub mod findings;
 pub mod lag;
 pub mod observation;
+pub mod ownership;
 pub mod promotion;
 pub mod recopy;
 pub mod status;

@@ -19,7 +19,7 @@ use odradek_metadata::{
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
 use odradek_protocol::messages::{
-    mirror::{MirrorProblem, MirrorSpec, MirrorTopicStatus, state},
+    mirror::{MirrorProblem, MirrorStatus, MirrorTopicStatus, state},
     mirror_progress::PartitionProgress,
 };
 use uuid::Uuid;
@@ -34,6 +34,8 @@ const LOST_RECORDS: &str = "records of the copy are corrupt or missing on its di
 pub const RECREATED: &str = "SourceTopicRecreated";
 /// Problem reason: the source has promoted its copy of our topic without stopping our producers.
 pub const DIVERGED: &str = "Diverged";
+/// Problem reason: the source has promoted its copy of our topic for a drill.
+pub const DRILL: &str = "Drill";
 /// Problem reason: an ordinary local topic has the source topic's name.
 pub const EXISTS: &str = "TopicExists";
 /// Problem reason: the copy was promoted and then deleted.
@@ -76,16 +78,40 @@ pub struct SourceTopic {
     pub partitions: Vec<SourcePartition>,
     /// Set if a mirror of the source copies this topic from our cluster, or has promoted it.
     pub as_copy: Option<MirrorTopicStatus>,
-    /// Whether the source still copies it from any cluster. Reliable only for a planned promotion.
+    /// Whether the source still copies it from any cluster.
     pub is_mirrored: bool,
-    /// The settings of the source's own mirror of our cluster. It may be left unread if we copy all
-    /// topics.
-    pub peer: Option<Arc<MirrorSpec>>,
-    /// Whether the source is an Odradek with mirrors. It is read together with `peer`.
+    /// The source's mirrors of our cluster, as its metadata describes them.
+    pub peers: Arc<[MirrorStatus]>,
+    /// Whether the source is an Odradek with mirrors.
     pub is_odradek: bool,
-    /// Whether the source copies topics from our cluster, and at least as many as we copy from it.
-    /// It is read together with `peer`.
-    pub is_on_standby: bool,
+}
+
+/// Marks the `topics` that the source has from its own mirrors. `mirrors` is `None` unless the
+/// source is an Odradek.
+pub fn mark_copies(
+    stored: &StoredMirror,
+    topics: &mut SourceTopics,
+    mirrors: Option<Vec<MirrorStatus>>,
+) {
+    let is_odradek = mirrors.is_some();
+    let mut mirrors = mirrors.unwrap_or_default();
+    for mirror in &mirrors {
+        for copy in &mirror.topics {
+            if let Some(topic) = topics
+                .get_mut(&copy.name)
+                .filter(|it| it.id == copy.topic_id)
+            {
+                topic.is_mirrored = copy.state != state::PROMOTED;
+                topic.as_copy = stored.is_peer(mirror).then(|| copy.clone());
+            }
+        }
+    }
+    mirrors.retain(|it| stored.is_peer(it));
+    let peers = Arc::from(mirrors);
+    for topic in topics.values_mut() {
+        topic.is_odradek = is_odradek;
+        topic.peers = Arc::clone(&peers);
+    }
 }
 
 impl SourceTopic {
@@ -138,6 +164,11 @@ impl StoredMirror {
     pub fn find(image: Arc<MetadataImage>, name: &str) -> Option<Self> {
         let mirror = Arc::clone(image.mirrors.get(name)?);
         Some(Self { image, mirror })
+    }
+
+    /// Whether this mirror of the source copies from our cluster.
+    pub fn is_peer(&self, theirs: &MirrorStatus) -> bool {
+        self.image.cluster_id.as_deref() == Some(&theirs.source_cluster_id)
     }
 
     /// Why a partition is no complete copy, and cannot become one by itself.

@@ -12,7 +12,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use odradek_metadata::mirror::{AbortedTransaction, Promoted, PromotedTopic};
+use odradek_metadata::{
+    decide::mirror::ownership::has_role,
+    mirror::{AbortedTransaction, Promoted, PromotedTopic, ownership::Role},
+};
 use odradek_protocol::messages::mirror::MirrorProblem;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -131,6 +134,10 @@ fn blockers(
         Err(problem) => return vec![problem],
     };
     let mut blockers = condense(observation.partitions(topic).iter().filter_map(blocker));
+    if has_role(&observation.stored.image, topic.image.id, Role::Yielding) {
+        let message = "the last switch is not complete; if this lasts, check the source's mirror";
+        blockers.push(problem("HandOver", message));
+    }
     let here = topic.image.partitions.len();
     let there = source.len();
     if here != there {

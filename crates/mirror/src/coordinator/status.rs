@@ -9,8 +9,11 @@
 use std::collections::BTreeMap;
 
 use odradek_metadata::{
-    decide::mirror::ledger::{ACL, QUOTA},
-    mirror::{PromotionMode, TopicState},
+    decide::mirror::{
+        ledger::{ACL, QUOTA},
+        ownership::{has_role, of_pair, of_topic},
+    },
+    mirror::{PromotionMode, TopicState, ownership::Role},
 };
 use odradek_protocol::messages::mirror::{
     MirrorPartitionStatus, MirrorProblem, MirrorSpec, MirrorStatus, MirrorTopicStatus,
@@ -99,6 +102,7 @@ pub fn observed(
         status.problems.push(problem("SyncIsLate", message));
     }
     status.notes.extend(skipped_offsets(&observation.stored));
+    status.notes.extend(yielding(&observation.stored));
     status.notes.extend(unselected_copies(&observation.stored));
     if status.state == state::IDLE && status.source_cluster_id.is_empty() {
         status.state = state::UNKNOWN;
@@ -187,6 +191,16 @@ pub fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
     topic.partitions.iter().map(only_in_source).sum()
 }
 
+fn yielding(stored: &StoredMirror) -> Option<String> {
+    let mut topics = stored.topics().into_iter();
+    let topic = topics.find(|it| has_role(&stored.image, it.image.id, Role::Yielding))?;
+    Some(format!(
+        "the source has yet to read the last commits and ACLs of {}; if this lasts, check its \
+         mirror",
+        topic.name()
+    ))
+}
+
 /// A note on the copies that a change of the patterns has left in the mirror.
 fn unselected_copies(stored: &StoredMirror) -> Option<String> {
     let selection = stored.selection().ok()?;
@@ -250,7 +264,16 @@ fn stored_topic(stored: &StoredMirror, topic: Topic<'_>) -> MirrorTopicStatus {
             ..MirrorPartitionStatus::default()
         }
     });
+    let ownership = of_topic(&stored.image, id).unwrap_or_default();
+    let mut indexes = 0..topic.image.partitions.len() as i32;
     MirrorTopicStatus {
+        term: ownership.term,
+        role: ownership.role.number(),
+        has_seen_source: indexes.all(|it| {
+            mirrors
+                .promoted(id, it)
+                .is_some_and(|it| 0 <= it.source_epoch)
+        }),
         name: topic.name().to_owned(),
         topic_id: id,
         source_topic_id: topic.record.source_topic_id,
@@ -445,7 +468,10 @@ fn summary(stored: &StoredMirror, mut topics: Vec<MirrorTopicStatus>) -> MirrorS
     let lag_ms = copies()
         .map(|it| it.lag_ms)
         .reduce(|a, b| if a.min(b) < 0 { -1 } else { a.max(b) });
+    let pair = of_pair(&stored.image, mirror);
     MirrorStatus {
+        term: pair.map_or(0, |it| it.term),
+        is_owner: pair.is_some_and(|it| it.is_ours),
         name: mirror.name.clone(),
         spec: MirrorSpec {
             bootstrap_servers: settings.bootstrap_servers,

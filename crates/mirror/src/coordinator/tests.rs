@@ -527,9 +527,13 @@ fn the_active_cluster_copies_a_topic_of_its_standby_only_if_it_has_records() {
     let mut original = record(TopicState::Writable);
     original.mirror = String::new();
     apply(&mut active, original);
-    let is_copied = |stored, is_on_standby, end| {
+    let peer = odradek_protocol::messages::mirror::MirrorStatus {
+        topics: vec![odradek_protocol::messages::mirror::MirrorTopicStatus::default()],
+        ..Default::default()
+    };
+    let is_copied = |stored, is_on_standby: bool, end| {
         let source = SourceTopic {
-            is_on_standby,
+            peers: is_on_standby.then(|| peer.clone()).into_iter().collect(),
             partitions: vec![ending_at(end)],
             ..SourceTopic::default()
         };

@@ -42,6 +42,27 @@ pub mod promotion {
     pub const FENCED: i8 = 2;
     /// At once, and without the source.
     pub const FORCED: i8 = 3;
+    /// Like `FORCED`, but the source never gives way. A status shows `FORCED` and a
+    /// [role](super::role).
+    pub const DRILL: i8 = 4;
+}
+
+/// The part that a cluster has in a mirrored topic.
+pub mod role {
+    /// The cluster does not say.
+    pub const UNKNOWN: i8 = 0;
+    /// The source owns the topic.
+    pub const COPY: i8 = 1;
+    /// The same, but the source has yet to read our last commits and rules.
+    pub const YIELDING: i8 = 2;
+    /// Promoted without a planned switch. The source owns the topic until it accepts the claim.
+    pub const CLAIM: i8 = 3;
+    /// A claim that the source never accepts.
+    pub const DRILL: i8 = 4;
+    /// This cluster owns the topic, and has yet to read the source's last commits and rules.
+    pub const TAKING_OVER: i8 = 5;
+    /// This cluster owns the topic.
+    pub const OWNER: i8 = 6;
 }
 
 /// The states of a mirror and of its topics.
@@ -164,6 +185,10 @@ message! {
         pub notes: Vec<String>;
         /// Its topics, sorted by name.
         pub topics: Vec<MirrorTopicStatus>;
+        /// The term of the rules that name no topic; 0 unless the source mirrors this cluster too.
+        pub term: i64, tag 0 in 0..;
+        /// Whether this cluster owns these rules.
+        pub is_owner: bool, tag 1 in 0..;
     }
 
     /// The state of one mirror topic.
@@ -190,6 +215,12 @@ message! {
         pub blockers: Vec<MirrorProblem>;
         /// All its partitions, in order.
         pub partitions: Vec<MirrorPartitionStatus>;
+        /// Rises with each change of the topic's owner; 0 if unknown.
+        pub term: i64, tag 0 in 0..;
+        /// One of [`role`].
+        pub role: i8, tag 1 in 0..;
+        /// Whether the source answered at the promotion, so that `promoted_source_offset` is exact.
+        pub has_seen_source: bool, tag 2 in 0..;
     }
 
     /// The progress of one partition. An unknown number is -1.

@@ -44,6 +44,7 @@ pub(super) struct Topics {
 
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
+#[expect(clippy::struct_excessive_bools, reason = "flags")]
 struct Mode {
     /// Deny writes in the source, then wait for all records. Close the producers first.
     #[arg(long)]
@@ -54,11 +55,15 @@ struct Mode {
     /// Do not wait for the source. Loses the records that are not copied yet.
     #[arg(long)]
     force: bool,
+    /// Like --force, for a test. The source keeps its topics, whatever command follows.
+    #[arg(long)]
+    drill: bool,
 }
 
 impl Mode {
     fn promotion(&self) -> Result<Promotion, Failure> {
         match (self.fence_source, self.producers_stopped, self.force) {
+            _ if self.drill => Ok(Promotion::Drill),
             (true, ..) => Ok(Promotion::Fenced),
             (_, true, _) => Ok(Promotion::Confirmed),
             (.., true) => Ok(Promotion::Forced),
@@ -95,7 +100,8 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         }
         return Ok(());
     }
-    let promotion = mode.promotion()?;
+    let asked = mode.promotion()?;
+    let promotion = if mode.drill { Promotion::Forced } else { asked };
     let mirror = match promotion {
         Promotion::Forced => topics.mirror.stored(&admin).await?,
         _ => admin.describe_mirror(name).await?,
@@ -126,7 +132,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
             ));
         }
     }
-    admin.promote_mirror_topics(name, &names, promotion).await?;
+    admin.promote_mirror_topics(name, &names, asked).await?;
     say(&format!("Promoting {} topic(s).", names.len()));
     if topics.no_wait {
         return Ok(());

@@ -51,6 +51,14 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
             topic.name
         ));
     }
+    let all = patterns::select(&mirror, &options.topics)?;
+    if let Some(topic) = all.iter().find(|it| has_problem(it, "Drill")) {
+        return Err(Failure::Stopped(format!(
+            "The source has promoted {} for a drill, so nothing is deleted. End the drill with \
+             `odradek mirror recopy` in the source.",
+            topic.name
+        )));
+    }
     if topics.is_empty() {
         let message = "None of these topics has failed or diverged, so nothing is deleted.";
         return Err(Failure::Stopped(message.to_owned()));

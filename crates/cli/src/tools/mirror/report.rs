@@ -28,6 +28,14 @@ pub(super) fn text(mirror: &MirrorStatus, with_partitions: bool) -> Vec<String> 
         format!("Selects: {}", settings(spec)),
         format!("Copied:  {groups} group(s), {acls} ACL(s), {quotas} quota(s)"),
     ];
+    lines.extend(mirror.is_owner.map(|is_ours| {
+        let owner = if is_ours {
+            "this cluster"
+        } else {
+            "the source"
+        };
+        format!("Owner:   {owner}, of the ACLs and quotas that name no topic")
+    }));
     let mut section = |more: Vec<String>| {
         lines.extend((!more.is_empty()).then(String::new));
         lines.extend(more);

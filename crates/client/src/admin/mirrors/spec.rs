@@ -80,6 +80,8 @@ pub enum Promotion {
     Fenced,
     /// Does not wait, and loses the records that are not copied yet.
     Forced,
+    /// Like `Forced`, but the source never gives up its topics. A status shows `Forced`.
+    Drill,
 }
 
 impl Promotion {
@@ -89,6 +91,7 @@ impl Promotion {
             Self::Confirmed => "Confirmed",
             Self::Fenced => "Fenced",
             Self::Forced => "Forced",
+            Self::Drill => "Drill",
         }
     }
 
@@ -97,6 +100,7 @@ impl Promotion {
             Self::Confirmed => promotion::CONFIRMED,
             Self::Fenced => promotion::FENCED,
             Self::Forced => promotion::FORCED,
+            Self::Drill => promotion::DRILL,
         }
     }
 

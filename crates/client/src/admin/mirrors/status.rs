@@ -107,6 +107,9 @@ pub struct MirrorStatus {
     pub notes: Vec<String>,
     /// Its topics, sorted by name.
     pub topics: Vec<MirrorTopic>,
+    /// Whether this cluster owns the ACLs and quotas that name no topic. `None` unless the source
+    /// mirrors this cluster too.
+    pub is_owner: Option<bool>,
 }
 
 /// One topic of a mirror.
@@ -200,6 +203,7 @@ impl MirrorStatus {
             quotas: mirror.quotas,
             problems: problems(mirror.problems),
             notes: mirror.notes,
+            is_owner: (0 < mirror.term).then_some(mirror.is_owner),
             topics: topics.map(MirrorTopic::from_wire).collect(),
         }
     }

@@ -9,8 +9,9 @@
 //! - Once a topic is promoted, its clients depend on this cluster while the source is dismantled.
 //!   From then on, a deletion is copied only for an ACL on topics, none of which is promoted, and a
 //!   new DENY only if it also reaches a copy.
-//! - After a switch, two clusters share their rules: whichever has made one, it follows the
-//!   source for as long as both have the same.
+//! - Between two clusters that mirror each other, a rule flows only from its
+//!   [owner](crate::mirror::ownership). Whichever has made it, it follows the owner for as long as
+//!   both have the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,9 +26,12 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::ledger::{
-    ACL, DELETED, DRILL, KEY_BYTES_MAX, OWN, QUOTA, RECORDS_MAX, acl_key, is_shared, names_topic,
-    principal_of, quota_key,
+use super::{
+    ledger::{
+        ACL, KEY_BYTES_MAX, OWN, QUOTA, RECORDS_MAX, acl_key, is_shared, names_topic, principal_of,
+        quota_key,
+    },
+    ownership,
 };
 use crate::{
     decide::{
@@ -36,7 +40,7 @@ use crate::{
         quotas::{QuotaAlteration, alter_quotas},
     },
     image::{AccessRule, MetadataImage, QuotaEntity, ResourcePattern, access_rule_record},
-    mirror::{FORCED, FORMER_FENCE, MirrorLedgerRecord, MirrorRecord},
+    mirror::{FORCED, FORMER_FENCE, MirrorLedgerRecord, MirrorRecord, ownership::Role},
     records::{AccessRuleRecord, Record},
 };
 
@@ -144,7 +148,7 @@ pub fn keep_closed(
     }
 }
 
-pub(super) fn creation_of(pattern: &ResourcePattern, rule: &AccessRule) -> AclCreation {
+fn creation_of(pattern: &ResourcePattern, rule: &AccessRule) -> AclCreation {
     AclCreation {
         resource_type: pattern.resource_type,
         resource_name: pattern.name.to_string(),
@@ -164,21 +168,74 @@ pub fn copy_access(
     acls: Option<&[AclCreation]>,
     quotas: Option<&[EntryData]>,
 ) -> Merged {
-    let topics = || image.mirrors.topics_of(mirror);
-    let is_copying = topics().any(|it| it.state.is_mirrored());
+    copy_access_with(image, mirror, &[], acls, quotas)
+}
+
+/// Like [`copy_access`]. The topics `taken` follow the source a last time, if this cluster is still
+/// taking them over.
+pub fn copy_access_with(
+    image: &MetadataImage,
+    mirror: &str,
+    taken: &[Uuid],
+    acls: Option<&[AclCreation]>,
+    quotas: Option<&[EntryData]>,
+) -> Merged {
+    let name_of = |id| Some(&*image.topic_by_id(id)?.name);
+    let follows = |id: &Uuid| match ownership::of_topic(image, *id).map(|it| it.role) {
+        Some(Role::Copy) => true,
+        Some(Role::TakingOver) => taken.contains(id),
+        _ => false,
+    };
+    let ids = image.mirrors.topics_of(mirror).map(|it| it.topic_id);
+    let copies: BTreeSet<_> = ids.filter(follows).filter_map(name_of).collect();
     let Some(mirror) = image
         .mirrors
         .get(mirror)
-        .filter(|it| is_copying && !it.is_paused)
+        .filter(|it| !copies.is_empty() && !it.is_paused)
     else {
         return Merged::default();
     };
     let is_shared = is_shared(image, &mirror.name);
+    let pair = ownership::of_pair(image, mirror);
+    let promoted = if pair.is_some() {
+        let is_claim =
+            |id: &Uuid| ownership::of_topic(image, *id).is_some_and(|it| it.role.is_claim());
+        let ids = image.mirrors.topics().map(|it| it.topic_id);
+        ids.filter(is_claim).filter_map(name_of).collect()
+    } else if is_shared {
+        BTreeSet::new()
+    } else {
+        migrated(image, mirror)
+    };
+    let writable = image.topics.iter();
+    let writable =
+        writable.filter(|it| !it.is_internal() && !image.mirrors.state(it.id).is_mirrored());
+    let mut merge = Merge {
+        image,
+        mirror,
+        is_shared,
+        follows_general: pair.is_none_or(|it| !it.is_ours),
+        promoted,
+        copies,
+        writable: writable.map(|it| &*it.name).collect(),
+        merged: Merged::default(),
+    };
+    if let Some(acls) = acls.filter(|_| mirror.settings.copies_acls) {
+        merge.acls(acls);
+    }
+    if let Some(quotas) = quotas.filter(|_| mirror.settings.copies_quotas && merge.follows_general)
+    {
+        merge.quotas(quotas);
+    }
+    merge.merged
+}
+
+/// The topics whose applications have left the mirror's source for good.
+fn migrated<'a>(image: &'a MetadataImage, mirror: &MirrorRecord) -> BTreeSet<&'a str> {
     // Teams may move out of one source with a mirror each.
     let siblings = image.mirrors.iter();
     let siblings = siblings.filter(|it| it.source_cluster_id == mirror.source_cluster_id);
     let siblings: Vec<_> = siblings.collect();
-    let name_of = |id| Some(&*image.topic_by_id(id)?.name);
     let promoted = image.mirrors.topics().filter(|it| {
         if siblings.iter().any(|sibling| sibling.name == it.mirror) {
             it.is_promoted()
@@ -187,9 +244,9 @@ pub fn copy_access(
             1 < it.generation
         }
     });
-    let promoted = promoted.filter_map(|it| name_of(it.topic_id));
+    let promoted = promoted.filter_map(|it| Some(&*image.topic_by_id(it.topic_id)?.name));
     // The application stays here if its topic is deleted and created again, but not after a drill.
-    let retired = siblings.iter().flat_map(|sibling| {
+    let retired = siblings.iter().flat_map(|&sibling| {
         let is_forced = |name| {
             image
                 .mirrors
@@ -200,33 +257,15 @@ pub fn copy_access(
             .iter()
             .filter(move |it| !is_forced(*it))
     });
-    let promoted = promoted.chain(retired.map(String::as_str));
-    let copies = topics().filter(|it| it.state.is_mirrored());
-    let writable = image.topics.iter();
-    let writable =
-        writable.filter(|it| !it.is_internal() && !image.mirrors.state(it.id).is_mirrored());
-    let mut merge = Merge {
-        image,
-        mirror,
-        is_shared,
-        promoted: promoted.filter(|_| !is_shared).collect(),
-        copies: copies.filter_map(|it| name_of(it.topic_id)).collect(),
-        writable: writable.map(|it| &*it.name).collect(),
-        merged: Merged::default(),
-    };
-    if let Some(acls) = acls.filter(|_| mirror.settings.copies_acls) {
-        merge.acls(acls);
-    }
-    if let Some(quotas) = quotas.filter(|_| mirror.settings.copies_quotas) {
-        merge.quotas(quotas);
-    }
-    merge.merged
+    promoted.chain(retired.map(String::as_str)).collect()
 }
 
 struct Merge<'a> {
     image: &'a MetadataImage,
     mirror: &'a MirrorRecord,
     is_shared: bool,
+    /// Whether the source owns the rules that name no topic of this cluster.
+    follows_general: bool,
     /// The topics whose clients keep their rules.
     promoted: BTreeSet<&'a str>,
     /// The topics that follow the source.
@@ -425,21 +464,12 @@ impl Merge<'_> {
                 continue;
             };
             let local = here.get(&key).map(|it| it.value.as_str());
-            let has_tombstone = || {
-                image
-                    .mirrors
-                    .in_ledger(&mirror.name, &format!("{DELETED}{key}"))
+            let is_deleted_own = copied.is_none() && is_own;
+            let is_kept = match remote.returns {
+                Returns::Never => is_deleted_own || local != copied,
+                Returns::UnlessOwn => is_deleted_own,
+                Returns::Always => false,
             };
-            let is_deleted_own = copied.is_none() && (is_own || has_tombstone());
-            let is_of_drill = image
-                .mirrors
-                .in_ledger(&mirror.name, &format!("{DRILL}{key}"));
-            let is_kept = is_of_drill
-                || match remote.returns {
-                    Returns::Never => is_deleted_own || local != copied,
-                    Returns::UnlessOwn => is_deleted_own,
-                    Returns::Always => false,
-                };
             match creation {
                 _ if local == Some(value.as_str()) => {
                     if copied == local || KEY_BYTES_MAX < key.len() + OWN.len() {
@@ -500,18 +530,16 @@ impl Merge<'_> {
 
     /// An ACL that names a topic follows the source as long as that topic does, or may yet do so.
     fn covers(&self, pattern: &ResourcePattern, rule: &AccessRule) -> bool {
-        let is_followed = || match self.image.topic(&pattern.name) {
-            Some(topic) => self
-                .image
-                .mirrors
-                .writer_of(topic.id)
-                .is_some_and(|it| it.name == self.mirror.name),
-            None => {
-                self.image.has_durability_level()
-                    && (self.is_shared || !self.mirror.has_retired(&pattern.name, Uuid::nil()))
-            }
+        let is_followed = if !names_topic(pattern) {
+            self.follows_general
+        } else if self.image.topic(&pattern.name).is_some() {
+            self.copies.contains(&*pattern.name)
+        } else {
+            self.follows_general
+                && self.image.has_durability_level()
+                && (self.is_shared || !self.mirror.has_retired(&pattern.name, Uuid::nil()))
         };
-        !self.excludes(&rule.principal) && (!names_topic(pattern) || is_followed())
+        is_followed && !self.excludes(&rule.principal)
     }
 
     fn excludes_user(&self, entity: &[EntityData]) -> bool {
@@ -538,12 +566,12 @@ fn may_serve(pattern: &ResourcePattern, topics: &BTreeSet<&str>) -> bool {
 }
 
 /// The entity of a quota, with its parts in our order.
-pub(super) fn parts_of(entry: &EntryData) -> Vec<EntityData> {
+fn parts_of(entry: &EntryData) -> Vec<EntityData> {
     let entity = QuotaEntity::from_parts(&entry.entity);
     entity.map_or_else(|_| entry.entity.clone(), |it| it.to_parts())
 }
 
-pub(super) fn binding(acl: &AclCreation) -> Binding {
+fn binding(acl: &AclCreation) -> Binding {
     let pattern = ResourcePattern {
         resource_type: acl.resource_type,
         pattern_type: acl.resource_pattern_type,

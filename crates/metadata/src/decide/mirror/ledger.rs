@@ -7,7 +7,6 @@ use odradek_protocol::{
     messages::describe_client_quotas::EntityData,
     quota::USER,
 };
-use uuid::Uuid;
 
 use crate::{
     decide::Refusal,
@@ -21,22 +20,12 @@ pub const ACL: &str = "acl ";
 /// The prefix of quotas in the ledger.
 pub const QUOTA: &str = "quota ";
 
-/// The prefix of the [tombstone](super::tombstones) of a rule.
-pub(super) const DELETED: &str = "deleted ";
-
 /// The prefix of a rule that was made here, and that the source has too. The source may have copied
 /// it from here, so it must not come back after its deletion.
 pub(super) const OWN: &str = "own ";
 
-/// The prefix of a rule that the source has got during a drill. It is not copied before the source
-/// takes over.
-pub(super) const DRILL: &str = "drill ";
-
 /// The entry of the ledger that says that the source has taken over with our rules.
 const SHARED: &str = "shared";
-
-/// The prefix of the id of a topic that the source has taken over by force.
-const TAKEN: &str = "taken ";
 
 /// The longest string in a record.
 pub(super) const KEY_BYTES_MAX: usize = i16::MAX as usize;
@@ -47,13 +36,6 @@ pub(super) const RECORDS_MAX: usize = 2000;
 /// Whether the mirror follows a source that mirrors our rules, too.
 pub fn is_shared(image: &MetadataImage, mirror: &str) -> bool {
     image.mirrors.in_ledger(mirror, SHARED)
-}
-
-/// Whether [`share`] has seen that the source has taken over this topic by force.
-pub fn is_taken(image: &MetadataImage, mirror: &str, topic_id: Uuid) -> bool {
-    image
-        .mirrors
-        .in_ledger(mirror, &format!("{TAKEN}{topic_id}"))
 }
 
 /// Notes the rules that the source has taken over as copies of its own, so that they end here if it
@@ -70,12 +52,6 @@ pub(super) fn share(
     let topics: BTreeSet<_> = taken.topics.iter().map(String::as_str).collect();
     // `None` leaves the entry of a rule as it is.
     let mut wanted = BTreeMap::from([(SHARED.to_owned(), Some(String::new()))]);
-    wanted.extend(
-        taken
-            .diverged
-            .iter()
-            .map(|id| (format!("{TAKEN}{id}"), Some(String::new()))),
-    );
     for (pattern, rule) in image.acls.iter() {
         let is_taken = if names_topic(pattern) {
             topics.contains(&*pattern.name)
@@ -100,19 +76,10 @@ pub(super) fn share(
     }
     let mut changed = Vec::new();
     for (key, copied) in image.mirrors.ledger(&mirror.name) {
-        // Only a planned promotion has copied all our deletions.
-        let rule = key
-            .strip_prefix(DELETED)
-            .filter(|_| taken.diverged.is_empty())
-            .unwrap_or(key);
-        let is_rule = acls && rule.starts_with(ACL)
-            || quotas && rule.starts_with(QUOTA)
-            || key.starts_with(DRILL);
+        let is_rule = acls && key.starts_with(ACL) || quotas && key.starts_with(QUOTA);
         match wanted.get(key) {
             Some(value) if value.as_deref() == Some(copied) => drop(wanted.remove(key)),
-            None if is_rule && taken.is_complete || key.starts_with(TAKEN) => {
-                changed.push((key.to_owned(), None));
-            }
+            None if is_rule && taken.is_complete => changed.push((key.to_owned(), None)),
             _ => {}
         }
     }
@@ -142,7 +109,6 @@ pub(super) fn bequeath(image: &MetadataImage, mirror: &MirrorRecord) -> Vec<Reco
         let is_rule = key.starts_with(ACL) || key.starts_with(QUOTA);
         image.has_durability_level()
             && (key.starts_with(FORMER_FENCE)
-                || key.starts_with(DELETED)
                 || of_topics.contains(key)
                 || is_rule && !has_promoted)
     };

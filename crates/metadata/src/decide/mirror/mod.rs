@@ -7,7 +7,7 @@
 //! - `standby`: fences a source, and turns it into a copy
 //! - [`access`]: merges the source's ACLs and quotas into ours
 //! - [`ledger`]: remembers where each ACL and quota came from
-//! - [`tombstones`]: keeps a deleted rule from coming back from a standby
+//! - [`ownership`]: which of two clusters owns a topic, and the rules that name no topic
 //! - `lookup`: finds the objects of a change, or refuses it
 //!
 //! **Invariants:**
@@ -15,10 +15,13 @@
 //! - A change that has been made already has no records.
 
 pub mod access;
-pub mod drill;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod access_tests;
 pub mod ledger;
 mod lifecycle;
 mod lookup;
+pub mod ownership;
 mod partitions;
 mod promotion;
 pub mod recopy;
@@ -26,10 +29,6 @@ mod standby;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
-pub mod tombstones;
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tombstones_tests;
 mod topics;
 
 pub use self::topics::check_client_configs;
@@ -44,7 +43,7 @@ use super::{
 use crate::{
     features::{DURABILITY, METADATA_VERSION, MIRRORS},
     image::{MetadataImage, Phase},
-    mirror::Change,
+    mirror::{Change, PromotionMode::Forced},
     records::Record,
 };
 
@@ -91,7 +90,6 @@ fn check_cluster(image: &MetadataImage, change: &Change) -> Result<(), Refusal> 
         | Change::ClaimFence { .. }
         | Change::Unretire { .. }
         | Change::DropBlank { .. }
-        | Change::ExpireTombstones { .. }
         | Change::ShareAccess { .. } => DURABILITY,
         _ => MIRRORS,
     };
@@ -154,15 +152,16 @@ fn decide(
         Change::DropBlank { topic_id, leader_epochs } =>
             topics::drop_blank(image, *topic_id, leader_epochs),
         Change::Unretire { mirror, topic } => recopy::unretire(image, mirror, topic),
-        Change::CopyInDrill { mirror, original, acls } => {
-            lookup::running_mirror(image, mirror)?;
-            Ok(drill::copy_in_drill(image, mirror, *original, acls).records)
-        }
         Change::ShareAccess { mirror, takeover } => ledger::share(image, mirror, takeover),
-        Change::ExpireTombstones { mirror, acls, quotas, now_ms } =>
-            Ok(tombstones::expire(image, mirror, acls.as_deref(), quotas.as_deref(), *now_ms)),
+        Change::SetOwnership { topic_id, seen, next } =>
+            ownership::replace(image, *topic_id, seen, next),
+        Change::RaisePairTerm { mirror, term } => ownership::raise_pair_term(image, mirror, *term),
+        Change::NoteClaim { mirror, topic_id, claimant, end } =>
+            ownership::note_claim(image, mirror, *topic_id, *claimant, *end),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>
-            promotion::start(image, mirror, topic_ids, *mode, *now_ms, random()),
+            promotion::start(image, mirror, topic_ids, *mode, false, *now_ms, random()),
+        Change::StartDrill { mirror, topic_ids, now_ms } =>
+            promotion::start(image, mirror, topic_ids, Forced, true, *now_ms, random()),
         Change::CancelPromotion { mirror, topic_ids } =>
             promotion::cancel(image, mirror, topic_ids),
         Change::FenceRemoved { topic_id } => promotion::fence_removed(image, *topic_id),
@@ -177,6 +176,11 @@ fn decide(
         Change::CopyAccess { mirror, acls, quotas } => {
             lookup::running_mirror(image, mirror)?;
             Ok(access::copy_access(image, mirror, acls.as_deref(), quotas.as_deref()).records)
+        }
+        Change::CopyLastAccess { mirror, topic_ids, acls, quotas } => {
+            lookup::running_mirror(image, mirror)?;
+            let acls = acls.as_deref();
+            Ok(access::copy_access_with(image, mirror, topic_ids, acls, quotas.as_deref()).records)
         }
     }
 }

@@ -13,13 +13,17 @@ use uuid::Uuid;
 use super::{
     Decision,
     lookup::{self, edited, invalid, outdated},
+    ownership,
     partitions::{begin_epoch, epoch_above, facts, next_epochs},
 };
 use crate::{
     decide::Refusal,
     features::DURABILITY,
     image::MetadataImage,
-    mirror::{MirrorTopicRecord, Promoted, PromotedTopic, Promotion, PromotionMode, TopicState},
+    mirror::{
+        MirrorTopicRecord, Promoted, PromotedTopic, Promotion, PromotionMode, TopicState,
+        ownership::Role,
+    },
 };
 
 /// Only the named topics change, so that a forced promotion never loses records of another topic.
@@ -28,10 +32,14 @@ pub(super) fn start(
     mirror: &str,
     topic_ids: &[Uuid],
     mode: PromotionMode,
+    is_drill: bool,
     now_ms: i64,
     id: Uuid,
 ) -> Decision {
     let mut topics = named(image, mirror, topic_ids)?;
+    let claim =
+        |it: &&MirrorTopicRecord| ownership::of_start(image, mirror, it.topic_id, mode, is_drill);
+    let mut records: Vec<_> = topics.iter().filter_map(claim).collect();
     topics.retain(|it| it.state.is_mirrored());
     let first = topics.first().and_then(|it| it.promotion.as_ref());
     let running = first.filter(|it| it.mode == mode);
@@ -39,7 +47,7 @@ pub(super) fn start(
         .iter()
         .all(|it| running.is_some() && it.promotion.as_ref() == running)
     {
-        return Ok(Vec::new());
+        return Ok(records);
     }
     let promotion = Promotion {
         id,
@@ -48,14 +56,15 @@ pub(super) fn start(
         started_ms: now_ms,
         finished_ms: 0,
     };
-    change_all(image, &topics, |it| {
+    records.extend(change_all(image, &topics, |it| {
         it.state = TopicState::Draining;
         it.promotion = Some(promotion.clone());
         if mode == PromotionMode::Fenced && !it.fences_source {
             it.fences_source = true;
             it.is_fence_unclaimed = DURABILITY <= image.metadata_version();
         }
-    })
+    })?);
+    Ok(records)
 }
 
 pub(super) fn cancel(image: &MetadataImage, mirror: &str, topic_ids: &[Uuid]) -> Decision {
@@ -133,6 +142,14 @@ pub(super) fn finish(
             topic,
             ends.ok_or_else(|| outdated("The promotion"))?,
         )?);
+        if topic
+            .promotion
+            .as_ref()
+            .is_some_and(|it| it.mode == PromotionMode::Fenced)
+        {
+            let next = ownership::next_term(image, &topic.mirror, topic.topic_id, Role::TakingOver);
+            records.push(next);
+        }
         records.extend(edited(topic, |it| {
             it.state = TopicState::Writable;
             if let Some(promotion) = &mut it.promotion {

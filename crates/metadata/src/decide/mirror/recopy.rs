@@ -9,6 +9,7 @@ use super::{
     Decision,
     ledger::entry,
     lookup::{self, edited, invalid},
+    ownership,
 };
 use crate::{
     image::MetadataImage,
@@ -108,8 +109,13 @@ pub(super) fn copy_again(image: &MetadataImage, mirror: &str, topic_id: Uuid) ->
     lines.extend(epoch.map(|epoch| format!("{EPOCH}{epoch}")));
     let request = entry(&mirror.name, key(name), Some(lines.join("\n")));
     // The removal of a promoted topic retires its name, so the mirror's record comes after it.
+    let mut records = ownership::forget(image, &mirror.name, topic_id);
     let mut mirror = mirror.clone();
     mirror.forget_retired(name);
-    let removal = RemoveTopicRecord { topic_id };
-    Ok(vec![removal.into(), mirror.into(), request])
+    records.extend([
+        RemoveTopicRecord { topic_id }.into(),
+        mirror.into(),
+        request,
+    ]);
+    Ok(records)
 }

@@ -10,12 +10,13 @@ use uuid::Uuid;
 use super::{
     Decision,
     lookup::{self, edited, invalid, outdated},
+    ownership,
     partitions::{facts, next_epochs},
 };
 use crate::{
     features::DURABILITY,
     image::MetadataImage,
-    mirror::{MirrorTopicRecord, TopicState},
+    mirror::{MirrorTopicRecord, TopicState, ownership::Role},
 };
 
 const CLUSTER_ID_BYTES_MAX: usize = 200;
@@ -122,6 +123,12 @@ pub(super) fn reverse(
         ..MirrorTopicRecord::default()
     };
     let mut records: Vec<_> = next_epochs(topic).chain([copy.into()]).collect();
+    records.push(ownership::next_term(
+        image,
+        &mirror.name,
+        topic_id,
+        Role::Yielding,
+    ));
     // The mirror that has brought the topic here must not copy it again once it is deleted.
     if present.is_promoted()
         && present.mirror != mirror.name

@@ -12,9 +12,8 @@ use odradek_protocol::{
 
 use super::{
     access::{copy_access, fence, has_acl, keep_closed},
-    drill::copy_in_drill,
+    ownership,
     tests::{add, identify, name},
-    tombstones::{self, GRACE_MS},
 };
 use crate::{
     decide::sample_cluster::{Cluster, RULES, TOPIC},
@@ -78,11 +77,6 @@ fn rules(cluster: &Cluster) -> [bool; 3] {
     [grant, deny, !cluster.image.quotas.is_empty()]
 }
 
-fn commit_for_client(cluster: &mut Cluster, mut records: Vec<Record>) {
-    records.extend(tombstones::of_change(&cluster.image, &records));
-    cluster.commit(records);
-}
-
 fn set_rules(cluster: &mut Cluster, is_removed: bool) {
     let quota = ClientQuotaRecord {
         entity: user(),
@@ -91,11 +85,11 @@ fn set_rules(cluster: &mut Cluster, is_removed: bool) {
         is_removed,
     };
     let [grant, deny] = acls().map(|it| acl_record(it, is_removed));
-    commit_for_client(cluster, vec![grant, deny, quota.into()]);
+    cluster.commit(vec![grant, deny, quota.into()]);
 }
 
 /// One round of a mirror that has seen these [`rules`] in a source which mirrors it too.
-fn merge(cluster: &mut Cluster, seen: [bool; 3], now_ms: i64) {
+fn merge(cluster: &mut Cluster, seen: [bool; 3]) {
     let quota = seen[2].then(|| EntryData {
         entity: user(),
         values: vec![ValueData {
@@ -109,14 +103,18 @@ fn merge(cluster: &mut Cluster, seen: [bool; 3], now_ms: i64) {
         .collect();
     let acls = Some(acls.as_slice());
     let quotas = Some(quota.as_slice());
-    cluster.commit(tombstones::expire(
-        &cluster.image,
-        &name(),
-        acls,
-        quotas,
-        now_ms,
-    ));
     cluster.commit(copy_access(&cluster.image, &name(), acls, quotas).records);
+}
+
+fn name_owner(cluster: &mut Cluster, is_ours: bool) {
+    let mirror = cluster.image.mirrors.get(&name()).unwrap();
+    let fits =
+        |term: &i64| ownership::pair_in_term(&cluster.image, mirror, *term).is_ours == is_ours;
+    let term = [1, 2].into_iter().find(fits).unwrap();
+    let mirror = name();
+    cluster
+        .change(Change::RaisePairTerm { mirror, term })
+        .unwrap();
 }
 
 /// The standby has taken over one topic.
@@ -142,6 +140,8 @@ fn the_last_change_of_a_rule_holds_in_both_clusters_in_any_order_of_merges() {
     const STEPS: u32 = 6;
     let mut first = [with_mirror(), with_mirror()];
     first[1].change(add("a")).unwrap();
+    name_owner(&mut first[0], true);
+    name_owner(&mut first[1], false);
     for order in 0..3_u32.pow(STEPS) {
         for switch_at in [0, 2, 4] {
             let [mut active, mut standby] = first.each_ref().map(|it| Cluster {
@@ -160,70 +160,13 @@ fn the_last_change_of_a_rule_holds_in_both_clusters_in_any_order_of_merges() {
                         set_rules(&mut active, is_set);
                         is_set = !is_set;
                     }
-                    1 => merge(&mut active, rules(&standby), 0),
-                    _ => merge(&mut standby, rules(&active), 0),
+                    1 => merge(&mut active, rules(&standby)),
+                    _ => merge(&mut standby, rules(&active)),
                 }
                 assert_eq!(rules(&active), [is_set; 3], "{steps:?}, {switch_at}");
             }
             assert_eq!(rules(&standby), [is_set; 3], "{steps:?}, {switch_at}");
         }
-    }
-}
-
-/// A cluster with a copy, whose client has made the rules and deleted them.
-fn after_a_revocation() -> Cluster {
-    let mut cluster = with_mirror();
-    cluster.change(add("a")).unwrap();
-    set_rules(&mut cluster, false);
-    set_rules(&mut cluster, true);
-    cluster
-}
-
-#[test]
-fn a_tombstone_outlasts_a_late_copy_and_then_expires() {
-    let mut cluster = after_a_revocation();
-    for (is_seen, now_ms) in [
-        (false, 0),
-        (false, GRACE_MS - 1),
-        (true, GRACE_MS),
-        (false, 2 * GRACE_MS),
-    ] {
-        merge(&mut cluster, [is_seen; 3], now_ms);
-        assert_eq!(rules(&cluster), [false; 3]);
-        assert!(tombstones::exist(&cluster.image, &name()));
-    }
-    merge(&mut cluster, [false; 3], 3 * GRACE_MS);
-    merge(&mut cluster, [true; 3], 3 * GRACE_MS);
-    assert_eq!(rules(&cluster), [true; 3]);
-}
-
-#[test]
-fn a_source_that_copies_no_rule_from_here_needs_no_tombstone() {
-    let mut cluster = after_a_revocation();
-    cluster.commit(tombstones::expire(&cluster.image, &name(), None, None, 0));
-    assert!(!tombstones::exist(&cluster.image, &name()));
-}
-
-#[test]
-fn tombstones_end_with_a_planned_switch_but_not_with_a_forced_one() {
-    for diverged in [vec![], vec![TOPIC]] {
-        let mut cluster = after_a_revocation();
-        let is_planned = diverged.is_empty();
-        let takeover = Takeover {
-            acls: true,
-            quotas: true,
-            is_complete: true,
-            diverged,
-            ..Takeover::default()
-        };
-        cluster
-            .change(Change::ShareAccess {
-                mirror: name(),
-                takeover,
-            })
-            .unwrap();
-        merge(&mut cluster, [true; 3], 0);
-        assert_eq!(rules(&cluster), [is_planned; 3]);
     }
 }
 
@@ -238,7 +181,7 @@ fn the_deny_of_a_copied_topic_comes_back_whoever_made_it() {
     }];
     for is_removed in [false, true] {
         let records = vec![acl_record(deny[0].clone(), is_removed)];
-        commit_for_client(&mut standby, records);
+        standby.commit(records);
     }
     standby.commit(copy_access(&standby.image, &name(), Some(&deny), None).records);
     assert!(has_acl(&standby.image, &deny[0]));
@@ -255,7 +198,7 @@ fn an_acl_that_both_clusters_had_ends_with_the_sources_unless_a_writable_topic_m
         ..fence(prefix)
     });
     let records = grants.iter().map(|it| acl_record(it.clone(), false));
-    commit_for_client(&mut standby, records.collect());
+    standby.commit(records.collect());
     standby.commit(copy_access(&standby.image, &name(), Some(&grants), None).records);
     for _ in 0..2 {
         let merged = copy_access(&standby.image, &name(), Some(&[]), None);
@@ -264,25 +207,6 @@ fn an_acl_that_both_clusters_had_ends_with_the_sources_unless_a_writable_topic_m
         let present = grants.each_ref().map(|it| has_acl(&standby.image, it));
         assert_eq!(present, [false, true]);
     }
-}
-
-#[test]
-fn a_drill_adds_and_removes_no_general_rule() {
-    let mut active = with_mirror();
-    active.change(add("drill")).unwrap();
-    let [old, new] = ["old.", "new."].map(|prefix| AclCreation {
-        resource_pattern_type: PREFIXED,
-        ..fence(prefix)
-    });
-    let mut acls = vec![old.clone()];
-    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
-    acls = vec![new.clone(), fence("drill")];
-    let original = active.image.topic("drill").unwrap().id;
-    active.commit(copy_in_drill(&active.image, &name(), original, &acls).records);
-    let present = [&old, &new, &fence("drill")].map(|it| has_acl(&active.image, it));
-    assert_eq!(present, [true, false, true]);
-    active.commit(copy_access(&active.image, &name(), Some(&acls), None).records);
-    assert!(!has_acl(&active.image, &new), "also after the drill");
 }
 
 #[test]
