@@ -29,10 +29,8 @@ use odradek_metadata::{
     },
 };
 use odradek_mirror::coordinator::{
-    discovery::{BLANK_FENCE, TopicAction, replaceable, topic_action},
-    observation::{
-        DIVERGED, SourcePartition, SourceTopic, SourceTopics, StoredMirror, mark_copies,
-    },
+    discovery::{BLANK_FENCE, TopicAction, mark_copies, replaceable, topic_action},
+    observation::{DIVERGED, SourcePartition, SourceTopic, SourceTopics, StoredMirror},
     ownership, status,
 };
 use odradek_protocol::{
@@ -209,7 +207,7 @@ impl World {
             });
             let settings = Settings {
                 bootstrap_servers: "other:9092".to_owned(),
-                topics: vec!["t".to_owned(), "u".to_owned()],
+                topics: vec!["t|u".to_owned()],
                 copies_acls: true,
                 ..Default::default()
             };

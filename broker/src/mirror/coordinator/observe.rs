@@ -26,10 +26,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     context::Context,
-    discovery::{TopicAction, topic_action},
+    discovery::{self, TopicAction, topic_action},
     findings::problem,
     observation::{
-        self, Observation, Reports, SourcePartition, SourceTopic, SourceTopics, StoredMirror, Topic,
+        Observation, Reports, SourcePartition, SourceTopic, SourceTopics, StoredMirror, Topic,
     },
 };
 use crate::mirror::source::{Source, mirrors_of};
@@ -258,7 +258,7 @@ async fn mark_copies(
     topics: &mut SourceTopics,
 ) -> Result<(), MirrorProblem> {
     let answer = mirrors_of(&source.any_broker().await?).await?;
-    observation::mark_copies(stored, topics, answer.map(|it| it.mirrors));
+    discovery::mark_copies(stored, topics, answer.map(|it| it.mirrors));
     Ok(())
 }
 

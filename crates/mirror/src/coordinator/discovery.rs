@@ -8,20 +8,21 @@
 //! **Invariant:** an existing topic becomes a copy only after such a switch, which leaves equal
 //! logs. A new copy replaces an existing topic only if that has never had a record.
 
+use std::sync::Arc;
+
 use odradek_metadata::{
     TopicImage,
-    decide::mirror::ownership::has_role,
     mirror::{TopicState, ownership::Role},
 };
-use odradek_protocol::messages::mirror::{MirrorProblem, promotion};
+use odradek_protocol::messages::mirror::{MirrorProblem, MirrorStatus, promotion, state};
 use uuid::Uuid;
 
 use super::{
     findings::problem,
     observation::{
-        DIVERGED, DRILL, EXISTS, RETIRED, SourceTopic, SourceTopics, StoredMirror, Topic,
+        DIVERGED, DRILL, EXISTS, RETIRED, SourceTopic, SourceTopics, Standing, StoredMirror,
     },
-    ownership::{pair, role_of},
+    ownership::{role_of, standing},
 };
 
 /// The mirror's action for one source topic.
@@ -40,6 +41,36 @@ pub enum TopicAction {
     Reverse(Uuid),
     /// Do not copy it, and report this problem. Usually a topic here has the same name.
     Skip(MirrorProblem),
+}
+
+/// Marks the `topics` that the source has from its own mirrors. `mirrors` is `None` unless the
+/// source is an Odradek.
+pub fn mark_copies(
+    stored: &StoredMirror,
+    topics: &mut SourceTopics,
+    mirrors: Option<Vec<MirrorStatus>>,
+) {
+    let is_odradek = mirrors.is_some();
+    let mut mirrors = mirrors.unwrap_or_default();
+    for mirror in &mirrors {
+        for copy in &mirror.topics {
+            if let Some(topic) = topics
+                .get_mut(&copy.name)
+                .filter(|it| it.id == copy.topic_id)
+            {
+                topic.is_mirrored = copy.state != state::PROMOTED;
+                topic.as_copy = stored.is_peer(mirror).then(|| copy.clone());
+            }
+        }
+    }
+    mirrors.retain(|it| stored.is_peer(it));
+    let standing = standing(stored, &mirrors);
+    let peers = Arc::from(mirrors);
+    for topic in topics.values_mut() {
+        topic.is_odradek = is_odradek;
+        topic.peers = Arc::clone(&peers);
+        topic.standing = standing;
+    }
 }
 
 /// Chooses the action for the source topic `name`.
@@ -76,11 +107,18 @@ pub fn topic_action(stored: &StoredMirror, name: &str, source: &SourceTopic) -> 
             ));
         }
         let is_unclaimed = source.as_copy.is_none() && !source.is_used();
-        if is_unclaimed && is_active(stored, source) {
+        if is_unclaimed && source.standing == Standing::Active {
             return TopicAction::Skip(problem(
                 "TopicOnlyOnStandby",
                 "it has no record, and a copy would be read-only on the active cluster; delete it \
                  in the source, and create it here if you need it",
+            ));
+        }
+        if source.standing == Standing::Arriving {
+            return TopicAction::Skip(problem(
+                "SwitchInProgress",
+                "it waits until the source has turned its old topics into copies; if that takes \
+                 long, check the mirror there",
             ));
         }
         return TopicAction::Create;
@@ -128,8 +166,9 @@ pub fn replaceable<'a>(
     let is_ordinary = stored.image.mirrors.topic(local.id).is_none_or(|it| {
         it.generation == 0 && (it.state == TopicState::Writable || it.fenced_by == BLANK_FENCE)
     });
-    let is_original =
-        !source.is_odradek || source.peers.is_empty() && stored.has_copies() || source.is_used();
+    let is_original = !source.is_odradek
+        || source.standing == Standing::Unpaired && stored.has_copies()
+        || source.is_used();
     let is_in_the_way =
         matches!(topic_action(stored, name, source), TopicAction::Skip(it) if it.reason == EXISTS);
     // After a promotion, the name may have been given to a new topic on purpose.
@@ -137,16 +176,8 @@ pub fn replaceable<'a>(
         && !stored.mirror.has_retired(name, source.id)
         && (deleted_original(stored, source).is_none() || stored.awaits_recopy(name));
     let is_replaceable = stored.has_durability_level() && is_in_the_way && is_ordinary;
-    (is_replaceable && is_original && !is_active(stored, source)).then_some(local)
-}
-
-/// Whether the source mirrors this cluster too, and the clients are here: this cluster owns the
-/// pair, or has claimed topics after a disaster.
-fn is_active(stored: &StoredMirror, source: &SourceTopic) -> bool {
-    let is_claim = |it: Topic<'_>| has_role(&stored.image, it.image.id, Role::Claim);
-    !source.peers.is_empty()
-        && (pair(stored, &source.peers).is_some_and(|it| it.is_ours)
-            || stored.topics().into_iter().any(is_claim))
+    let has_clients = matches!(source.standing, Standing::Arriving | Standing::Active);
+    (is_replaceable && is_original && !has_clients).then_some(local)
 }
 
 /// The id of our original, if the source has promoted its copy without a planned switch, and

@@ -82,36 +82,24 @@ pub struct SourceTopic {
     pub is_mirrored: bool,
     /// The source's mirrors of our cluster, as its metadata describes them.
     pub peers: Arc<[MirrorStatus]>,
+    /// What our cluster is to the source.
+    pub standing: Standing,
     /// Whether the source is an Odradek with mirrors.
     pub is_odradek: bool,
 }
 
-/// Marks the `topics` that the source has from its own mirrors. `mirrors` is `None` unless the
-/// source is an Odradek.
-pub fn mark_copies(
-    stored: &StoredMirror,
-    topics: &mut SourceTopics,
-    mirrors: Option<Vec<MirrorStatus>>,
-) {
-    let is_odradek = mirrors.is_some();
-    let mut mirrors = mirrors.unwrap_or_default();
-    for mirror in &mirrors {
-        for copy in &mirror.topics {
-            if let Some(topic) = topics
-                .get_mut(&copy.name)
-                .filter(|it| it.id == copy.topic_id)
-            {
-                topic.is_mirrored = copy.state != state::PROMOTED;
-                topic.as_copy = stored.is_peer(mirror).then(|| copy.clone());
-            }
-        }
-    }
-    mirrors.retain(|it| stored.is_peer(it));
-    let peers = Arc::from(mirrors);
-    for topic in topics.values_mut() {
-        topic.is_odradek = is_odradek;
-        topic.peers = Arc::clone(&peers);
-    }
+/// The place of a cluster in a pair of clusters that mirror each other.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Standing {
+    /// The source does not mirror this cluster.
+    #[default]
+    Unpaired,
+    /// The clients are in the source.
+    Standby,
+    /// A planned switch is bringing the last topics here, and the pair's rules will follow them.
+    Arriving,
+    /// The clients are here: this cluster owns the pair, or has claimed topics after a disaster.
+    Active,
 }
 
 impl SourceTopic {

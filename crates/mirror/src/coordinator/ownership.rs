@@ -8,13 +8,14 @@
 //! - A claim counts for the old owner until that has a copy, so it changes nothing there.
 
 use std::{
+    cell::{LazyCell, OnceCell},
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
 use odradek_metadata::{
     TopicImage,
-    decide::mirror::ownership::{end_at_claim, of_pair, of_topic, pair_in_term},
+    decide::mirror::ownership::{end_at_claim, has_role, of_pair, of_topic, pair_in_term},
     mirror::{
         Change, Takeover,
         ownership::{Ownership, Pair, Role},
@@ -23,28 +24,33 @@ use odradek_metadata::{
 use odradek_protocol::messages::mirror::{MirrorStatus, MirrorTopicStatus, promotion, state};
 use uuid::Uuid;
 
-use super::observation::{StoredMirror, Topic};
+use super::observation::{Standing, StoredMirror, Topic};
 use crate::Selection;
 
 /// The topics of the peers.
 struct Theirs<'a> {
     topics: BTreeMap<&'a str, &'a MirrorTopicStatus>,
-    selections: Vec<Selection>,
+    peers: &'a [MirrorStatus],
+    selections: OnceCell<Vec<Selection>>,
 }
 
 impl<'a> Theirs<'a> {
     fn of(peers: &'a [MirrorStatus]) -> Self {
         let topics = peers.iter().flat_map(|it| &it.topics);
-        let selection =
-            |it: &MirrorStatus| Selection::new(&it.spec.topics, &it.spec.excluded_topics).ok();
         Self {
             topics: topics.map(|it| (it.name.as_str(), it)).collect(),
-            selections: peers.iter().filter_map(selection).collect(),
+            peers,
+            selections: OnceCell::new(),
         }
     }
 
     fn selects(&self, name: &str) -> bool {
-        self.selections.iter().any(|it| it.copies_topic(name))
+        let compile =
+            |it: &MirrorStatus| Selection::new(&it.spec.topics, &it.spec.excluded_topics).ok();
+        let selections = self
+            .selections
+            .get_or_init(|| self.peers.iter().filter_map(compile).collect());
+        selections.iter().any(|it| it.copies_topic(name))
     }
 
     fn copy_of(&self, topic: &TopicImage) -> Option<&'a MirrorTopicStatus> {
@@ -121,6 +127,25 @@ pub fn pair(stored: &StoredMirror, peers: &[MirrorStatus]) -> Option<Pair> {
         .find(|it| it.is_ours == is_ours)
 }
 
+/// The place of this cluster in the pair.
+pub fn standing(stored: &StoredMirror, peers: &[MirrorStatus]) -> Standing {
+    if peers.is_empty() {
+        return Standing::Unpaired;
+    }
+    let topics = stored.topics();
+    let has = |it: &Topic<'_>, role| has_role(&stored.image, it.image.id, role);
+    let theirs = Theirs::of(peers);
+    let is_arriving = |it: &Topic<'_>| has(it, Role::TakingOver) && theirs.selects(it.name());
+    let has_claim = topics.iter().any(|it| has(it, Role::Claim));
+    if has_claim || pair(stored, peers).is_some_and(|it| it.is_ours) {
+        Standing::Active
+    } else if !stored.has_copies() && topics.iter().any(is_arriving) {
+        Standing::Arriving
+    } else {
+        Standing::Standby
+    }
+}
+
 /// The numbers of mirrored topics that this cluster and the source own. A topic that is being
 /// handed over counts for its old owner, unless no mirror would copy it back there.
 fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
@@ -133,13 +158,11 @@ fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
     let siblings: Vec<_> = siblings
         .filter_map(|it| StoredMirror::find(Arc::clone(image), &it.name))
         .collect();
-    let selections: Vec<_> = siblings
-        .iter()
-        .filter_map(|it| it.selection().ok())
-        .collect();
-    let is_left = |role: Role, is_selected: bool| match role {
+    let selections =
+        LazyCell::new(|| Vec::from_iter(siblings.iter().filter_map(|it| it.selection().ok())));
+    let is_left = |role: Role, is_selected: &dyn Fn() -> bool| match role {
         Role::Copy | Role::Yielding => true,
-        Role::Claim | Role::Drill | Role::TakingOver => is_selected,
+        Role::Claim | Role::Drill | Role::TakingOver => is_selected(),
         Role::Owner => false,
     };
     let of_source = siblings
@@ -147,10 +170,9 @@ fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
         .flat_map(StoredMirror::topics)
         .filter(|topic| {
             let present = of_topic(image, topic.image.id).unwrap_or_default();
-            is_left(
-                theirs.next(*topic, present).role,
-                theirs.selects(topic.name()),
-            )
+            is_left(theirs.next(*topic, present).role, &|| {
+                theirs.selects(topic.name())
+            })
         });
     let ours = theirs.topics.values().filter(|it| {
         let is_accepted = role_of(it).is_claim()
@@ -158,10 +180,9 @@ fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
                 .iter()
                 .any(|ours| ours.topic(&it.name).is_some_and(Topic::is_copy));
         !is_accepted
-            && is_left(
-                role_of(it),
-                selections.iter().any(|ours| ours.copies_topic(&it.name)),
-            )
+            && is_left(role_of(it), &|| {
+                selections.iter().any(|ours| ours.copies_topic(&it.name))
+            })
     });
     [ours.count(), of_source.count()]
 }
@@ -273,7 +294,7 @@ pub struct Claim<'a> {
 /// The claims that a recopy could accept.
 pub fn claims<'a>(stored: &'a StoredMirror, peers: &[MirrorStatus]) -> Vec<Claim<'a>> {
     let image = &*stored.image;
-    let selection = stored.selection().unwrap_or_default();
+    let selection = LazyCell::new(|| stored.selection().unwrap_or_default());
     let claim = |it: &MirrorTopicStatus| {
         let topic = image.topic_by_id(it.source_topic_id)?;
         let is_open = role_of(it) == Role::Claim && selection.copies_topic(&it.name);

@@ -29,7 +29,7 @@ use super::{
     fence::acl_for,
     findings::{Findings, problem},
     lag::Lags,
-    observation::{Observation, SourcePartition, SourceTopic, StoredMirror},
+    observation::{Observation, SourcePartition, SourceTopic, Standing, StoredMirror},
     promotion::{QUIET_TIME, QuietTimer, Step, finish, planned},
     status,
 };
@@ -527,21 +527,18 @@ fn the_active_cluster_copies_a_topic_of_its_standby_only_if_it_has_records() {
     let mut original = record(TopicState::Writable);
     original.mirror = String::new();
     apply(&mut active, original);
-    let peer = odradek_protocol::messages::mirror::MirrorStatus {
-        topics: vec![odradek_protocol::messages::mirror::MirrorTopicStatus::default()],
-        ..Default::default()
-    };
-    let is_copied = |stored, is_on_standby: bool, end| {
+    let is_copied = |stored, standing, end| {
         let source = SourceTopic {
-            peers: is_on_standby.then(|| peer.clone()).into_iter().collect(),
+            standing,
             partitions: vec![ending_at(end)],
             ..SourceTopic::default()
         };
         topic_action(stored, "new", &source) == TopicAction::Create
     };
-    assert!(!is_copied(&active.stored, true, 0));
-    assert!(is_copied(&active.stored, true, 1));
-    assert!(is_copied(&active.stored, false, 0));
+    assert!(!is_copied(&active.stored, Standing::Active, 0));
+    assert!(is_copied(&active.stored, Standing::Active, 1));
+    assert!(!is_copied(&active.stored, Standing::Arriving, 1));
+    assert!(is_copied(&active.stored, Standing::Unpaired, 0));
 }
 
 #[test]
