@@ -41,6 +41,15 @@ impl Commits {
         digests(now).filter(is_new).map(|it| it.0).collect()
     }
 
+    /// The topics in which an earlier round has seen the same offsets, or a commit in this cluster.
+    pub fn known_topics(&self, group: &str, now: &[Commit]) -> BTreeSet<Uuid> {
+        let is_known = |(topic, digest): &(Uuid, u64)| {
+            let last = self.seen.get(group).and_then(|it| it.get(topic));
+            last.is_some_and(|last| last.is_none_or(|it| it == *digest))
+        };
+        digests(now).filter(is_known).map(|it| it.0).collect()
+    }
+
     /// Remembers the group's current offsets in the source. `own` has the topics in which it has
     /// committed in this cluster; these never count as changed again.
     pub fn note(&mut self, group: &str, now: &[Commit], own: &BTreeSet<Uuid>) {

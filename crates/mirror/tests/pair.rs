@@ -299,10 +299,9 @@ impl World {
             };
             self.change(at, note);
         }
-        let (topic_ids, ends): (_, Vec<_>) =
-            ownership::takeovers(&stored, &peers).into_iter().unzip();
-        self.copy(at, topic_ids);
-        for change in ends {
+        let takeovers = ownership::takeovers(&stored, &peers);
+        self.copy(at, takeovers.topic_ids);
+        for change in takeovers.changes {
             self.change(at, change);
         }
     }
@@ -628,7 +627,7 @@ impl World {
                 "a term of {topic} has two owners"
             );
         }
-        // The pair has no owner once the clients have no topic.
+        // A standby that has taken over `u` owns the pair once that is the last topic.
         if !self.has_moved && self.sites[EAST].id("t").is_some() {
             let expected = Vec::from_iter((!self.is_revoked).then(|| acl(GRANT)));
             assert_eq!(

@@ -288,11 +288,11 @@ async fn the_losses_of_a_forced_promotion_are_exported_before_the_old_cluster_fo
     fails(old, "promote --fence-source --all-topics", "is not copied");
     says(old, "recopy --topics t", "preview");
     fails(old, "recopy --topics t --execute", "--discard-records");
-    says(
-        old,
-        "recopy --topics t --execute --discard-records",
-        "Deleted t",
-    );
+    // Nothing tells the late records from those of production during a drill.
+    let recopy = "recopy --topics t --execute --discard-records";
+    fails(old, recopy, "delete t here, and repeat the command");
+    tool(old, "topics --delete --topic t");
+    says(old, recopy, "");
     says(old, WAIT, "InSync");
     pair.assert_same_log("t", 0);
 }

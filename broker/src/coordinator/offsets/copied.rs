@@ -15,7 +15,9 @@ use odradek_coordinator::{
     kind::AnyGroup,
 };
 use odradek_metadata::{
-    MetadataImage, TopicImage, decide::mirror::ownership::has_role, mirror::ownership::Role,
+    MetadataImage, TopicImage,
+    decide::mirror::ownership::{has_role, of_pair},
+    mirror::ownership::Role,
 };
 use odradek_protocol::{LeaderEpoch, TopicPartition, Uuid};
 
@@ -123,13 +125,15 @@ impl Coordinator {
     }
 
     /// Follows a group that has gone on reading promoted topics in the source. A missing offset may
-    /// have been deleted here, so it is added only in the topics with `news` from the source. The
-    /// source has our records beyond the promoted end in the `reversed` topics.
+    /// have been deleted here, so it is added only in the topics with `news` from the source. In a
+    /// planned switch it is added unless it is `known`. The source has our records beyond the
+    /// promoted end in the `reversed` topics.
     pub(crate) async fn follow_promoted(
         &self,
         group: &str,
         source: &[SourceOffset],
         news: &BTreeSet<Uuid>,
+        known: &BTreeSet<Uuid>,
         reversed: &BTreeSet<Uuid>,
     ) -> Result<Late, GroupError> {
         let shard = self.shard_of(group)?;
@@ -167,8 +171,8 @@ impl Coordinator {
                     }
                     Some(ours) => ours.offset < offset || it.offset < ours.offset && !has_started,
                     // The old owner has copied nothing from here yet.
-                    None if reversed.contains(&id) && has_role(&image, id, Role::TakingOver) => {
-                        !has_members && !has_started
+                    None if is_switching(&image, id) => {
+                        !known.contains(&id) && !has_members && !has_started
                     }
                     // The source's news may be its copy of a group that is deleted here since.
                     None if reversed.contains(&id) && ours.is_empty() => false,
@@ -278,6 +282,16 @@ impl Coordinator {
         }
         found
     }
+}
+
+/// Whether this cluster takes the topic over from a source that mirrors it too.
+fn is_switching(image: &MetadataImage, topic_id: Uuid) -> bool {
+    let mirror = image
+        .mirrors
+        .topic(topic_id)
+        .and_then(|it| image.mirrors.get(&it.mirror));
+    has_role(image, topic_id, Role::TakingOver)
+        && mirror.is_some_and(|it| of_pair(image, it).is_some())
 }
 
 fn own_topics(offsets: &GroupOffsets) -> BTreeSet<Uuid> {

@@ -14,7 +14,7 @@ use super::{
     findings::problem,
     observation::StoredMirror,
     observe,
-    ownership::{self, Claim},
+    ownership::{self, Claim, Takeovers},
 };
 
 /// A topic is watched for this long, if its end at the claim is not noted yet.
@@ -26,15 +26,15 @@ pub(super) async fn finish_takeovers(
     stored: &StoredMirror,
     peers: &[MirrorStatus],
 ) -> Result<(), MirrorProblem> {
-    let (ids, changes): (Vec<_>, Vec<_>) = ownership::takeovers(stored, peers).into_iter().unzip();
-    if ids.is_empty() {
+    let Takeovers { topic_ids, changes } = ownership::takeovers(stored, peers);
+    if topic_ids.is_empty() {
         return Ok(());
     }
     let failed = |message: String| problem("OffsetsNotCopied", message);
     let groups = Box::pin(ctx.parts.groups.sync(&ctx.name))
         .await
         .map_err(failed)?;
-    let rules = Box::pin(access::copy(ctx, &ids)).await;
+    let rules = Box::pin(access::copy(ctx, &topic_ids)).await;
     if groups.is_complete() && rules.with_access {
         return ctx.commit_all(changes).await?.into_iter().collect();
     }

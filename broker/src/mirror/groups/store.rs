@@ -110,9 +110,16 @@ impl Groups {
         if !promoted.is_empty() {
             let shard = Coordinator::partition_of(&image, name)?.partition;
             let changed_topics = mirror.commits.lock().changed_topics(shard, name, &now);
+            let known_topics = mirror.commits.lock().known_topics(name, &now);
             late = self
                 .coordinator
-                .follow_promoted(name, &promoted, &changed_topics, &reversed.copies)
+                .follow_promoted(
+                    name,
+                    &promoted,
+                    &changed_topics,
+                    &known_topics,
+                    &reversed.copies,
+                )
                 .await
                 .ok()?;
         }

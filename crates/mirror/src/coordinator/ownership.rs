@@ -15,7 +15,10 @@ use std::{
 
 use odradek_metadata::{
     TopicImage,
-    decide::mirror::ownership::{end_at_claim, has_role, of_pair, of_topic, pair_in_term},
+    decide::mirror::{
+        ownership::{end_at_claim, has_role, of_pair, of_topic, pair_in_term},
+        recopy,
+    },
     mirror::{
         Change, Takeover,
         ownership::{Ownership, Pair, Role},
@@ -98,8 +101,12 @@ pub fn role_of(topic: &MirrorTopicStatus) -> Role {
     Role::from_number(topic.role).unwrap_or(of_record)
 }
 
-/// The owner of the rules that name no topic. At first it is the cluster with more topics.
-pub fn pair(stored: &StoredMirror, peers: &[MirrorStatus]) -> Option<Pair> {
+/// The owner of the rules that name no topic. At first it is the cluster with more topics. Later a
+/// cluster takes them over with the last topic. It never gives them away, because a copy that is
+/// missing in the other cluster may only be on its way.
+///
+/// The takeovers of the topics `finished` count as ended.
+fn pair(stored: &StoredMirror, peers: &[MirrorStatus], finished: &BTreeSet<Uuid>) -> Option<Pair> {
     let image = &*stored.image;
     let present = of_pair(image, &stored.mirror);
     if peers.is_empty() {
@@ -111,14 +118,15 @@ pub fn pair(stored: &StoredMirror, peers: &[MirrorStatus]) -> Option<Pair> {
         .chain(present.map(|it| it.term));
     let term = known.max().unwrap_or(0);
     let in_term = |term| pair_in_term(image, &stored.mirror, term);
-    let [ours, theirs] = count_topics(stored, &Theirs::of(peers));
-    let is_ours = match (ours, theirs) {
-        (0, 0) if term == 0 => return None,
-        _ if term == 0 && ours == theirs => in_term(1).is_ours,
-        _ if term == 0 => theirs < ours,
-        (1.., 0) => true,
-        (0, 1..) => false,
-        _ => return Some(in_term(term)),
+    let counts = count_topics(stored, &Theirs::of(peers), finished);
+    let is_ours = match counts {
+        _ if 0 < term && counts.has_taken_over && counts.theirs == 0 => true,
+        _ if 0 < term => return Some(in_term(term)),
+        Counts {
+            ours: 0, theirs: 0, ..
+        } => return None,
+        Counts { ours, theirs, .. } if ours == theirs => in_term(1).is_ours,
+        Counts { ours, theirs, .. } => theirs < ours,
     };
     let term = term.max(1);
     [term, term + 1]
@@ -137,7 +145,7 @@ pub fn standing(stored: &StoredMirror, peers: &[MirrorStatus]) -> Standing {
     let theirs = Theirs::of(peers);
     let is_arriving = |it: &Topic<'_>| has(it, Role::TakingOver) && theirs.selects(it.name());
     let has_claim = topics.iter().any(|it| has(it, Role::Claim));
-    if has_claim || pair(stored, peers).is_some_and(|it| it.is_ours) {
+    if has_claim || pair(stored, peers, &BTreeSet::new()).is_some_and(|it| it.is_ours) {
         Standing::Active
     } else if !stored.has_copies() && topics.iter().any(is_arriving) {
         Standing::Arriving
@@ -146,9 +154,18 @@ pub fn standing(stored: &StoredMirror, peers: &[MirrorStatus]) -> Standing {
     }
 }
 
-/// The numbers of mirrored topics that this cluster and the source own. A topic that is being
-/// handed over counts for its old owner, unless no mirror would copy it back there.
-fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
+/// The numbers of mirrored topics that this cluster and the source own.
+#[derive(Clone, Copy)]
+struct Counts {
+    ours: usize,
+    theirs: usize,
+    /// Whether one of ours was the source's before.
+    has_taken_over: bool,
+}
+
+/// A topic that is being handed over counts for its old owner, unless no mirror would copy it back
+/// there.
+fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>, finished: &BTreeSet<Uuid>) -> Counts {
     let image = &stored.image;
     let source = &stored.mirror.source_cluster_id;
     let siblings = image
@@ -165,15 +182,19 @@ fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
         Role::Claim | Role::Drill | Role::TakingOver => is_selected(),
         Role::Owner => false,
     };
-    let of_source = siblings
+    let role = |topic: Topic<'_>| {
+        let present = of_topic(image, topic.image.id).unwrap_or_default();
+        if finished.contains(&topic.image.id) {
+            Role::Owner
+        } else {
+            theirs.next(topic, present).role
+        }
+    };
+    let topics = || siblings.iter().flat_map(StoredMirror::topics);
+    let of_source = topics().filter(|it| is_left(role(*it), &|| theirs.selects(it.name())));
+    let recopies = siblings
         .iter()
-        .flat_map(StoredMirror::topics)
-        .filter(|topic| {
-            let present = of_topic(image, topic.image.id).unwrap_or_default();
-            is_left(theirs.next(*topic, present).role, &|| {
-                theirs.selects(topic.name())
-            })
-        });
+        .map(|it| recopy::count(image, &it.mirror.name));
     let ours = theirs.topics.values().filter(|it| {
         let is_accepted = role_of(it).is_claim()
             && siblings
@@ -184,7 +205,12 @@ fn count_topics(stored: &StoredMirror, theirs: &Theirs<'_>) -> [usize; 2] {
                 selections.iter().any(|ours| ours.copies_topic(&it.name))
             })
     });
-    [ours.count(), of_source.count()]
+    Counts {
+        ours: ours.count(),
+        theirs: of_source.count() + recopies.sum::<usize>(),
+        has_taken_over: topics()
+            .any(|it| role(it) == Role::Owner && theirs.copy_of(it.image).is_some()),
+    }
 }
 
 /// The changes that are due. They belong in one entry.
@@ -215,7 +241,7 @@ pub fn changes(stored: &StoredMirror, peers: &[MirrorStatus]) -> Vec<Change> {
         }
     }
     let present = of_pair(image, &stored.mirror);
-    let moved = pair(stored, peers).filter(|it| Some(*it) != present);
+    let moved = pair(stored, peers, &BTreeSet::new()).filter(|it| Some(*it) != present);
     changes.extend(moved.map(|it| Change::RaisePairTerm {
         mirror: mirror(),
         term: it.term,
@@ -244,10 +270,17 @@ pub fn changes(stored: &StoredMirror, peers: &[MirrorStatus]) -> Vec<Change> {
     changes
 }
 
-/// The topics that this cluster is taking over, and that are copies in the source by now. A read of
-/// the source that begins after `peers` were read finds its last commits and rules. Each topic
-/// comes with the change that ends the takeover.
-pub fn takeovers(stored: &StoredMirror, peers: &[MirrorStatus]) -> Vec<(Uuid, Change)> {
+/// The topics that this cluster is taking over, and that are copies in the source by now.
+#[derive(Debug)]
+pub struct Takeovers {
+    /// The ids of our topics.
+    pub topic_ids: Vec<Uuid>,
+    /// One entry with these changes ends the takeovers, after the last read of the source.
+    pub changes: Vec<Change>,
+}
+
+/// A read of the source that begins after `peers` were read finds its last commits and rules.
+pub fn takeovers(stored: &StoredMirror, peers: &[MirrorStatus]) -> Takeovers {
     let theirs = Theirs::of(peers);
     let takeover = |topic: Topic<'_>| {
         let topic_id = topic.image.id;
@@ -265,7 +298,20 @@ pub fn takeovers(stored: &StoredMirror, peers: &[MirrorStatus]) -> Vec<(Uuid, Ch
             },
         ))
     };
-    stored.topics().into_iter().filter_map(takeover).collect()
+    let ends: BTreeMap<_, _> = stored.topics().into_iter().filter_map(takeover).collect();
+    let finished: BTreeSet<_> = ends.keys().copied().collect();
+    let moved = (!finished.is_empty()).then(|| pair(stored, peers, &finished));
+    let raised = moved
+        .flatten()
+        .filter(|it| it.is_ours)
+        .map(|it| Change::RaisePairTerm {
+            mirror: stored.mirror.name.clone(),
+            term: it.term,
+        });
+    Takeovers {
+        topic_ids: finished.into_iter().collect(),
+        changes: ends.into_values().chain(raised).collect(),
+    }
 }
 
 /// Whether a planned switch waits for the next rounds of the mirrors.
