@@ -42,7 +42,7 @@ pub(super) fn admit(
     }
     if !serves(partition, reader, nearest, offset) {
         // Some clients stay with a follower that answers with an error.
-        reading.nearer = leader_with_history(partition, reader, nearest, offset);
+        reading.nearer = leader_for_old_offset(partition, reader, nearest, offset);
         if reading.nearer.is_none() {
             return Err(refusal(partition, reader, offset));
         }
@@ -83,8 +83,9 @@ fn first_offset(partition: &Partition, reader: Reader) -> i64 {
     }
 }
 
-/// The leader, if a consumer asks this follower for an offset that may be in the history.
-fn leader_with_history(
+/// The leader, if a consumer asks this follower for an offset below its log. The leader has that
+/// offset in the history, or says that it is out of range.
+fn leader_for_old_offset(
     partition: &Partition,
     reader: Reader,
     nearest: &Nearest,
@@ -93,8 +94,8 @@ fn leader_with_history(
     let is_client = matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted);
     let leader = partition.state(ReplicaState::following)?.leader;
     let is_reached = !nearest.lost_leaders.contains(&leader);
-    (is_client && nearest.reads_followers && is_reached && is_evicted(partition, offset))
-        .then_some(leader)
+    let is_old = is_evicted(partition, offset) || offset < partition.log_start();
+    (is_client && nearest.reads_followers && is_reached && is_old).then_some(leader)
 }
 
 /// The error for an offset that this replica does not serve.

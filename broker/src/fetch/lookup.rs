@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use odradek_protocol::ErrorCode;
 use odradek_replication::Purpose;
 use odradek_storage::{
+    consumable::Consumable,
     purge_point::PurgePoint,
     read::{Located, LogSlice, ReadRequest},
 };
@@ -21,7 +22,7 @@ use super::{
     reading::{Reader, Reading, Room},
     relayed,
     subscription::{Candidate, Wanted},
-    verification::{may_have_gaps, report, sound_part, verify_gaps},
+    verification::{consumable_part, may_have_gaps, must_examine, report, verify_gaps},
 };
 use crate::{
     disk::pool::DiskPool,
@@ -194,13 +195,11 @@ impl<'a> Lookup<'a> {
         } = *self;
         let (located, purge_point) = loop {
             let before = partition.view().purge_point();
-            let located = match locate(partition, request, reader, pool).await? {
-                Located::Slice(slice)
-                    if matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted) =>
-                {
-                    Located::Slice(sound_part(partition, slice, pool).await?)
+            let located = match reader {
+                Reader::ReadUncommitted | Reader::ReadCommitted => {
+                    self.locate_records(request).await?
                 }
-                located => located,
+                _ => locate(partition, request, reader, pool).await?,
             };
             if before == partition.view().purge_point() {
                 break (located, before);
@@ -213,9 +212,28 @@ impl<'a> Lookup<'a> {
         Ok(())
     }
 
+    /// Passes over batches without records, unless nothing else is left.
+    async fn locate_records(&self, mut request: ReadRequest) -> Result<Located, ErrorCode> {
+        loop {
+            let slice = match locate(self.partition, request, self.reader, self.pool).await? {
+                Located::Slice(slice) => slice,
+                located => return Ok(located),
+            };
+            match consumable_part(self.partition, slice, self.pool).await? {
+                Consumable::Empty(LogSlice {
+                    end_offset: Some(end),
+                    ..
+                }) if request.offset < end && end < request.upper_offset => request.offset = end,
+                Consumable::Records(slice) | Consumable::Empty(slice) => {
+                    return Ok(Located::Slice(slice));
+                }
+            }
+        }
+    }
+
     fn must_verify(&self, offset: i64, slice: &LogSlice) -> bool {
         match self.reader {
-            Reader::ReadUncommitted | Reader::ReadCommitted => self.partition.must_verify(slice),
+            Reader::ReadUncommitted | Reader::ReadCommitted => must_examine(self.partition, slice),
             Reader::Follower(_) | Reader::Mirror => may_have_gaps(self.partition, offset, slice),
             Reader::Scrub => false,
         }

@@ -3,25 +3,37 @@
 use std::{io::ErrorKind, sync::Arc};
 
 use odradek_protocol::ErrorCode;
-use odradek_storage::{error::ReadError, read::LogSlice};
+use odradek_storage::{consumable::Consumable, error::ReadError, read::LogSlice};
 
 use crate::{disk::pool::DiskPool, replica::Partition};
 
+/// Whether [`consumable_part`] must read the batches.
+pub(super) fn must_examine(partition: &Partition, slice: &LogSlice) -> bool {
+    partition.must_verify(slice) || partition.is_compacted_at(slice.first_offset)
+}
+
 /// The part of `slice` that a consumer may get. Some clients check no CRC.
-pub(super) async fn sound_part(
+pub(super) async fn consumable_part(
     partition: &Arc<Partition>,
     slice: LogSlice,
     pool: &DiskPool,
-) -> Result<LogSlice, ErrorCode> {
-    if !partition.must_verify(&slice) {
-        return Ok(slice);
-    }
+) -> Result<Consumable, ErrorCode> {
     let offset = slice.first_offset;
+    let must_verify = partition.must_verify(&slice);
     let may_have_gaps = partition.is_compacted_at(offset);
+    if !must_verify && !may_have_gaps {
+        return Ok(Consumable::Records(slice));
+    }
     let is_cached = slice.hot;
-    let verify = move || slice.verified(may_have_gaps);
-    match pool.run_request(is_cached, verify).await {
-        Ok(Ok(slice)) => Ok(slice),
+    let examine = move || {
+        if must_verify {
+            slice.verified_consumable(may_have_gaps)
+        } else {
+            slice.consumable()
+        }
+    };
+    match pool.run_request(is_cached, examine).await {
+        Ok(Ok(part)) => Ok(part),
         Ok(Err(error)) => {
             partition.scrub().examine(offset);
             // No other broker could help, so the application must learn of it.

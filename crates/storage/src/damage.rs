@@ -41,7 +41,16 @@ impl LogSlice {
     ///
     /// A changed base offset looks like a gap, or overlaps the next batch. The slice ends before
     /// such a batch, because a read that begins there checks it against its neighbours.
-    pub fn verified(mut self, may_have_gaps: bool) -> Result<Self, ReadError> {
+    pub fn verified(self, may_have_gaps: bool) -> Result<Self, ReadError> {
+        self.verified_with(may_have_gaps, |_| {})
+    }
+
+    /// As [`verified`](Self::verified), and shows each header to `see`.
+    pub(crate) fn verified_with(
+        mut self,
+        may_have_gaps: bool,
+        mut see: impl FnMut(&BatchHeader),
+    ) -> Result<Self, ReadError> {
         let end = self.position + u64::from(self.len);
         let mut walk = BatchWalk::verifying(Arc::clone(&self.file), self.position..end);
         // The position and the offset after the sound batches.
@@ -63,6 +72,7 @@ impl LogSlice {
                 Err(error) if sound.is_none() => return Err(error),
                 Err(_) => break,
             };
+            see(&batch.header);
             let base_offset = batch.header.base_offset;
             match sound {
                 Some((_, next)) if base_offset < next => sound = before_last.or(sound),

@@ -111,6 +111,14 @@ impl BatchWalk {
         }
     }
 
+    /// As [`verifying`](Self::verifying), but reads only the headers.
+    pub(crate) fn trusting(file: Arc<dyn DiskFile>, positions: Range<u64>) -> Self {
+        Self {
+            verify_from: positions.end,
+            ..Self::verifying(file, positions)
+        }
+    }
+
     /// The position of the next batch; after an error, the position of the bad batch.
     pub(crate) fn position(&self) -> u32 {
         self.position as u32

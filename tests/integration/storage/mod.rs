@@ -3,6 +3,7 @@
 mod compaction;
 mod crash;
 mod durability;
+mod empty_batches;
 mod full_disk;
 pub(crate) mod recovery;
 pub(crate) mod retention;
