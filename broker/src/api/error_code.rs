@@ -340,8 +340,9 @@ fn of_transaction_check(error: &LogTransactionError) -> ErrorCode {
 fn of_sequence(error: &SequenceError) -> ErrorCode {
     match error {
         SequenceError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
-        SequenceError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
-        SequenceError::DuplicateSequence { .. } => ErrorCode::DuplicateSequenceNumber,
+        SequenceError::OutOfOrderSequence { .. } | SequenceError::ReusedSequence { .. } => {
+            ErrorCode::OutOfOrderSequenceNumber
+        }
     }
 }
 

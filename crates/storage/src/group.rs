@@ -23,9 +23,11 @@ use crate::{
     leader_epoch::LeaderEpochCache,
     log::Log,
     producer_state::{
-        PendingProducers, SequenceCheck, SequencedBatch, TransactionError, TransactionMarker,
+        PendingProducers, SequenceCheck, SequenceError, SequencedBatch, TransactionError,
+        TransactionMarker,
     },
     replay::transaction_marker,
+    retry,
     segment_writer::{PlacedBatch, WriteError},
     writeback::DirtyRange,
 };
@@ -296,13 +298,32 @@ impl Group<'_> {
                 base_offset,
                 last_offset,
                 timestamp,
-            } => Ok(Some(Appended {
-                base_offset,
-                last_offset,
-                log_append_time_ms: self.log_append_time(timestamp),
-                log_start_offset: self.log.state.log_start_offset(),
-                duplicate: true,
-            })),
+            } => {
+                drop(producers);
+                let bytes_max = self.log.config.decompressed_bytes_max;
+                let stored = self.batch_at(base_offset);
+                if stored.is_some_and(|it| retry::differs(batch, &it, bytes_max)) {
+                    return Err(AppendError::Sequence(SequenceError::ReusedSequence {
+                        producer_id: sequenced.producer_id,
+                        sequence: sequenced.base_sequence,
+                    }));
+                }
+                Ok(Some(Appended {
+                    base_offset,
+                    last_offset,
+                    log_append_time_ms: self.log_append_time(timestamp),
+                    log_start_offset: self.log.state.log_start_offset(),
+                    duplicate: true,
+                }))
+            }
+        }
+    }
+
+    /// The batch that begins at `offset`, in this run or in the log.
+    fn batch_at(&self, offset: i64) -> Option<RecordBatch> {
+        match self.run.batches.iter().find(|it| it.base_offset == offset) {
+            Some(it) => RecordBatch::parse(&[&it.header[..], &it.body].concat().into()).ok(),
+            None => self.log.view().batch_at(offset),
         }
     }
 

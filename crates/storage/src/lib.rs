@@ -3,6 +3,7 @@
 //!
 //! In the order bytes flow:
 //! - [`append`], `group`: validation of appends; one write for a group of requests
+//! - `retry`: whether a batch with known sequence numbers has the known records
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
 //! - [`arrivals`], `late_batches`: when records with old timestamps were produced, for retention
 //! - `expired`: deletes the segments that retention has passed, beside the writer
@@ -18,6 +19,7 @@
 //! - [`writeback`]: leaves a flush little to do; [`journal`]: one sync for the appends of many logs
 //! - `journaling`: a log's entries there, and their replay; `stray`: those of a log set aside
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
+//! - [`consumable`]: the part of such a range that a consumer gets
 //! - [`origin`]: whether such a range still has its batches
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
 //! - [`cleaner`]: compaction, which keeps the last record of each key
@@ -42,6 +44,7 @@ pub mod arrivals;
 pub mod checkpoint;
 pub mod cleaner;
 pub mod config;
+pub mod consumable;
 pub mod damage;
 pub mod error;
 pub mod file_cache;
@@ -83,6 +86,7 @@ mod open_options;
 mod pending_deletion;
 mod preallocation;
 mod replay;
+mod retry;
 mod scan;
 mod segment;
 mod segment_writer;

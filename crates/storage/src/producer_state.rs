@@ -3,7 +3,8 @@
 //! For each producer id, the partition remembers the newest epoch and the last five batches, as
 //! many as an idempotent client keeps in flight. A duplicate of one of them gets its original
 //! offsets. Any other batch must continue the sequence, which counts records and wraps from
-//! `i32::MAX` to 0. An unknown producer may start at any sequence, because its state may have
+//! `i32::MAX` to 0. An older batch is never called a duplicate: clients take that for a success,
+//! and nothing proves it. An unknown producer may start at any sequence, because its state may have
 //! expired.
 //!
 //! Memory is bounded to [`ProducerLimits::producers_max`] ids per partition. The log moves the
@@ -131,12 +132,9 @@ pub enum SequenceError {
         /// The expected sequence number.
         expected: i32,
     },
-    /// The batch was appended before, but so long ago that its offset is forgotten.
-    #[error(
-        "producer {producer_id} sent sequence {sequence} again; the offset of the original batch \
-         is no longer known"
-    )]
-    DuplicateSequence {
+    /// Another batch has these sequence numbers, so the producer has begun its sequence again.
+    #[error("producer {producer_id} sent sequence {sequence} again, with other records")]
+    ReusedSequence {
         /// The producer.
         producer_id: i64,
         /// The batch's first sequence number.
@@ -188,9 +186,6 @@ struct Producer {
     transaction_start: Option<i64>,
     /// Oldest first, all of `epoch`.
     batches: SmallVec<RememberedBatch, BATCHES_REMEMBERED>,
-    /// Whether sequence 0 of this epoch was seen. Sequences have no gaps, so then every sequence
-    /// below the last one was appended.
-    seen_from_zero: bool,
     /// The newest offset that this producer wrote. It decides the order of eviction.
     last_written: i64,
     /// The offset of the last marker that outdates a [`Confirmation`], or -1. Only in memory.
@@ -205,7 +200,6 @@ impl Producer {
             last_timestamp: -1,
             transaction_start: None,
             batches: SmallVec::new(),
-            seen_from_zero: false,
             last_written: -1,
             last_marker: -1,
         }
@@ -245,18 +239,6 @@ impl Producer {
         if sequence == expected {
             return Ok(SequenceCheck::Append);
         }
-        // Report a duplicate only if the batch was certainly appended, because the client treats
-        // that response as success.
-        let forgotten = self
-            .batches
-            .first()
-            .is_some_and(|oldest| batch.last_sequence() < oldest.base_sequence());
-        if forgotten && self.seen_from_zero {
-            return Err(SequenceError::DuplicateSequence {
-                producer_id,
-                sequence,
-            });
-        }
         Err(SequenceError::OutOfOrderSequence {
             producer_id,
             sequence,
@@ -288,7 +270,6 @@ impl Producer {
         if self.batches.len() == BATCHES_REMEMBERED {
             self.batches.remove(0);
         }
-        self.seen_from_zero |= batch.base_sequence() == 0;
         self.last_written = self.last_written.max(batch.last_offset);
         self.batches.push(batch);
     }
@@ -298,7 +279,6 @@ impl Producer {
         if epoch != self.epoch {
             self.epoch = epoch;
             self.batches.clear();
-            self.seen_from_zero = false;
         }
     }
 
@@ -451,7 +431,6 @@ impl ProducerState {
             .is_some_and(|it| it.last_offset < end)
         {
             producer.batches.retain(|it| end <= it.last_offset);
-            producer.seen_from_zero = false;
         }
     }
 

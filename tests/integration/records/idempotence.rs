@@ -151,14 +151,18 @@ async fn a_sequence_has_no_gaps_and_wraps() {
     assert_eq!(send(3), Ok(3));
     assert_eq!(send(3), Ok(3), "a retry");
     assert_eq!(send(4), gap, "half a retry");
-    // After five more batches, the first is still known as a duplicate, but its offset is
-    // forgotten.
+    // After five more batches, nothing proves that a batch is the first one again.
     for number in 2..7 {
         assert_eq!(send(number * 3), Ok(i64::from(number) * 3));
     }
-    assert_eq!(send(0), Err(ErrorCode::DuplicateSequenceNumber));
+    assert_eq!(send(0), gap);
     assert_eq!(send(6), Ok(6), "the oldest of the last five");
     assert_eq!(send(24), gap);
+    let restarted = Producer {
+        value_bytes: 2,
+        ..producer
+    };
+    assert_eq!(restarted.send(&mut wire, 0, 18), gap, "other records");
 
     // An unknown producer may start at any sequence, also right before the wrap.
     let wrapping = Producer {

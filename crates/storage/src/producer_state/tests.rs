@@ -88,16 +88,18 @@ fn each_of_the_last_five_batches_is_answered_with_its_first_offset() {
 }
 
 #[test]
-fn a_retry_of_an_older_batch_is_called_a_duplicate() {
-    let mut partition = Partition::new();
-    for sequence in 0..6 {
-        partition.send(batch(0, sequence, 1)).unwrap();
+fn a_sequence_that_begins_again_is_out_of_order() {
+    for first in [0, i32::MAX - 2] {
+        let mut partition = Partition::new();
+        let sequences = (0..8).map(|it| sequence_after(first, it));
+        for sequence in sequences.clone() {
+            partition.send(batch(0, sequence, 1)).unwrap();
+        }
+        for sequence in sequences.take(8 - BATCHES_REMEMBERED) {
+            let refused = out_of_order(sequence, sequence_after(first, 8));
+            assert_eq!(partition.send(batch(0, sequence, 1)), refused);
+        }
     }
-    let expected = SequenceError::DuplicateSequence {
-        producer_id: PRODUCER,
-        sequence: 0,
-    };
-    assert_eq!(partition.send(batch(0, 0, 1)), Err(expected));
 }
 
 #[test]
@@ -324,11 +326,9 @@ fn a_snapshot_remembers_all_five_batches() {
     state.save(&RealDisk, dir.path(), 131).unwrap();
     assert!(dir.path().join("00000000000000000131.snapshot").exists());
     let loaded = ProducerState::load(&RealDisk, dir.path(), 131, limits()).unwrap();
-    // A snapshot does not store these: the offset of a marker, and the history before the
-    // remembered batches.
+    // A snapshot does not store the offset of a marker.
     let forget = |state: &mut ProducerState| {
         for producer in state.producers.values_mut() {
-            producer.seen_from_zero = false;
             producer.last_written = -1;
             producer.last_marker = -1;
         }
