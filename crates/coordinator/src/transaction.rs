@@ -254,6 +254,8 @@ impl Transaction {
         match outcome {
             _ if is_retry && self.ended_with(outcome) => Ok(Decision::Answer(self.producer)),
             _ if is_retry && self.status == TransactionStatus::Empty => Err(Refusal::Fenced),
+            // The coordinator has aborted it. Kafka Streams recovers only from this error.
+            Outcome::Commit if is_retry => Err(Refusal::Fenced),
             Outcome::Abort if !is_retry => {
                 let next = self.successor(fresh_id)?;
                 let aborted = Self {

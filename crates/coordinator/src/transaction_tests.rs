@@ -115,7 +115,7 @@ fn without_an_open_transaction_an_end_is_a_retry_a_precaution_or_a_mistake() {
         (&empty, Outcome::Abort, fenced, raised),
         (&empty, Outcome::Commit, fenced, invalid),
         (&aborted, Outcome::Abort, unchanged, raised),
-        (&aborted, Outcome::Commit, invalid, invalid),
+        (&aborted, Outcome::Commit, fenced, invalid),
         (&committed, Outcome::Abort, invalid, raised),
         (&committed, Outcome::Commit, unchanged, invalid),
     ] {
