@@ -182,8 +182,10 @@ fn begin_join(
     state.get_or_create(group, shard.now());
     let (id, answer) = state.wait_for_join();
     request.id = id;
+    let image = shard.metadata().image();
+    let partitions = |topic: &str| image.topic(topic).map_or(0, |it| it.partitions.len());
     shard.on_group(state, group, |group, now, effects| {
-        group.join(request, now, effects);
+        group.join(request, &partitions, now, effects);
     });
     Ok(answer)
 }

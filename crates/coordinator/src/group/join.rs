@@ -6,8 +6,11 @@ use bytes::Bytes;
 
 use super::{
     Effect, Effects, Group, GroupError, GroupState, JoinRequest, MemberId, Now, Protocol,
-    RequestId, Settings, Storing, Timer, What, change, member, member::Member, ring,
-    stored::record_of, subscriptions::Subscriptions,
+    RequestId, Settings, Storing, Timer, What, change, member,
+    member::Member,
+    ring,
+    stored::record_of,
+    subscriptions::{PartitionCounts, Subscriptions},
 };
 
 /// How long a new member's first JoinGroup may wait. The member cannot send heartbeats before it
@@ -91,9 +94,15 @@ fn refusal(error: GroupError, member_id: &str) -> JoinRefusal {
 
 impl Group {
     /// A member joins, or joins again.
-    pub fn join(&mut self, request: JoinRequest, now: Now, effects: &mut Effects) {
+    pub fn join(
+        &mut self,
+        request: JoinRequest,
+        partitions: PartitionCounts<'_>,
+        now: Now,
+        effects: &mut Effects,
+    ) {
         let id = request.id;
-        if let Err(refusal) = self.try_join(request, now, effects) {
+        if let Err(refusal) = self.try_join(request, partitions, now, effects) {
             effects.push(Effect::Join(id, Err(refusal)));
         }
     }
@@ -101,6 +110,7 @@ impl Group {
     fn try_join(
         &mut self,
         mut request: JoinRequest,
+        partitions: PartitionCounts<'_>,
         now: Now,
         effects: &mut Effects,
     ) -> Result<(), JoinRefusal> {
@@ -111,10 +121,17 @@ impl Group {
             return Err(refusal(GroupError::Full, ""));
         }
         if !self.goes_together_with(&request) {
-            return Err(refused(GroupError::InconsistentProtocol));
+            let is_doubtful =
+                self.knows_only_elected && self.protocol_type() == Some(&request.protocol_type);
+            if !is_doubtful {
+                return Err(refused(GroupError::InconsistentProtocol));
+            }
+            let reason = "a new coordinator asks the members for their assignors".to_owned();
+            self.rebalance_or_go_on(reason, now, effects);
+            return Err(refused(GroupError::Loading));
         }
         if request.member_id.is_empty() {
-            return self.join_without_id(request, now, effects);
+            return self.join_without_id(request, partitions, now, effects);
         }
         let invited =
             request.instance_id.is_none() && self.invited.contains_key(&*request.member_id);
@@ -165,6 +182,7 @@ impl Group {
     fn join_without_id(
         &mut self,
         request: JoinRequest,
+        partitions: PartitionCounts<'_>,
         now: Now,
         effects: &mut Effects,
     ) -> Result<(), JoinRefusal> {
@@ -178,7 +196,9 @@ impl Group {
                 return Err(refusal(GroupError::MemberIdRequired, &id));
             }
             None | Some(None) => self.add(&id, request, now, effects),
-            Some(Some(former)) => self.return_static(&former, id, &request, now, effects),
+            Some(Some(former)) => {
+                self.return_static(&former, id, &request, partitions, now, effects)
+            }
         }
         Ok(())
     }
@@ -297,12 +317,14 @@ impl Group {
 
     /// Handles a static member that has lost its member id, usually in a restart. It replaces the
     /// old member with the same instance id, which is fenced. A stable group does not rebalance if
-    /// its elected protocol and the member's topics stay the same.
+    /// its elected protocol and the member's topics stay the same, and each partition has a reader.
+    /// A leader notices only the partitions that are added while it runs.
     fn return_static(
         &mut self,
         former: &MemberId,
         id: MemberId,
         request: &JoinRequest,
+        partitions: PartitionCounts<'_>,
         now: Now,
         effects: &mut Effects,
     ) {
@@ -315,7 +337,8 @@ impl Group {
         match self.state {
             GroupState::Stable
                 if self.roster.elect_protocol() == self.protocol
-                    && self.has_same_topics(&former.protocols, &request.protocols) =>
+                    && self.has_same_topics(&former.protocols, &request.protocols)
+                    && !(self.is_leader(&id) && self.omits_partition(partitions)) =>
             {
                 let back = Box::new(StaticReturn {
                     request: request.id,
@@ -348,6 +371,11 @@ impl Group {
             Subscriptions::of(elected.map(|it| it.metadata.clone()))
         };
         self.protocol_type() != Some(super::CONSUMER) || topics(one) == topics(other)
+    }
+
+    fn omits_partition(&self, partitions: PartitionCounts<'_>) -> bool {
+        let assignments = self.roster.iter().map(|it| &it.assignment);
+        self.subscriptions.are_uncovered(assignments, partitions)
     }
 
     /// Replaces a static member's old entry with a new one, and fences the old member id.

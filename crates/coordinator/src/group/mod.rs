@@ -61,8 +61,8 @@ use member::Member;
 pub use member::drop_repetition;
 pub use presence::{Claim, Leaver};
 use roster::Roster;
-pub use subscriptions::CONSUMER;
 use subscriptions::Subscriptions;
+pub use subscriptions::{CONSUMER, PartitionCounts};
 pub use sync::{SyncAnswer, SyncRequest, Synced};
 pub use view::{GroupView, MemberView};
 
@@ -173,6 +173,8 @@ pub struct Group {
     protocol_type: Option<String>,
     /// The assignment protocol of this generation.
     protocol: Option<String>,
+    /// The members come from the group's record, which has none of their other protocols.
+    knows_only_elected: bool,
     leader: Option<MemberId>,
     roster: Roster,
     /// Pending member ids: given to clients that have not rejoined with them yet (KIP-394).
@@ -199,6 +201,7 @@ impl Group {
             generation: 0,
             protocol_type: None,
             protocol: None,
+            knows_only_elected: false,
             leader: None,
             roster: Roster::default(),
             invited: BTreeMap::new(),

@@ -139,6 +139,7 @@ impl Group {
             return;
         }
         self.gathering = None;
+        self.knows_only_elected = false;
         self.generation = self.generation.checked_add(1).unwrap_or(1);
         if let Some(rebalancing) = &mut self.rebalancing {
             rebalancing.joined = Some(now.instant);

@@ -339,6 +339,7 @@ impl Simulation {
                 client.member_id.clear();
             }
             GroupError::RebalanceInProgress
+            | GroupError::Loading
             | GroupError::NotStored(_)
             | GroupError::InconsistentProtocol => {}
             other => panic!("{} got {other:?}", client.name),

@@ -74,6 +74,7 @@ impl Group {
         }
         if !group.roster.is_empty() {
             group.state = GroupState::Stable;
+            group.knows_only_elected = true;
         }
         group.leader = value.leader.map(Arc::from);
         group.subscriptions = group.find_subscriptions();

@@ -6,10 +6,13 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use odradek_protocol::{DecodeError, Decoder, Format, Wire};
+use odradek_protocol::{DecodeError, Decoder, Format, Wire, consumer_protocol::Assignment};
 
 /// The protocol type of consumers.
 pub const CONSUMER: &str = "consumer";
+
+/// The number of partitions of a topic; 0 if it does not exist.
+pub type PartitionCounts<'a> = &'a dyn Fn(&str) -> usize;
 
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +39,26 @@ impl Subscriptions {
             }
         }
         Self::Topics(all)
+    }
+
+    /// Whether a partition of these topics is surely in none of the `assignments`.
+    pub(super) fn are_uncovered<'a>(
+        &self,
+        assignments: impl Iterator<Item = &'a Bytes>,
+        partitions: PartitionCounts<'_>,
+    ) -> bool {
+        let decoded: Result<Vec<_>, _> = assignments.map(Assignment::decode).collect();
+        let (Self::Topics(topics), Ok(decoded)) = (self, decoded) else {
+            return false;
+        };
+        let assigned = decoded.iter().flat_map(|it| &it.assigned_partitions);
+        let assigned: BTreeSet<_> = assigned
+            .flat_map(|it| it.partitions.iter().map(|index| (&it.topic, *index)))
+            .collect();
+        topics.iter().any(|topic| {
+            let mut indexes = (0..).take(partitions(topic));
+            indexes.any(|index| !assigned.contains(&(topic, index)))
+        })
     }
 
     /// Whether a member may be subscribed to the topic.

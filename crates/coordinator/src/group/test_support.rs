@@ -37,6 +37,8 @@ pub(super) struct World {
     pub(super) joins: BTreeMap<RequestId, JoinAnswer>,
     pub(super) syncs: BTreeMap<RequestId, SyncAnswer>,
     pub(super) rebalances: Vec<Rebalance>,
+    /// The number of partitions of each topic.
+    pub(super) partitions: usize,
     next: u64,
 }
 
@@ -104,6 +106,7 @@ impl World {
             joins: BTreeMap::new(),
             syncs: BTreeMap::new(),
             rebalances: Vec::new(),
+            partitions: 0,
             next: 0,
         }
     }
@@ -164,7 +167,8 @@ impl World {
         let number = self.number();
         request.id = RequestId(number);
         request.new_member_id = format!("member-{number}").into();
-        self.let_happen(|group, now, effects| group.join(request, now, effects));
+        let count = self.partitions;
+        self.let_happen(|group, now, effects| group.join(request, &|_| count, now, effects));
         RequestId(number)
     }
 

@@ -1,5 +1,7 @@
 //! Static members, which have a group instance id.
 
+use odradek_protocol::consumer_protocol::{Assignment, TopicPartitions};
+
 use super::*;
 
 #[test]
@@ -183,4 +185,42 @@ fn a_rebalance_does_not_wait_for_a_static_member_that_has_changed_its_protocol()
         assert_eq!(world.joins.contains_key(&newcomer), is_answered);
     }
     assert_eq!(world.join_answer(newcomer).members.len(), 1);
+}
+
+#[test]
+fn partitions_that_were_added_while_the_leader_was_away_get_a_reader() {
+    const OF_T: &[u8] = b"\0\0\0\0\0\x01\0\x01t\xff\xff\xff\xff";
+    let first_two = Assignment {
+        assigned_partitions: vec![TopicPartitions {
+            topic: "t".to_owned(),
+            partitions: vec![0, 1],
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let mut subscriber = static_request("one");
+    subscriber.protocols[0].metadata = OF_T.into();
+    for (partitions, generation) in [(0, 1), (2, 1), (3, 2)] {
+        for is_restored in [false, true] {
+            let mut world = World::new();
+            let first = world.join(subscriber.clone());
+            world.gather();
+            let member_id = world.join_answer(first).member_id.to_string();
+            world.sync_request(SyncRequest {
+                id: RequestId(100),
+                assignments: vec![(member_id.clone(), first_two.encode().unwrap())],
+                member_id,
+                instance_id: None,
+                generation: 1,
+                protocol_type: None,
+                protocol: None,
+            });
+            if is_restored {
+                world.restart();
+            }
+            world.partitions = partitions;
+            let back = world.join(subscriber.clone());
+            assert_eq!(world.join_answer(back).generation, generation);
+        }
+    }
 }

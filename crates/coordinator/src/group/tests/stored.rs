@@ -58,3 +58,31 @@ fn offsets_age_from_when_the_group_is_not_in_use() {
     assert_eq!(world.group.offsets_age(), OffsetsAge::SinceEmpty(since));
     assert!(!world.group.is_subscribed_to("any"));
 }
+
+#[test]
+fn a_new_coordinator_asks_for_the_assignors_before_it_refuses_a_member() {
+    for (assignor, is_admitted) in [("roundrobin", true), ("sticky", false)] {
+        let mut world = World::new();
+        let members = world.stable(1);
+        world.restart();
+        let newcomer = || JoinRequest {
+            protocols: protocols(&[assignor]),
+            needs_member_id: false,
+            ..request()
+        };
+        let early = world.join(newcomer());
+        assert_error!(world.join_error(early), GroupError::Loading);
+        assert_error!(
+            world.heartbeat(&members[0]),
+            Err(GroupError::RebalanceInProgress)
+        );
+        world.join_as(&members[0]);
+        let late = world.join(newcomer());
+        if is_admitted {
+            world.join_as(&members[0]);
+            assert_eq!(world.join_answer(late).protocol, assignor);
+        } else {
+            assert_error!(world.join_error(late), GroupError::InconsistentProtocol);
+        }
+    }
+}
