@@ -74,6 +74,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
     let admin = Admin::new(config.client.clone());
     let reading = Reading {
         isolation: config.isolation,
+        group: config.group_id.clone().filter(|_| config.auto_commit),
+        printed: std::collections::BTreeMap::new(),
         consumer: Consumer::with_protocol(config, protocol),
         source,
     };

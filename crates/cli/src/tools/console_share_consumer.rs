@@ -139,7 +139,7 @@ impl Reader for Reading {
         }
     }
 
-    async fn close(self) -> Result<(), Error> {
-        self.consumer.close().await
+    async fn close(self, _: &Admin) -> Result<(), String> {
+        self.consumer.close().await.map_err(|it| it.to_string())
     }
 }

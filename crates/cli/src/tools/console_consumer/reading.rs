@@ -1,9 +1,10 @@
 //! Reads the records for the console consumer.
 //!
 //! **Invariant:** a record that was not printed is not committed. Whenever the reading ends, the
-//! consumer seeks back to the first unprinted record of each partition.
+//! consumer seeks back to the first unprinted record of each partition. A printed record that is
+//! not committed in the end is an error.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use odradek_client::{
     Admin, Consumer, Error, ErrorCode, TopicPartition,
@@ -37,6 +38,10 @@ pub(crate) struct Reading {
     pub(crate) consumer: Consumer,
     pub(crate) source: Source,
     pub(crate) isolation: IsolationLevel,
+    /// The group that the consumer commits to by itself.
+    pub(crate) group: Option<String>,
+    /// The offset of the last handled record of each partition.
+    pub(crate) printed: BTreeMap<TopicPartition, i64>,
 }
 
 impl Reading {
@@ -118,6 +123,12 @@ impl Reader for Reading {
 
     /// Seeks each partition back to its first record without a fate.
     fn settle(&mut self, records: &[ConsumerRecord], fates: &[PrintOutcome]) {
+        let handled = records.get(..fates.len()).unwrap_or(records);
+        let runs = handled.chunk_by(|a, b| a.partition == b.partition && a.topic == b.topic);
+        for last in runs.filter_map(<[_]>::last) {
+            let at = TopicPartition::new(&*last.topic, last.partition);
+            self.printed.insert(at, last.offset);
+        }
         for record in records.iter().skip(fates.len()).rev() {
             // This fails if the partition has moved to another member, which reads the records.
             let _ = self
@@ -126,7 +137,27 @@ impl Reader for Reading {
         }
     }
 
-    async fn close(self) -> Result<(), Error> {
-        self.consumer.close().await
+    async fn close(self, admin: &Admin) -> Result<(), String> {
+        self.consumer.close().await.map_err(|it| it.to_string())?;
+        let Some(group) = self.group.filter(|_| !self.printed.is_empty()) else {
+            return Ok(());
+        };
+        let committed = admin
+            .group_offsets(&group)
+            .await
+            .map_err(|error| format!("It is unknown whether the offsets are committed: {error}"))?;
+        // A deleted topic takes its offsets with it.
+        for (at, last) in &self.printed {
+            if committed.get(at).is_none_or(|it| it.offset <= *last)
+                && !is_missing(admin, &at.topic).await.unwrap_or(false)
+            {
+                return Err(format!(
+                    "The offset of {at} is not committed, so group {group} will get printed \
+                     records again. The consumer has lost its partitions in a rebalance, or has \
+                     waited for its output for longer than max.poll.interval.ms."
+                ));
+            }
+        }
+        Ok(())
     }
 }

@@ -58,7 +58,7 @@ pub(crate) trait Reader {
     /// Whether the reader's silence is the end of the records. Fails if nobody can tell.
     async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error>;
 
-    async fn close(self) -> Result<(), Error>;
+    async fn close(self, admin: &Admin) -> Result<(), String>;
 }
 
 /// The result of handling one record.
@@ -111,7 +111,7 @@ impl Printer {
             signals.next().await
         };
         let closed = tokio::select! {
-            closed = reader.close() => closed,
+            closed = reader.close(admin) => closed,
             // It exits without waiting for the commit.
             signal = second_signal => return signal,
         };
