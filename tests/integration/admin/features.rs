@@ -95,7 +95,7 @@ fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() 
     assert_eq!(level(&broker), "4.0-IV2");
     register(&broker, controller, 9, metadata_version(24, 24));
 
-    let upgrade = "upgrade --release-version 4.0";
+    let upgrade = "upgrade --metadata 4.0";
     let (code, said, _) = tool(&broker, "features", upgrade);
     assert_eq!(code, 1, "{said}");
     assert!(

@@ -34,6 +34,23 @@ const METADATA_VERSIONS: &[(&str, i16, i16)] = &[
     ("4.4", 31, 2),
 ];
 
+/// Kafka's other features: the name, the highest level, and the first metadata.version at which a
+/// new cluster of Kafka has that level.
+pub(super) const FEATURES: [(&str, i16, i16); 6] = [
+    ("kraft.version", 1, 21),
+    ("transaction.version", 2, 24),
+    ("group.version", 1, 22),
+    (ELIGIBLE_LEADERS, 1, 26),
+    ("share.version", 1, 28),
+    ("streams.version", 1, 29),
+];
+
+/// The only feature of Kafka that needs a metadata.version.
+pub(super) const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
+
+/// The metadata.version from which Odradek can have kinds of groups other than classic.
+const GROUPS_NEED: i16 = 28;
+
 /// Prints the levels of the cluster's features, or changes them.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-features")]
@@ -77,9 +94,12 @@ enum Command {
 
 #[derive(Debug, clap::Args)]
 struct Levels {
-    /// The level of metadata.version, such as 4.0-IV3 or 4.0.
-    #[arg(long, alias = "metadata", value_name = "VERSION")]
+    /// A release, such as 4.0-IV3 or 4.0. An upgrade raises every feature to its level there.
+    #[arg(long, value_name = "VERSION")]
     release_version: Option<String>,
+    /// The level of metadata.version alone, such as 4.0-IV3 or 4.0.
+    #[arg(long, value_name = "VERSION", conflicts_with = "release_version")]
+    metadata: Option<String>,
     /// A feature with its new level; may be repeated.
     #[arg(long, value_name = "NAME=LEVEL")]
     feature: Vec<String>,
@@ -145,13 +165,42 @@ async fn change(
     change: LevelChange,
     levels: &Levels,
 ) -> Result<(), String> {
-    update(admin, deed, change, &wanted(levels)?, levels.dry_run).await
+    let mut wanted = wanted(levels)?;
+    let release = levels.release_version.as_deref().and_then(level_of);
+    if let Some(release) = release.filter(|_| deed == Deed::Upgrade) {
+        let present = admin
+            .describe_features()
+            .await
+            .map_err(|it| it.to_string())?;
+        for (name, level) in raised_by(release, &present) {
+            wanted.entry(name.to_owned()).or_insert(level);
+        }
+    }
+    update(admin, deed, change, &wanted, levels.dry_run).await
+}
+
+/// The other features that are below their levels in the release with this metadata.version.
+fn raised_by(release: i16, present: &BrokerVersions) -> impl Iterator<Item = (&'static str, i16)> {
+    FEATURES.into_iter().filter_map(move |(name, level, from)| {
+        let from = if name == "group.version" {
+            GROUPS_NEED
+        } else {
+            from
+        };
+        let feature = present.features.get(name)?;
+        let is_due = from <= release && feature.finalized < level && level <= feature.supported_max;
+        is_due.then_some((name, level))
+    })
 }
 
 /// The levels that the options name.
 fn wanted(options: &Levels) -> Result<BTreeMap<String, i16>, String> {
     let mut levels = BTreeMap::new();
-    if let Some(version) = &options.release_version {
+    if let Some(version) = options
+        .release_version
+        .as_ref()
+        .or(options.metadata.as_ref())
+    {
         let level = level_of(version).ok_or_else(|| {
             let known = METADATA_VERSIONS.iter().map(|(release, ..)| *release);
             let known = known.collect::<Vec<_>>().join(", ");
@@ -290,6 +339,33 @@ mod tests {
     }
 
     #[test]
+    fn a_release_raises_the_features_that_the_cluster_supports_and_lowers_none() {
+        let feature = |name: &str, finalized| {
+            let feature = Feature {
+                supported_min: 0,
+                supported_max: 2,
+                finalized,
+            };
+            (name.to_owned(), feature)
+        };
+        let features = [
+            feature("transaction.version", 0),
+            feature("group.version", 0),
+            feature("share.version", 2),
+        ];
+        let present = BrokerVersions {
+            features: features.into(),
+            ..Default::default()
+        };
+        let raised = |release| Vec::from_iter(raised_by(release, &present));
+        assert_eq!(raised(25), [("transaction.version", 2)]);
+        assert_eq!(
+            raised(32),
+            [("transaction.version", 2), ("group.version", 1)]
+        );
+    }
+
+    #[test]
     fn levels_of_metadata_have_names_and_those_of_other_features_have_none() {
         assert_eq!(level(METADATA_VERSION, 25), "4.0-IV3");
         assert_eq!(level(METADATA_VERSION, 19), "3.7-IV4");
@@ -315,6 +391,7 @@ mod tests {
         let wanted = |release: Option<&str>, features: &[&str]| {
             wanted(&Levels {
                 release_version: release.map(str::to_owned),
+                metadata: None,
                 feature: features.iter().map(|&it| it.to_owned()).collect(),
                 dry_run: false,
             })

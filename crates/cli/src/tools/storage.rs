@@ -4,25 +4,13 @@
 
 use odradek_protocol::{Uuid, uuid_text};
 
-use super::features::{METADATA_VERSION, level, level_of};
+use super::features::{ELIGIBLE_LEADERS, FEATURES, METADATA_VERSION, level, level_of};
 use crate::{Outcome, broker_program, output};
 
 /// The release whose options the tools follow.
 const LATEST_RELEASE: &str = "4.3-IV0";
 
-/// Kafka's other features: the name, the highest level, and the first metadata.version at which a
-/// new cluster of Kafka has that level.
-const FEATURES: [(&str, i16, i16); 6] = [
-    ("kraft.version", 1, 21),
-    ("transaction.version", 2, 24),
-    ("group.version", 1, 22),
-    (ELIGIBLE_LEADERS, 1, 26),
-    ("share.version", 1, 28),
-    ("streams.version", 1, 29),
-];
-
-/// The only feature that needs a metadata.version, and that level.
-const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
+/// The metadata.version that [`ELIGIBLE_LEADERS`] needs.
 const ELIGIBLE_LEADERS_NEED: i16 = 23;
 
 /// Prepares the data folder of a node before its first start. A single broker does not need it.
