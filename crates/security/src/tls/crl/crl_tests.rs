@@ -5,8 +5,8 @@ use std::{fs, io, sync::Arc, time::Duration};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationList,
-    CertificateRevocationListParams, DnType, IsCa, Issuer, KeyIdMethod, KeyPair, RevokedCertParams,
-    date_time_ymd,
+    CertificateRevocationListParams, DnType, DnValue, IsCa, Issuer, KeyIdMethod, KeyPair,
+    RevokedCertParams, date_time_ymd,
 };
 use rustls::{
     ClientConfig, ClientConnection, ServerConnection,
@@ -14,7 +14,7 @@ use rustls::{
 };
 use tempfile::TempDir;
 
-use super::{CrlFile, Reason, Refused};
+use super::{CrlFile, Fault, Reason, Refused, Revocations};
 use crate::tls::{
     TlsSettings,
     server::{ClientAuth, ServerTls},
@@ -339,4 +339,18 @@ fn the_own_certificate_is_refused_only_if_its_ca_is_trusted_and_has_no_list() {
     assert_eq!(reason(&both, &clients.list(1, &[])), Some(Reason::NoList));
     assert_eq!(reason(&both, &brokers.list(1, &[])), None);
     assert_eq!(reason(&clients.chain, &clients.list(1, &[])), None);
+}
+
+#[test]
+fn a_list_whose_issuer_is_encoded_differently_is_reported() {
+    let ca = Party::root("ca");
+    let printable = DnValue::PrintableString("ca".try_into().unwrap());
+    for name in [printable, DnValue::Utf8String("CA".to_owned())] {
+        let mut parameters = CertificateParams::default();
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        let mut misspelt = Party::root("ca");
+        misspelt.issuer = Issuer::new(parameters, KeyPair::from_pem(&ca.key).unwrap());
+        let checked = Revocations::check_file(&ca.chain, misspelt.list(1, &[]).as_bytes());
+        assert!(matches!(checked, Err(Fault::Issuer(_))), "{checked:?}");
+    }
 }

@@ -112,6 +112,12 @@ impl List {
         ca.subject.eq(&self.issuer) && self.signed.is_by(ca)
     }
 
+    /// Whether `ca` has signed it, under a name that only looks like its subject.
+    pub(super) fn misspells(&self, ca: &Certificate) -> bool {
+        let looks_alike = printed(&ca.subject).eq_ignore_ascii_case(&printed(&self.issuer));
+        looks_alike && ca.subject != self.issuer && self.signed.is_by(ca)
+    }
+
     pub(super) fn is_newer_than(&self, other: &Self) -> bool {
         match (&self.number, &other.number) {
             (Some(own), Some(theirs)) if own != theirs => theirs < own,

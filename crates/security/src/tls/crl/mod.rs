@@ -67,6 +67,12 @@ pub enum Fault {
          an unsupported algorithm such as SHA-1"
     )]
     Signature(String),
+    /// rustls compares names byte for byte.
+    #[error(
+        "has a CRL of {0:?} whose issuer differs from the subject of that CA in its string type \
+         or letter case; issue it with the CA's subject, byte for byte"
+    )]
+    Issuer(String),
     /// rustls refuses a list.
     #[error("has an unsupported CRL ({0}); use complete CRLs that each CA signs itself")]
     Unsupported(String),

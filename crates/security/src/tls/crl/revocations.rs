@@ -96,6 +96,12 @@ impl Trusted {
             if named.peek().is_some() && named.all(|it| matches!(it.signer, Signer::Claimed(_))) {
                 return Err(Fault::Signature(printed(&ca.subject)));
             }
+            let mut unclaimed = entries
+                .iter()
+                .filter(|it| matches!(it.signer, Signer::Claimed(_)));
+            if unclaimed.any(|it| it.list.misspells(ca)) {
+                return Err(Fault::Issuer(printed(&ca.subject)));
+            }
         }
         Ok(())
     }
