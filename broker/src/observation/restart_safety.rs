@@ -52,7 +52,13 @@ pub(super) fn of(
             };
             if list.len() < NAMED_MAX {
                 list.push(name());
+                continue;
             }
+            *match loss {
+                Loss::Offline => &mut safety.omitted.offline,
+                Loss::UnderMinIsr => &mut safety.omitted.under_min_isr,
+                Loss::Always => &mut safety.omitted.never_safe,
+            } += 1;
         }
     }
     let has_to_wait = !safety.offline.is_empty() || !safety.under_min_isr.is_empty();
@@ -175,6 +181,14 @@ mod tests {
         let safety = of(vec![3], &image, &quorum(), |_| MinInSync::Set(2));
         assert_eq!(safety.under_min_isr, ["t-2"]);
         assert_eq!(safety.never_safe, ["t-4"]);
+    }
+
+    #[test]
+    fn partitions_beyond_the_limit_of_a_list_are_counted() {
+        let image = image(&[(&[1, 2, 3][..], &[1, 2][..]); NAMED_MAX + 30]);
+        let safety = of(vec![1], &image, &quorum(), |_| MinInSync::Set(2));
+        assert_eq!(safety.under_min_isr.len(), NAMED_MAX);
+        assert_eq!(safety.omitted.under_min_isr, 30);
     }
 
     #[test]

@@ -20,6 +20,8 @@ pub struct RestartSafety {
     pub never_safe: Vec<String>,
     /// The `never_safe` partitions without any other replica. They go offline with their broker.
     pub single_replica: Vec<String>,
+    /// How many partitions the lists leave out, because each has a limit.
+    pub omitted: Omitted,
     /// Whether the remaining voters of the metadata quorum are a majority. Also true for a cluster
     /// of one broker, which leaves no broker that would need the quorum. False while this node is
     /// out of touch with the quorum, because its metadata may be outdated.
@@ -30,4 +32,16 @@ pub struct RestartSafety {
     pub lockout: Option<String>,
     /// The node whose files or login `lockout` is about.
     pub locked_out: Option<i32>,
+}
+
+/// The number of further partitions for each list of [`RestartSafety`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Omitted {
+    /// See [`RestartSafety::offline`].
+    pub offline: usize,
+    /// See [`RestartSafety::under_min_isr`].
+    pub under_min_isr: usize,
+    /// See [`RestartSafety::never_safe`].
+    pub never_safe: usize,
 }

@@ -214,33 +214,39 @@ fn recovery(recovery: &BrokerRecovery) -> Cell {
 
 fn safety(visit: &Visit<'_>, safety: &RestartSafety) -> Cell {
     let effects = [
-        (&safety.offline, "would go offline"),
-        (&safety.under_min_isr, "would refuse writes"),
+        (&safety.offline, safety.omitted.offline, "would go offline"),
+        (
+            &safety.under_min_isr,
+            safety.omitted.under_min_isr,
+            "would refuse writes",
+        ),
         (
             &safety.never_safe,
+            safety.omitted.never_safe,
             "would pause, for lack of other replicas",
         ),
     ];
-    let notes = effects
-        .into_iter()
-        .filter(|it| !it.0.is_empty())
-        .map(|(partitions, effect)| {
-            let mut visible: Vec<_> = partitions
-                .iter()
-                .filter(|it| visit.sees_partition(it))
-                .collect();
-            visible.sort_by_key(|it| it.starts_with("__"));
-            let examples = list(visible.iter().take(EXAMPLES_MAX));
-            let such_as = if examples.is_empty() {
-                ""
-            } else {
-                ", such as "
-            };
-            format!(
-                "{} {effect}{such_as}{examples}.",
-                plural(partitions.len(), "partition")
-            )
-        });
+    let notes =
+        effects
+            .into_iter()
+            .filter(|it| !it.0.is_empty())
+            .map(|(partitions, omitted, effect)| {
+                let mut visible: Vec<_> = partitions
+                    .iter()
+                    .filter(|it| visit.sees_partition(it))
+                    .collect();
+                visible.sort_by_key(|it| it.starts_with("__"));
+                let examples = list(visible.iter().take(EXAMPLES_MAX));
+                let such_as = if examples.is_empty() {
+                    ""
+                } else {
+                    ", such as "
+                };
+                format!(
+                    "{} {effect}{such_as}{examples}.",
+                    plural(partitions.len() + omitted, "partition")
+                )
+            });
     let badge = if !safety.is_safe {
         Cell::badge(Tone::Bad, "Not safe")
     } else if safety.never_safe.is_empty() {
