@@ -243,7 +243,7 @@ spec:
             description: The state of a user.
             properties:
               bootstrapServers:
-                description: The value of `bootstrap.servers` for the listener that `client.properties` is for.
+                description: The value of `bootstrap.servers` for that listener.
                 maxLength: 512
                 type: string
               clusterUid:
@@ -296,6 +296,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              listener:
+                description: The listener that `client.properties` is for. The user keeps it while it accepts the user.
+                maxLength: 11
+                type: string
               observedGeneration:
                 description: The generation of the specification that this status describes.
                 format: int64

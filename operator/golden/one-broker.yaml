@@ -62,6 +62,35 @@ metadata:
     name: demo
     uid: 11111111-2222-3333-4444-555555555555
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: demo
+  name: demo-brokers
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: demo
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  minAvailable: 0
+  selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
+    matchLabels:
+      kafka.odradek.io/cluster: demo
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -141,35 +170,6 @@ spec:
     app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: demo
   type: ClusterIP
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  labels:
-    app.kubernetes.io/component: broker
-    app.kubernetes.io/instance: demo
-    app.kubernetes.io/managed-by: odradek-operator
-    app.kubernetes.io/name: odradek
-    kafka.odradek.io/cluster: demo
-  name: demo-brokers
-  namespace: streams
-  ownerReferences:
-  - apiVersion: kafka.odradek.io/v1alpha1
-    controller: true
-    kind: KafkaCluster
-    name: demo
-    uid: 11111111-2222-3333-4444-555555555555
-spec:
-  maxUnavailable: 1
-  selector:
-    matchExpressions:
-    - key: kafka.odradek.io/set
-      operator: Exists
-    - key: statefulset.kubernetes.io/pod-name
-      operator: Exists
-    matchLabels:
-      kafka.odradek.io/cluster: demo
-  unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -196,6 +196,35 @@ metadata:
     name: orders
     uid: 11111111-2222-3333-4444-555555555555
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-brokers
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  minAvailable: 3
+  selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
+    matchLabels:
+      kafka.odradek.io/cluster: orders
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -456,35 +485,6 @@ spec:
     kafka.odradek.io/cluster: orders
     statefulset.kubernetes.io/pod-name: orders-broker-a-1
   type: NodePort
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  labels:
-    app.kubernetes.io/component: broker
-    app.kubernetes.io/instance: orders
-    app.kubernetes.io/managed-by: odradek-operator
-    app.kubernetes.io/name: odradek
-    kafka.odradek.io/cluster: orders
-  name: orders-brokers
-  namespace: streams
-  ownerReferences:
-  - apiVersion: kafka.odradek.io/v1alpha1
-    controller: true
-    kind: KafkaCluster
-    name: orders
-    uid: 11111111-2222-3333-4444-555555555555
-spec:
-  maxUnavailable: 1
-  selector:
-    matchExpressions:
-    - key: kafka.odradek.io/set
-      operator: Exists
-    - key: statefulset.kubernetes.io/pod-name
-      operator: Exists
-    matchLabels:
-      kafka.odradek.io/cluster: orders
-  unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

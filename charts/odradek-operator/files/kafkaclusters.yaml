@@ -2202,7 +2202,7 @@ spec:
                 - time
                 type: object
               listeners:
-                description: The listeners whose addresses are known.
+                description: The listeners that most brokers serve, with their addresses.
                 items:
                   description: How clients reach a listener.
                   properties:

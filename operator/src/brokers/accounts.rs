@@ -68,7 +68,7 @@ pub enum Change {
 /// Reads and changes the users of a cluster. `bootstrap` is the host of its bootstrap Service.
 pub trait Accounts {
     /// The users that have a password, a quota or an ACL. Reads ACLs only if `with_acls` is set,
-    /// because brokers without an authorizer refuse that.
+    /// because brokers of an older image refuse that without an authorizer.
     fn accounts(
         &self,
         bootstrap: &str,

@@ -157,6 +157,7 @@ async fn converge<B: Brokers>(
     let of_stages = [of_overrides, &gathered.warnings, of_upkeep].concat();
     outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
     outcome.awaited = awaited;
+    outcome.activity = outcome.activity.or_else(|| security.activity());
     outcome.failed_write = written.err();
     publish(outcome).await
 }
@@ -193,7 +194,7 @@ async fn checked_decision<B: Brokers>(
     let Some(mistake) = checked.map_err(ReconcileError::Check)? else {
         return Ok(Ok(decision));
     };
-    let budget = decision.plan.into_budget(observed);
+    let budget = decision.plan.into_budget(cluster, observed);
     apply(&context.client, &cluster.names, &budget).await?;
     Ok(Err(Halt::Blocked(mistake)))
 }

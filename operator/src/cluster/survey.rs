@@ -15,7 +15,7 @@ use super::{
     quorum,
     resources::{
         checks, copies, disruption_budget, ephemeral, firewall, late_revocation, maintenance,
-        members, old_services,
+        members,
         placement::{self, Placement},
         relay_support,
     },
@@ -78,11 +78,6 @@ pub(super) async fn survey<B: Brokers>(
     cluster.roster = members::roster(&cluster, observed, layout, held.unwrap_or_default());
     let decided = firewall::decide(&context.client, &mut cluster, &resource.spec, observed).await;
     decided.map_err(ReconcileError::read)?;
-    let checked = old_services::check_new_brokers(&cluster, observed)
-        .and_then(|()| old_services::check_node_ports(&cluster, observed));
-    if let Err(obstacle) = checked {
-        return Ok(Err(obstacle));
-    }
     Ok(Ok(Survey {
         cluster,
         placement,
@@ -102,14 +97,15 @@ fn check<B>(
 ) -> Result<ValidCluster, Obstacle> {
     let mut cluster = validate(resource, &context.environment)?;
     security.check()?;
-    checks::image(&cluster, observed, security.network.stage)?;
+    checks::image(&cluster, observed, security.transition.roll_to.stage)?;
     ephemeral::check(&cluster, observed)?;
     checks::retained_volumes(&cluster, observed)?;
     checks::late_restore(&cluster, observed)?;
     cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
-    cluster.startup.set_network(security.network.clone());
-    old_services::check(&cluster, observed)?;
-    old_services::check_exposure(&cluster, observed)?;
+    cluster.transition = security.transition.clone();
+    cluster
+        .startup
+        .set_network(cluster.transition.roll_to.clone());
     Ok(cluster)
 }
 

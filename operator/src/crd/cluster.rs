@@ -423,7 +423,7 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub bootstrap_servers: Option<String>,
-    /// The listeners whose addresses are known.
+    /// The listeners that most brokers serve, with their addresses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub listeners: Vec<ListenerStatus>,

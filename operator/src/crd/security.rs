@@ -263,7 +263,9 @@ impl Listener {
 }
 
 /// Where the clients of a listener are.
-#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(
+    JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default,
+)]
 #[serde(rename_all = "camelCase")]
 pub enum ListenerType {
     /// Inside Kubernetes.

@@ -257,7 +257,11 @@ pub struct KafkaUserStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub principal: Option<String>,
-    /// The value of `bootstrap.servers` for the listener that `client.properties` is for.
+    /// The listener that `client.properties` is for. The user keeps it while it accepts the user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 11))]
+    pub listener: Option<String>,
+    /// The value of `bootstrap.servers` for that listener.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub bootstrap_servers: Option<String>,

@@ -12,6 +12,7 @@ use kube::ResourceExt;
 use odradek_client::Secret;
 use parking_lot::Mutex;
 
+use super::served::Served;
 use crate::{
     crd::{cluster::KafkaCluster, security::Listener},
     pki::{
@@ -41,12 +42,8 @@ pub struct Access {
     pub stored_authority: Option<Issued>,
     /// The listeners with a `certificateIssuer` whose authority is in that bundle.
     pub private_issuers: BTreeSet<String>,
-    /// Whether all brokers have an authorizer. A broker without one refuses ACL requests.
-    pub has_authorizer: bool,
-    /// Whether any broker has a listener without authentication, or will get one.
-    pub has_open_listener: bool,
-    /// The listeners of the pods and their templates. There are several lists during a roll.
-    pub running_listeners: Vec<Vec<Listener>>,
+    /// The listeners and the ACLs that clients find.
+    pub served: Served,
 }
 
 impl Access {

@@ -1,7 +1,9 @@
 //! The credentials with which clients log in to brokers.
 //!
 //! - [`access`]: the operator's own credentials for each cluster
+//! - [`served`]: the listeners at which clients log in
 //! - `client_properties`: the credentials of users and mirrors, as files
 
 pub mod access;
 pub(crate) mod client_properties;
+pub mod served;

@@ -17,10 +17,10 @@ pub enum Kind {
     ConfigMap,
     /// Secrets of a cluster.
     Secret,
+    /// How many pods may be evicted at once. A refused Service must not keep it from closing.
+    PodDisruptionBudget,
     /// Host names and addresses.
     Service,
-    /// How many pods may be evicted at once.
-    PodDisruptionBudget,
     /// The allowed sources of connections.
     NetworkPolicy,
     /// Pods with their volumes.
@@ -46,8 +46,8 @@ impl Kind {
         Self::ServiceAccount,
         Self::ConfigMap,
         Self::Secret,
-        Self::Service,
         Self::PodDisruptionBudget,
+        Self::Service,
         Self::NetworkPolicy,
         Self::StatefulSet,
         Self::PodMonitor,

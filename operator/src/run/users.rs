@@ -3,7 +3,7 @@
 //!
 //! Users depend on two watches and on the keyring. This loop compares all three with their last
 //! state at a fixed interval. That happens in memory and costs no requests. Only the [`Inputs`] of
-//! users, such as a Secret with a password, are polled.
+//! users, such as their Secrets, are polled.
 
 use std::{
     collections::BTreeMap,
@@ -227,9 +227,8 @@ impl Group {
         let access = access.map(|it| {
             (
                 &it.authority.0.bundle,
-                it.has_authorizer,
-                it.has_open_listener,
-                serde_json::to_string(&it.running_listeners).ok(),
+                it.requires_tls,
+                serde_json::to_string(&it.served).ok(),
             )
         });
         (access, self.is_serving()).hash(&mut hasher);
@@ -242,9 +241,6 @@ impl Group {
                 .iter()
                 .find(|it| it.type_ == user::USERS_DESCRIBED);
             (is_stalled, described.map(|it| &it.message)).hash(&mut hasher);
-            for listener in &status.listeners {
-                listener.bootstrap_servers.hash(&mut hasher);
-            }
         }
         hasher.finish()
     }
@@ -263,7 +259,7 @@ impl Group {
         metrics: &Metrics,
     ) -> (Key, Settled) {
         let fingerprint = self.fingerprint();
-        if let Some(last) = last
+        if let Some(mut last) = last
             && last.fingerprint == fingerprint
             && Instant::now() < last.until
             && timeout(POLL, last.inputs.have_changed(&context.client)).await == Ok(false)

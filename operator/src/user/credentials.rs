@@ -6,10 +6,7 @@ use std::time::Duration;
 use odradek_client::Secret;
 use serde_json::{Value, json};
 
-use super::{
-    login::Login,
-    names::{account_name, owner, user_name},
-};
+use super::names::{account_name, owner, user_name};
 use crate::{
     crd::{
         security::Listener,
@@ -126,7 +123,8 @@ impl Issuer<'_> {
                 });
             }
         };
-        if let Some(Login { listener, .. }) = Login::of(user, self.listeners, self.access) {
+        if let Some(served) = self.access.served.listener_of(user, self.listeners) {
+            let listener = &served.listener;
             set("security.protocol", listener.security_protocol());
             if self.access.is_in_bundle(listener) {
                 set("ssl.truststore.type", "PEM");

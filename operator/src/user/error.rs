@@ -1,5 +1,7 @@
 //! Why a user is not reconciled, and whether a person must act.
 
+use odradek_client::ErrorCode;
+
 use super::password::PasswordError;
 use crate::crd::conditions::Progress;
 
@@ -85,6 +87,8 @@ impl UserError {
     /// The failure of a change of one account.
     pub(super) fn of_change(error: odradek_client::Error) -> Self {
         match error {
+            // The controller still has an image that stores no ACLs without an authorizer.
+            error if error.code() == Some(ErrorCode::SecurityDisabled) => Self::Brokers(error),
             odradek_client::Error::Refused { .. } => Self::Refused(error),
             error => Self::Brokers(error),
         }

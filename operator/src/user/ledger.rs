@@ -92,12 +92,12 @@ impl Ledger {
     /// Decides the claims, records the owners, and forgets accounts that nobody claims once the
     /// brokers have nothing left of them. Returns one result for each claim.
     ///
-    /// Brokers without an authorizer keep ACLs and do not show them, so such accounts stay listed.
+    /// Unless `existing` `shows_acls`, the accounts that may have some stay listed.
     pub(super) fn assign(
         &mut self,
         claims: &[Claim<'_>],
         existing: &BTreeMap<String, Account>,
-        has_authorizer: bool,
+        shows_acls: bool,
     ) -> Vec<Result<(), UserError>> {
         let mut order: Vec<_> = claims.iter().enumerate().collect();
         order.sort_by_cached_key(|(_, Claim { user, account, .. })| {
@@ -127,7 +127,7 @@ impl Ledger {
         self.0.retain(|account, entry| {
             owners.contains_key(account.as_str())
                 || entry.managed(existing.get(account)) != Account::default()
-                || entry.has_acls && !has_authorizer
+                || entry.has_acls && !shows_acls
         });
         results
     }

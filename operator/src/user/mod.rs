@@ -6,7 +6,6 @@
 //! - `ledger`: which KafkaUser owns which account of the brokers
 //! - `departures`, `retention`: the accounts and passwords that outlive their KafkaUsers
 //! - `password`: the password in a Secret of the user's own
-//! - `login`: the listener that a user's Secret and status describe
 //! - `credentials`: the entries of the Secret that the operator writes
 //! - `secret`: the metadata and the ownership of that Secret
 //! - `store`: reads and writes both Secrets
@@ -23,7 +22,6 @@ mod departures;
 mod error;
 mod inputs;
 mod ledger;
-mod login;
 mod names;
 mod password;
 mod plan;
@@ -46,7 +44,7 @@ pub use self::{
     status::{after_patience, is_ready, tell, tell_failure, waiting_for},
 };
 
-/// The longest time until the operator notices that somebody has changed a Secret or an account.
+/// The longest time until the operator notices that somebody has changed an account.
 pub const REFRESH: Duration = Duration::from_mins(10);
 /// The most requests to the API server that run at the same time.
 const CONCURRENCY: usize = 8;

@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::{
     error::UserError,
-    login::Login,
     names::{is_tenant, namespace, principal},
     secret,
 };
@@ -18,7 +17,10 @@ use crate::{
         user::{Credential, KafkaUser, KafkaUserStatus, Quotas},
         warnings::Warning,
     },
-    credentials::access::Access,
+    credentials::{
+        access::Access,
+        served::{Served, accepts},
+    },
     kubernetes::{events::announce, status::apply_status},
 };
 
@@ -30,15 +32,17 @@ const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The progress of a user whose Secret and account are written.
 pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, access: &Access) -> Progress {
-    let message = match Login::of(user, &cluster.spec.listeners, access) {
-        Some(login) if !login.is_served => {
+    let specified = &cluster.spec.listeners;
+    let served = access.served.listener_of(user, specified);
+    let message = match served.filter(|it| it.is_settled) {
+        None if specified.iter().any(|it| accepts(it, user)) => {
             let message = "some brokers must restart before they have the user's listener";
             return waiting_for(cluster, message);
         }
-        Some(Login { listener, .. }) => format!(
+        Some(served) => format!(
             "the Secret {} has the credentials for the listener {}",
             secret::name(user).unwrap_or_default(),
-            listener.name
+            served.listener.name
         ),
         None if user.spec.group.is_some() => {
             format!("the operator manages the ACLs of {}", principal(user))
@@ -61,8 +65,8 @@ pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, access: &Access)
             };
         }
     };
-    if cluster.spec.authorization.enabled && !access.has_authorizer {
-        let message = "the ACLs are created when all brokers run with authorization";
+    if cluster.spec.authorization.enabled && !access.served.all_enforce_acls {
+        let message = "the ACLs apply when all brokers run with authorization";
         return waiting_for(cluster, message);
     }
     let reason = "UserReady";
@@ -98,23 +102,6 @@ pub fn after_patience(progress: Progress, user: &KafkaUser, now: Timestamp) -> P
         } if is_new => Progress::Underway { reason, message },
         progress => progress,
     }
-}
-
-/// The address of the listener that the user's Secret is for. Other namespaces cannot read it in
-/// the status of the cluster. It changes when all brokers have the new one.
-pub(super) fn bootstrap_servers(
-    user: &KafkaUser,
-    cluster: &KafkaCluster,
-    access: &Access,
-) -> Option<String> {
-    let login = Login::of(user, &cluster.spec.listeners, access)?;
-    if !login.is_served {
-        return user.status.as_ref()?.bootstrap_servers.clone();
-    }
-    let name = &login.listener.name;
-    let mut listeners = cluster.status.as_ref()?.listeners.iter();
-    let listener = listeners.find(|it| it.name == *name)?;
-    Some(listener.bootstrap_servers.clone())
 }
 
 /// Whether everybody may use a resource that has no ACL.
@@ -158,13 +145,13 @@ fn reads_groups(cluster: &KafkaClusterSpec) -> bool {
 }
 
 /// Whether the rights of users protect anything.
-pub(super) fn protection(has_authorizer: bool, has_open_listener: bool) -> Finding {
-    if !has_authorizer {
+pub(super) fn protection(served: &Served) -> Finding {
+    if !served.all_enforce_acls {
         let message = "every client may do everything: ACLs apply only when the KafkaCluster sets \
                        spec.authorization.enabled and all brokers run with this setting";
         return Finding::new(PROTECTED, false, "NoAuthorizer", message);
     }
-    if has_open_listener {
+    if served.has_open_listener {
         let message = "a broker has a listener without authentication: any client can connect \
                        there, with the rights and quotas of User:ANONYMOUS";
         return Finding::new(PROTECTED, false, "OpenListener", message);

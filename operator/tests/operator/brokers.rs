@@ -50,6 +50,10 @@ pub(crate) struct MemoryBrokers {
     /// The Kubernetes that runs the pods. It also decides when the operator is killed.
     server: ApiServer,
     pub(crate) accounts: Arc<Mutex<BTreeMap<String, Account>>>,
+    /// The password that each account got last.
+    pub(crate) passwords: Arc<Mutex<BTreeMap<String, String>>>,
+    /// Whether their image refuses ACLs while it has no authorizer.
+    pub(crate) refuse_acls: Arc<Mutex<bool>>,
     /// Every change of an account.
     pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
     pub(crate) existing: Arc<Mutex<Existing>>,
@@ -76,6 +80,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) controller: Arc<Mutex<Option<usize>>>,
     /// A partition of which only one replica is in sync.
     pub(crate) behind: Arc<Mutex<Option<String>>>,
+    /// Whether a voter is ready, but lacks a part of the metadata.
+    pub(crate) voter_lags: Arc<Mutex<bool>>,
     /// The cluster of brokers that were told earlier, by their address.
     pub(crate) known: Arc<Mutex<BTreeMap<String, Quorum>>>,
     /// The voters of the metadata quorum.
@@ -150,7 +156,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors lack_relay disks relays config_warnings
+            nodes mirrors lack_relay disks relays config_warnings passwords refuse_acls voter_lags
         }
     }
 
@@ -344,7 +350,7 @@ impl Brokers for MemoryBrokers {
         let is_needed = self.in_sync.lock().iter().any(needs_it);
         let single = self.single.lock().clone();
         Ok(RestartSafety {
-            is_safe: offline.is_empty() && !is_needed,
+            is_safe: offline.is_empty() && !is_needed && !*self.voter_lags.lock(),
             under_min_isr: Vec::from_iter(is_needed.then(|| "orders-0".to_owned())),
             never_safe: single.clone(),
             single_replica: single,
@@ -485,8 +491,10 @@ impl Brokers for MemoryBrokers {
         self.count_write()?;
         let mut existing = self.existing.lock();
         for (at, brokers) in targets {
+            let least = memory_topics::min_in_sync(&existing, &at.topic, 1);
             let topic = existing.topics.get_mut(&*at.topic).expect("it exists");
             let partition = topic.partitions.get_mut(&at.partition).expect("it exists");
+            assert!(least.min(partition.replicas.len()) <= brokers.len());
             let copies = brokers.iter().any(|id| !partition.replicas.contains(id));
             assert!(is_throttled || !copies, "a move without a throttle");
             let origin = std::mem::replace(&mut partition.replicas, brokers);

@@ -101,7 +101,7 @@ async fn an_application_is_no_broker_whichever_labels_it_copies() {
     assert_eq!(world.settle().await.len(), 3);
     assert_eq!(selected_by(&world, &pod), ["headless"]);
     world.assert_says("Warning", "ForeignPod", "demo-broker-ui-0");
-    assert_eq!(spec(&world, BUDGET)["maxUnavailable"], 1);
+    assert_eq!(world.evictions(), 1);
 
     let pod = put_application(&world, &broker(&world, 0).unwrap()["metadata"]["labels"]);
     assert!(world.settle().await.is_empty());

@@ -1,9 +1,10 @@
 //! Clients keep their addresses while the brokers roll for a changed listener.
 #![allow(clippy::unwrap_used)]
 
+use odradek_operator::cluster::reconcile;
 use serde_json::{Value, json};
 
-use super::{routes, world::World};
+use super::{handshakes::CORE, operator, routes, world::World};
 
 const SUFFIXES: [&str; 4] = ["", "-0", "-1", "-2"];
 
@@ -120,54 +121,39 @@ async fn an_open_port_is_not_exposed_by_the_edit_that_gives_it_a_login() {
     roll(&world, |_| {
         for suffix in SUFFIXES {
             let spec = &world.service(&format!("demo-kafka-out{suffix}"))["spec"];
-            let port = spec["ports"][0]["targetPort"].as_str().unwrap();
-            assert!(spec["type"] != "NodePort" || port.starts_with("scram"));
+            assert_eq!(spec["type"], "ClusterIP");
         }
     })
     .await;
 }
 
 #[tokio::test]
-async fn no_broker_is_added_while_an_external_listener_changes() {
+async fn a_new_broker_waits_for_the_roll_of_an_external_listener() {
     let world = World::new(spec(&[out("nodePort")])).await;
+    world.brokers.existing.lock().brokers.insert(3, None);
     let mut both = spec(&[out("clusterIP")]);
     both["replicas"] = 4.into();
     world.change(both);
-    assert!(world.settle().await.is_empty());
-    world.assert_says("Stalled", "UnsafeListenerChange", "a new broker");
-    assert_eq!(world.server.get(&World::pod(3)), None);
-
-    let mut replaced = spec(&[out("clusterIP")]);
-    replaced["replicas"] = 0.into();
-    replaced["pools"] = json!([{ "name": "new", "replicas": 3 }]);
-    world.change(replaced);
-    assert!(world.settle().await.is_empty());
-    world.assert_says("Stalled", "UnsafeListenerChange", "a new broker");
-}
-
-#[tokio::test]
-async fn a_restarted_broker_gets_its_new_node_port_before_the_roll_ends() {
-    let world = World::new(spec(&[out("loadBalancer")])).await;
-    world.change(spec(&[out("nodePort")]));
-    roll(&world, |old| {
-        if let [last] = old {
-            let ports = [0, 1, 2].map(|id| entrance(&world, SUFFIXES[id + 1])["nodePort"].take());
-            assert!(ports[*last].is_null() && ports.iter().any(Value::is_number));
-        }
-    })
-    .await;
+    roll(&world, |_| assert_eq!(world.server.wanted_pods(), 3)).await;
+    assert!(world.server.get(&World::pod(3)).is_some());
 }
 
 #[tokio::test]
 async fn no_broker_restarts_for_a_node_port_that_kubernetes_refuses() {
     let world = World::new(spec(&[out("nodePort")])).await;
+    let pods = [0, 1, 2].map(|id| pod(&world, id));
     let mut listener = out("nodePort");
     listener["nodePort"] = 20_000.into();
     world.change(spec(&[listener]));
-    assert!(world.settle().await.is_empty());
-    world.assert_says("Stalled", "PreflightFailed", "another nodePort");
+    let context = operator(&world.server, &world.brokers);
+    for _ in 0..10 {
+        reconcile("demo", "default", &context).await.unwrap_err();
+        world.server.run_pods();
+    }
+    world.assert_says("Stalled", "WriteRefused", "Service demo-kafka-out");
     world.change(spec(&[out("nodePort")]));
-    assert!(world.settle().await.is_empty());
+    world.settle().await;
+    assert_eq!(not_restarted(&world, &pods).len(), 3);
     world.assert_progress("Ready AllBrokersReady", "");
 }
 
@@ -181,17 +167,20 @@ async fn the_bootstrap_service_keeps_the_port_of_a_removed_listener_during_the_r
 }
 
 #[tokio::test]
-async fn a_load_balancer_without_node_ports_becomes_a_node_port_only_with_named_ports() {
+async fn a_load_balancer_without_node_ports_gets_them_before_brokers_advertise_them() {
     let mut balanced = out("loadBalancer");
     balanced["allocateLoadBalancerNodePorts"] = false.into();
     let world = World::new(spec(&[balanced])).await;
+    world.server.allocate_addresses();
     let mut listener = out("nodePort");
     listener["nodePort"].take();
     world.change(spec(&[listener]));
-    assert!(world.settle().await.is_empty());
-    world.assert_says("Stalled", "UnsafeListenerChange", "set nodePort");
-    world.change(spec(&[out("nodePort")]));
-    roll(&world, |_| ()).await;
+    roll(&world, |_| {
+        assert_eq!(entrance(&world, "-1")["balancer"], true);
+    })
+    .await;
+    let port = &entrance(&world, "-1")["nodePort"];
+    assert!(world.advertised().contains(&format!("]:{port},")));
 }
 
 #[tokio::test]
@@ -221,8 +210,7 @@ async fn ranges_that_came_without_a_restart_protect_a_port_until_it_has_its_logi
     roll(&world, |_| {
         for suffix in SUFFIXES {
             let spec = &world.service(&format!("demo-kafka-out{suffix}"))["spec"];
-            let port = spec["ports"][0]["targetPort"].as_str().unwrap();
-            assert!(spec["loadBalancerSourceRanges"].is_array() || port.starts_with("scram"));
+            assert_eq!(spec["loadBalancerSourceRanges"], json!(["10.0.0.0/8"]));
         }
     })
     .await;
@@ -305,78 +293,54 @@ async fn node_ports_do_not_move_within_their_range() {
 }
 
 #[tokio::test]
-async fn a_service_gets_new_annotations_together_with_its_new_protection() {
+async fn a_service_gets_new_annotations_after_its_new_protection_even_if_it_is_deleted() {
     let mut listener = out("loadBalancer");
     let world = World::new(spec(&[listener.clone()])).await;
     listener["authentication"] = "scram".into();
     listener["serviceAnnotations"] = json!({ "scheme": "public" });
     world.change(spec(&[listener]));
-    let shown = |id: usize| {
-        let service = world.service(&format!("demo-kafka-out-{id}"));
-        json!([
-            service["spec"]["ports"][0]["targetPort"],
-            service["metadata"]["annotations"]["scheme"],
-        ])
+    let scheme = |suffix| {
+        let service = world.service(&format!("demo-kafka-out{suffix}"));
+        service["metadata"]["annotations"]["scheme"].clone()
     };
-    roll(&world, |old| {
-        for id in old {
-            assert_eq!(shown(*id), json!(["tls-9094", null]));
-        }
+    world.reconcile().await;
+    world
+        .server
+        .delete(&format!("{CORE}/services/demo-kafka-out-2"));
+    world.reconcile().await;
+    assert_eq!(entrance(&world, "-2")["balancer"], true);
+    roll(&world, |_| {
+        assert!(SUFFIXES.map(scheme).iter().all(Value::is_null));
     })
     .await;
-    for id in 0..3 {
-        assert_eq!(shown(id), json!(["scram-tls-9094", "public"]));
-    }
-}
-
-/// Rolls until the canary has its new Service, pauses, and deletes the pods one after the other.
-/// Returns the ports of the brokers' Services before the change, and at the end.
-async fn ports_around_a_deleted_canary(old: Value, new: Value) -> [[Value; 3]; 2] {
-    let world = World::new(old).await;
-    let port = |id| world.service(&format!("demo-kafka-out-{id}"))["spec"]["ports"][0].take();
-    let before = [0, 1, 2].map(port);
-    let pods = [0, 1, 2].map(|id| pod(&world, id));
-    world.change(new);
-    for _ in 0..20 {
-        if not_restarted(&world, &pods).len() == 3 {
-            world.reconcile().await;
-            world.server.run_pods();
-        }
-    }
-    world.change(json!({ "rollout": { "paused": true } }));
-    world.settle().await;
-    assert_eq!(not_restarted(&world, &pods).len(), 2);
-    assert_ne!([0, 1, 2].map(port), before);
-    for id in 0..3 {
-        world.server.delete(&World::pod(id));
-        world.settle().await;
-    }
-    [before, [0, 1, 2].map(port)]
+    assert_eq!(SUFFIXES.map(scheme), ["public"; 4]);
 }
 
 #[tokio::test]
-async fn a_pod_that_returns_with_the_old_listener_is_reached_at_its_old_port() {
-    for (field, value) in [("nodePort", json!(30_010)), ("tls", json!(false))] {
-        let mut changed = out("nodePort");
-        changed[field] = value;
-        let [before, after] =
-            ports_around_a_deleted_canary(spec(&[out("nodePort")]), spec(&[changed])).await;
-        assert_eq!(after, before, "{field}");
-    }
+async fn fewer_clients_are_admitted_at_once_while_a_listener_waits_for_its_login() {
+    let mut listener = out("loadBalancer");
+    listener["sourceRanges"] = json!(["10.0.0.0/8", "192.168.0.0/16"]);
+    let world = World::new(spec(&[listener.clone()])).await;
+    listener["authentication"] = "scram".into();
+    listener["sourceRanges"] = json!(["10.0.0.0/8"]);
+    listener["networkPolicyPeers"] = json!([{ "podSelector": {} }]);
+    world.change(spec(&[listener]));
+    assert!(world.reconcile().await.is_empty());
+    assert_eq!(entrance(&world, "-0")["ranges"], json!(["10.0.0.0/8"]));
+    assert!(world.reached_from("stranger", &[9094]).is_empty());
 }
 
 #[tokio::test]
-async fn a_canary_that_returns_without_its_login_is_not_exposed() {
-    let mut old = spec(&[out("loadBalancer")]);
-    old["services"] = json!({ "annotations": { "scheme": "internal" } });
-    let mut changed = out("loadBalancer");
-    changed["authentication"] = "scram".into();
-    let mut new = spec(&[changed]);
-    new["services"] = Value::Null;
-    let [_, after] = ports_around_a_deleted_canary(old, new).await;
-    let mut ports = after.map(|it| it["targetPort"].to_string());
-    ports.sort();
-    assert_eq!(ports.concat(), r#""scram-tls-9094""tls-9094""tls-9094""#);
+async fn another_order_of_the_listeners_restarts_no_broker() {
+    let mut reversed = spec(&[out("nodePort")]);
+    let world = World::new(reversed.clone()).await;
+    reversed["listeners"].as_array_mut().unwrap().reverse();
+    world.change(reversed);
+    assert!(world.settle().await.is_empty());
+    assert_eq!(
+        world.server.cluster()["status"]["listeners"][0]["name"],
+        "in"
+    );
 }
 
 #[tokio::test]
@@ -388,9 +352,11 @@ async fn no_new_client_reaches_a_broker_before_it_enforces_acls() {
     };
     let world = World::new(spec(&[out("internal")])).await;
     world.change(with_acls(out("nodePort")));
-    assert!(world.settle().await.is_empty());
-    world.assert_says("Stalled", "UnsafeListenerChange", "no ACLs yet");
-    assert_eq!(entrance(&world, "-0")["service"], false);
+    roll(&world, |_| {
+        assert_eq!(entrance(&world, "-0")["service"], false);
+    })
+    .await;
+    assert_eq!(entrance(&world, "-0")["nodePort"], 30_001);
 
     let world = World::new(spec(&[out("loadBalancer")])).await;
     let mut listener = out("loadBalancer");

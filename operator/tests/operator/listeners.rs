@@ -91,7 +91,8 @@ async fn brokers_wait_for_their_load_balancers_and_restart_only_for_a_changed_ad
         assert!(world.settle().await.is_empty());
         assert_eq!(world.reason("Ready"), "WaitingForLoadBalancer");
         let bootstrap = object(&world, "services/demo-kafka").unwrap();
-        assert_eq!(bootstrap["spec"]["ports"][0]["port"], 9092);
+        let ports = bootstrap["spec"]["ports"].as_array().unwrap();
+        assert!(ports.iter().any(|it| it["port"] == 9092));
         assign(suffix, &format!("lb{suffix}.example"));
     }
     assert_eq!(world.settle().await.len(), 3);

@@ -31,6 +31,7 @@
 //! - `ephemeral`: brokers without PVCs
 //! - `scaling`: brokers that come and go; `pools`: pools and zones that do
 //! - `listeners`, `certificates`, `users`: access to the cluster, and credentials
+//! - `transitions`: pairs of edits, with the invariants checked after each write
 //! - `own_authority`, `cert_manager`, `logins`, `routes`: listeners that depend on other systems
 //! - `identity`, `copies`: accidents with generated Secrets, and restores into another namespace
 //! - `secret_backups`: generated Secrets last as long as the PVs
@@ -117,6 +118,7 @@ mod topic_restores;
 mod topic_world;
 mod topic_zones;
 mod topics;
+mod transitions;
 mod upgrades;
 mod user_accidents;
 mod user_namespaces;

@@ -152,7 +152,7 @@ fn check_config(
     Ok(())
 }
 
-fn min_in_sync(existing: &Existing, name: &str, inherited: usize) -> usize {
+pub(crate) fn min_in_sync(existing: &Existing, name: &str, inherited: usize) -> usize {
     let own = existing.configs.get(name);
     let own = own.and_then(|config| config.get(MIN_IN_SYNC)?.parse().ok());
     own.unwrap_or(inherited)

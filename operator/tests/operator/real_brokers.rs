@@ -82,7 +82,7 @@ impl RealBrokers {
 }
 
 /// The credentials that the operator makes for a cluster, for a port without TLS.
-async fn access(port: u16) -> Access {
+pub(crate) async fn access(port: u16) -> Access {
     let server = ApiServer::default();
     server.put_cluster(serde_json::json!({ "replicas": 3 }));
     let context = operator(&server, &MemoryBrokers::new(3));

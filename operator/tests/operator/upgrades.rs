@@ -5,8 +5,6 @@ use serde_json::json;
 
 use super::{brokers::RATES, world::World};
 
-const BUDGET: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/demo-brokers";
-
 #[tokio::test]
 async fn features_are_finalized_only_after_the_roll_and_the_wait() {
     let world = World::new(json!({})).await;
@@ -180,10 +178,7 @@ async fn the_disruption_budget_follows_the_replicas_also_with_a_mistyped_key() {
     for (behind, expected) in [(Some("orders-0".to_owned()), 0), (None, 1)] {
         *world.brokers.behind.lock() = behind;
         world.settle().await;
-        assert_eq!(
-            world.server.get(BUDGET).unwrap()["spec"]["maxUnavailable"],
-            expected
-        );
+        assert_eq!(world.evictions(), expected);
     }
 }
 
@@ -195,8 +190,17 @@ async fn other_brokers_decide_about_the_disruption_budget_for_a_silent_one() {
     for (in_sync, expected) in [(vec![0, 1, 2], 1), (vec![1], 0), (vec![0, 1, 2], 1)] {
         *world.brokers.in_sync.lock() = vec![in_sync];
         world.settle().await;
-        let budget = world.server.get(BUDGET).unwrap();
-        assert_eq!(budget["spec"]["maxUnavailable"], expected);
+        assert_eq!(world.evictions(), expected);
+    }
+}
+
+#[tokio::test]
+async fn no_voter_is_evicted_while_the_quorum_needs_it() {
+    let world = World::new(json!({})).await;
+    for (lags, expected) in [(true, 0), (false, 1)] {
+        *world.brokers.voter_lags.lock() = lags;
+        world.settle().await;
+        assert_eq!(world.evictions(), expected);
     }
 }
 

@@ -80,10 +80,12 @@ async fn a_running_operator_follows_the_password_and_keeps_the_last_good_one() {
         world.server.take_requests();
         pause().await;
         assert_eq!(world.server.take_writes(), [""; 0]);
-        let requests = world.server.take_requests();
-        assert!(
-            !requests.iter().any(|it| it.ends_with("secrets/alice")),
-            "{requests:?}"
+        // One check of the two versions, and no reconciliation.
+        let mut requests = world.server.take_requests();
+        requests.sort();
+        assert_eq!(
+            requests,
+            ["alice", "mine"].map(|it| format!("GET {SECRETS}/{it}"))
         );
     };
     let scope = Scope::Namespace("default".to_owned());

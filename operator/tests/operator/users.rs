@@ -372,6 +372,28 @@ async fn a_user_keeps_its_old_listener_until_all_brokers_have_the_new_one() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn authorization_waits_for_the_acls_unless_the_image_cannot_store_them() {
+    for refuses in [false, true] {
+        let mut open = protected();
+        open["authorization"]["enabled"] = false.into();
+        let world = World::new(open).await;
+        *world.brokers.refuse_acls.lock() = refuses;
+        world.put_user("alice", &writer("scram"));
+        world.run_operator().await;
+        world.change(protected());
+        assert!(world.settle().await.is_empty());
+        assert_eq!(world.reason("Reconciling"), "WaitingForAcls");
+
+        world.run_operator().await;
+        assert_eq!(
+            world.brokers.accounts.lock()["alice"].acls.is_empty(),
+            refuses
+        );
+        assert_eq!(world.settle().await, ["demo-broker-0"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_external_user_gets_acls_and_quotas_and_keeps_a_password_from_elsewhere() {
     let world = World::new(protected()).await;
     world.put_account("by-hand");

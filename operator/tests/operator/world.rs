@@ -27,7 +27,8 @@ impl World {
         STARTED.lock().entry(key).or_insert(world).fork()
     }
 
-    fn fork(&self) -> Self {
+    /// An independent cluster in the same state.
+    pub(crate) fn fork(&self) -> Self {
         Self {
             server: self.server.fork(),
             brokers: self.brokers.fork(),
@@ -164,6 +165,25 @@ impl World {
         }
         self.server
             .patch(CLUSTER, json!({ "status": { "waits": waits } }));
+    }
+
+    /// How many of its ready pods the PodDisruptionBudget lets Kubernetes evict.
+    pub(crate) fn evictions(&self) -> u64 {
+        let budget = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/demo-brokers";
+        let spec = &self.server.get(budget).expect("the cluster has one")["spec"];
+        let sets = self.server.select(|it| it.contains("/statefulsets/"));
+        let pods: u64 = sets
+            .values()
+            .filter_map(|it| it["spec"]["replicas"].as_u64())
+            .sum();
+        match (
+            spec["minAvailable"].as_u64(),
+            spec["maxUnavailable"].as_u64(),
+        ) {
+            (Some(needed), None) => pods - needed,
+            (None, Some(0)) => 0,
+            _ => panic!("{spec} depends on the pods that exist"),
+        }
     }
 
     /// The reason of a condition of the cluster.

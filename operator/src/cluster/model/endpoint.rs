@@ -75,6 +75,11 @@ impl<'a> Endpoint<'a> {
         own.or_else(|| Some(self.listener.node_port? + offset))
     }
 
+    /// Whether Kubernetes chooses its node port.
+    pub fn awaits_node_port(self) -> bool {
+        self.listener.type_ == ListenerType::NodePort && self.node_port().is_none()
+    }
+
     /// Labels or annotations, with the broker's id or the word `bootstrap` in their values.
     pub fn fill(self, specified: &BTreeMap<String, Scalar>) -> BTreeMap<String, String> {
         let broker = self.broker.map(|id| id.to_string());

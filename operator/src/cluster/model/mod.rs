@@ -10,6 +10,7 @@
 //! - [`endpoint`], `endpoint_checks`: one address of a listener, and the mistakes in its settings
 //! - [`firewall`]: how much the NetworkPolicy closes
 //! - [`network`], `listener_keys`: the listeners, and their keys in `spec.config`
+//! - [`transition`]: the step from the running listeners towards the wanted ones
 //! - `listener_checks`: mistakes in the listeners
 //! - [`pod_revision`]: the settings that brokers start with
 //! - `field_keys`: the broker configs for the audit log and the topic policy
@@ -52,6 +53,7 @@ pub mod scheduling;
 mod storage_checks;
 pub mod storage_class;
 pub mod task;
+pub mod transition;
 pub mod validate;
 pub mod voters;
 pub mod windows;

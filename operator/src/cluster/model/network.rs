@@ -183,9 +183,35 @@ impl Network {
         }
     }
 
-    /// Whether a broker that was started with `running` must restart. Settings of Services, routes
-    /// and Certificates, and the addresses of added brokers, need no restart.
+    /// Whether a broker that was started with `running` must restart. The order of the listeners,
+    /// and the addresses of added brokers, need no restart.
     pub fn needs_restart_of(&self, running: &Self) -> bool {
+        self.stage != running.stage
+            || self.provider_authorities != running.provider_authorities
+            || self.console != running.console
+            || self.revocation != running.revocation
+            || self.has_other_controller_port != running.has_other_controller_port
+            || has_changed_entry(&self.addresses, &running.addresses)
+            || has_changed_entry(&self.node_ports, &running.node_ports)
+            || !self.has_listeners_of(running)
+    }
+
+    /// Whether brokers cannot tell the listeners and the authorization of both apart.
+    pub fn has_listeners_of(&self, other: &Self) -> bool {
+        let mut listeners = other.listeners.iter();
+        self.authorization == other.authorization
+            && self.listeners.len() == other.listeners.len()
+            && listeners.all(|it| self.alike(other, it).is_some())
+    }
+
+    /// The listener with this name.
+    pub fn listener(&self, name: &str) -> Option<&Listener> {
+        self.listeners.iter().find(|it| it.name == name)
+    }
+
+    /// The own version of a listener of `other`, if it differs only in settings of Services, routes
+    /// and Certificates.
+    pub fn alike(&self, other: &Self, listener: &Listener) -> Option<&Listener> {
         let for_brokers = |listener: &Listener| Listener {
             bootstrap_host: None,
             source_ranges: Vec::new(),
@@ -201,17 +227,11 @@ impl Network {
             brokers: Vec::new(),
             ..listener.clone()
         };
-        let listeners = self.listeners.iter().map(for_brokers);
-        self.stage != running.stage
-            || self.authorization != running.authorization
-            || self.provider_authorities != running.provider_authorities
-            || self.console != running.console
-            || self.revocation != running.revocation
-            || listeners.ne(running.listeners.iter().map(for_brokers))
-            || self.has_other_controller_port != running.has_other_controller_port
-            || has_changed_entry(&self.addresses, &running.addresses)
-            || has_changed_entry(&self.node_ports, &running.node_ports)
-            || self.moves_a_broker_of(running)
+        let own = self.listener(&listener.name)?;
+        let is_alike = own == listener
+            || for_brokers(own) == for_brokers(listener)
+                && !self.moves_a_broker(own, other, listener);
+        is_alike.then_some(own)
     }
 
     /// Takes the addresses of the brokers that were added since from `newer`.
@@ -250,7 +270,7 @@ impl Network {
     }
 
     /// Whether an entry of `brokers` gives another address to a broker that both networks have.
-    fn moves_a_broker_of(&self, running: &Self) -> bool {
+    fn moves_a_broker(&self, new: &Listener, running: &Self, old: &Listener) -> bool {
         let address = |listener, id| {
             let endpoint = Endpoint::of_broker(listener, id);
             let port = endpoint.broker_override().and_then(|it| it.advertised_port);
@@ -263,10 +283,7 @@ impl Network {
         let mut common = known()
             .flatten()
             .filter(|id| known().all(|it| it.contains(id)));
-        common.any(|&id| {
-            let mut pairs = self.listeners.iter().zip(&running.listeners);
-            pairs.any(|(new, old)| address(new, id) != address(old, id))
-        })
+        common.any(|&id| address(new, id) != address(old, id))
     }
 
     /// The port of the metadata quorum.
@@ -286,6 +303,34 @@ impl Network {
         } else {
             listener.port
         }
+    }
+
+    /// The name of that port. It contains the protection, so a Service that names it never leads to
+    /// a pod on which the same port is open to everybody.
+    pub fn port_name(&self, listener: &Listener) -> String {
+        Self::name_of_port(listener, self.pod_port(listener))
+    }
+
+    /// The same for any `port`, such as that of the controllers.
+    pub fn name_of_port(listener: &Listener, port: i32) -> String {
+        let protection = match (listener.authentication, listener.tls) {
+            (Authentication::None, false) => "plain",
+            (Authentication::None, true) => "tls",
+            (Authentication::Scram, false) => "scram",
+            (Authentication::Scram, true) => "scram-tls",
+            (Authentication::Oauth, false) => "oauth",
+            (Authentication::Oauth, true) => "oauth-tls",
+            (Authentication::Tls, _) => "mtls",
+        };
+        format!("{protection}-{port}")
+    }
+
+    /// The node port that an endpoint has. `None` until Kubernetes has chosen it.
+    pub fn node_port(&self, names: &Names, endpoint: Endpoint<'_>) -> Option<i32> {
+        if !endpoint.awaits_node_port() {
+            return endpoint.node_port();
+        }
+        self.node_ports.get(&endpoint.service(names)?).copied()
     }
 
     /// `None` unless other pods may reach the console.
@@ -327,7 +372,7 @@ impl Network {
         let own = endpoint.broker_override().and_then(|it| it.advertised_port);
         let port = match (own.or_else(|| endpoint.node_port()), listener.type_) {
             (Some(port), _) => port,
-            (None, ListenerType::NodePort) => *self.node_ports.get(&endpoint.service(names)?)?,
+            (None, ListenerType::NodePort) => self.node_port(names, endpoint)?,
             (None, ListenerType::Internal) if endpoint.broker.is_some() => self.pod_port(listener),
             (None, type_) if type_.is_routed() => listener.advertised_port.unwrap_or(ROUTED_PORT),
             (None, _) => listener.port,

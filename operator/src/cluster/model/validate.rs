@@ -21,8 +21,9 @@ use super::{
     pools::{MAIN, Pool, Pools},
     quantities, relay, reserved_keys,
     restore::RestoreStage,
-    roster::Roster,
+    roster::{Node, Roster},
     storage_checks,
+    transition::{Transition, Wanted, next, running::Running},
     voters::{self, Voters},
     windows::Windows,
     zones::RetainedVolumes,
@@ -73,6 +74,8 @@ pub struct ValidCluster {
     pub pool_additions: BTreeMap<String, Additions>,
     /// The settings for brokers that start now.
     pub startup: Startup,
+    /// How clients reach the brokers. Until the survey, this is the way to a new cluster.
+    pub transition: Transition,
     /// When a restart may begin that nobody has asked for.
     pub windows: Windows,
     /// Keeps copies of the cluster apart.
@@ -88,6 +91,12 @@ pub struct ValidCluster {
 }
 
 impl ValidCluster {
+    /// The nodes of the roster that may have a pod now.
+    pub fn started(&self) -> impl DoubleEndedIterator<Item = &Node> {
+        let nodes = self.roster.nodes().iter();
+        nodes.filter(|it| !self.transition.waiting.contains(&it.id))
+    }
+
     /// The pool of a pod. The main pool stands in for a removed one.
     pub fn pool_of(&self, pod: &str) -> &Pool {
         let range = self.roster.layout().range_of_pod(&self.names, pod);
@@ -146,7 +155,15 @@ pub fn validate(
     storage_checks::check(&pools).map_err(invalid)?;
     let roster = Roster::of_new(&names, &pools, &[]);
     warnings.extend(voters::warning(&roster));
+    let brokers = &Vec::from_iter(roster.brokers().map(|it| it.id));
+    let wanted = Wanted {
+        names: &names,
+        network: startup.network(),
+        members: brokers,
+        brokers,
+    };
     Ok(ValidCluster {
+        transition: next(&Running::default(), wanted),
         origin: origin(cluster, &names),
         voters: Voters::of_new(&roster),
         pools,

@@ -6,6 +6,7 @@
 //! - [`rolling_update`], `restart_order`, `restart`, `leaders`: restart brokers, one at a time
 //! - `preflight`, `canary`: find a bad change before the first restart, or after it
 //! - [`scale`], `reassignments`: add brokers and give them their share, and remove others
+//! - `internal_topics`: the replicas of the brokers' own topics in a small cluster
 //! - `succession`: when brokers may begin to leave
 //! - `rebuild`: waits for the nodes that start with a new volume
 //! - `replace`: gives brokers new volumes, in another zone or of another class
@@ -16,6 +17,7 @@ mod canary;
 pub(crate) mod dynamic_config;
 mod ephemeral;
 pub mod features;
+pub(crate) mod internal_topics;
 mod leader_balance;
 pub(crate) mod leaders;
 mod preflight;

@@ -23,21 +23,14 @@ use crate::{
             activity::{Activity, PendingMoves, Report},
             names::Names,
             obstacle::Obstacle,
-            pod_revision::Startup,
             task::Task,
         },
         observe::objects::Observed,
     },
-    crd::{cluster::KafkaCluster, scalar::Scalar},
+    crd::cluster::KafkaCluster,
 };
 
 pub(super) const UNANSWERED: &str = "BrokersUnreachable";
-
-/// The brokers extend internal topics up to their configured replication factor. For this topic,
-/// that factor is from the cluster's first size, and a change of it would restart every broker.
-pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
-const OFFSETS_REPLICAS: usize = 3;
-const OFFSETS_FACTOR: &str = "offsets.topic.replication.factor";
 
 /// An activity whose request to the brokers has failed. If that lasts, the cluster stalls.
 pub(super) fn unanswered(activity: Activity) -> Report {
@@ -57,22 +50,13 @@ pub(crate) struct Outlook {
     pub(crate) pending_moves: PendingMoves,
 }
 
-/// The fewest replicas that `__consumer_offsets` should have on this number of brokers. A factor in
-/// `spec.config` is the user's choice.
-pub(crate) fn offsets_replicas(config: &BTreeMap<String, Scalar>, brokers: usize) -> usize {
-    if config.contains_key(OFFSETS_FACTOR) {
-        return 1;
-    }
-    brokers.min(OFFSETS_REPLICAS)
-}
-
-/// Spreads all partitions over all brokers, and raises `__consumer_offsets` to `offsets_replicas`.
+/// Spreads all partitions over all brokers, and raises each topic to its `least_replicas`.
 /// `sizes` are the bytes of the replicas.
 pub(crate) fn outlook(
     existing: &Existing,
     sizes: &BTreeMap<TopicPartition, u64>,
     space: &Space,
-    offsets_replicas: usize,
+    least_replicas: impl Fn(&str) -> usize,
 ) -> Result<Outlook, NoRoom> {
     let hosts = existing.brokers.iter().map(|(id, rack)| Host {
         id: *id,
@@ -80,11 +64,7 @@ pub(crate) fn outlook(
         is_open: true,
     });
     let partitions = existing.topics.iter().flat_map(|(name, topic)| {
-        let least = if name == OFFSETS_TOPIC {
-            offsets_replicas
-        } else {
-            1
-        };
+        let least = least_replicas(name);
         topic
             .partitions
             .iter()
@@ -120,36 +100,6 @@ pub(crate) fn outlook(
         ),
         next: planned.into_iter().take(room).collect(),
     })
-}
-
-/// The moves that take from `__consumer_offsets` what a scale-up has added, where the `staying`
-/// brokers are too few for it. The topic keeps its configured factor and its min ISR. It also keeps
-/// all its replicas while another topic prevents the scale-down.
-pub(crate) fn fewer_offsets_replicas(
-    existing: &Existing,
-    staying: &BTreeSet<i32>,
-    startup: &Startup,
-) -> BTreeMap<TopicPartition, Vec<i32>> {
-    let factor = usize::try_from(startup.replication_factor()).unwrap_or(usize::MAX);
-    let min_in_sync = existing.min_in_sync.get(OFFSETS_TOPIC);
-    let may_shrink = !startup.config().contains_key(OFFSETS_FACTOR)
-        && min_in_sync.is_some_and(|least| factor.max(*least) <= staying.len());
-    let too_wide = existing.partitions();
-    let too_wide: Vec<_> = too_wide
-        .filter(|(_, partition)| staying.len() < partition.replicas.len())
-        .collect();
-    let are_all_raised = too_wide.iter().all(|(at, partition)| {
-        *at.topic == *OFFSETS_TOPIC && partition.replicas.len() <= OFFSETS_REPLICAS
-    });
-    if !may_shrink || !are_all_raised {
-        return BTreeMap::new();
-    }
-    let moves = too_wide.into_iter().map(|(at, partition)| {
-        let kept = partition.replicas.iter().filter(|id| staying.contains(id));
-        let added = staying.iter().filter(|id| !partition.replicas.contains(id));
-        (at, kept.chain(added).copied().collect())
-    });
-    moves.collect()
 }
 
 /// The partitions that have to move before only the `staying` brokers have replicas.
@@ -260,7 +210,7 @@ mod tests {
         };
         let mut looks = 0;
         loop {
-            let outlook = outlook(&existing, &BTreeMap::new(), &Space::default(), 3).unwrap();
+            let outlook = outlook(&existing, &BTreeMap::new(), &Space::default(), |_| 1).unwrap();
             if outlook.pending_moves.partitions == 0 {
                 break;
             }

@@ -79,7 +79,7 @@ impl<'a> Round<'a> {
                 || ephemeral::is_misplaced(pod, observed)
                 || restore::is_outdated(pod, &wanted, cluster.restore_stage, observed)
         };
-        let mut nodes = Vec::from_iter(cluster.roster.nodes());
+        let mut nodes = Vec::from_iter(cluster.started());
         // Brokers come first, because a canary should have clients.
         nodes.sort_by_key(|it| (!it.roles.is_broker(), &it.set));
         let brokers = nodes.into_iter().map(|node| {

@@ -292,7 +292,6 @@ fn limited_wait<B>(input: &StageInput<'_, B>, message: &str) -> Option<Obstacle>
     }
     let mut claims = input.observed.volumes();
     let is_copying = claims.any(|claim| claim.task == Some(Task::Rebuild));
-    let is_idle =
-        all_serve(&input.observed.pods, input.cluster.roster.nodes().len()) && !is_copying;
+    let is_idle = all_serve(&input.observed.pods, input.cluster.started().count()) && !is_copying;
     is_idle.then(|| Obstacle::temporary("RollBlocked", message))
 }

@@ -17,15 +17,17 @@ use odradek_client::{Error, ErrorCode, TopicPartition};
 use serde_json::json;
 
 use super::{
+    internal_topics::{self, least_replicas},
     leader_balance::BALANCE_LEADERS,
-    reassignments::{
-        OFFSETS_TOPIC, UNANSWERED, fewer_offsets_replicas, offsets_replicas, outlook, refusal,
-        removal_moves, throttle, unanswered,
-    },
+    reassignments::{UNANSWERED, outlook, refusal, removal_moves, throttle, unanswered},
     rebuild, succession,
 };
 use crate::{
-    brokers::{Brokers, Order, topics::Existing, waits_for_unfencing},
+    brokers::{
+        Brokers, Order,
+        topics::{Existing, Step},
+        waits_for_unfencing,
+    },
     cluster::{
         Context,
         input::StageInput,
@@ -348,7 +350,7 @@ impl<B: Brokers> Scaling<'_, B> {
             );
             self.tell("RemovingBroker", &note).await;
         }
-        let (existing, sizes) = match self.survey(&[OFFSETS_TOPIC.to_owned()]).await {
+        let (existing, sizes) = match self.survey().await {
             Ok(surveyed) => surveyed,
             Err(error) => return Ok(unanswered(activity(&error.to_string()))),
         };
@@ -356,7 +358,7 @@ impl<B: Brokers> Scaling<'_, B> {
         if let Err(error) = self.throttle(0 < pending_moves.partitions).await {
             return Ok(unanswered(activity(&error.to_string())));
         }
-        if let Some(report) = self.lower_offsets(&existing).await {
+        if let Some(report) = self.shrink_internal_topics(&existing).await {
             return Ok(report);
         }
         let mut awaited = Vec::new();
@@ -393,26 +395,28 @@ impl<B: Brokers> Scaling<'_, B> {
         Ok(activity("stopping the empty brokers").into())
     }
 
-    /// Lowers the replication factor of `__consumer_offsets`, if the scale-down depends on that.
-    async fn lower_offsets(&self, existing: &Existing) -> Option<Report> {
+    /// Lowers the replication factor of internal topics, if the scale-down depends on that.
+    async fn shrink_internal_topics(&self, existing: &Existing) -> Option<Report> {
         let staying = self.cluster.roster.staying_brokers();
         let startup = plan::startup(self.cluster, self.observed);
-        let moves = fewer_offsets_replicas(existing, &staying, &startup);
-        if moves.is_empty() {
+        let shrinking = internal_topics::shrink(existing, &staying, &startup);
+        if shrinking.moves.is_empty() {
             return None;
         }
         let bootstrap = self.cluster.names.bootstrap_host();
-        let mut refused = match self
-            .context
-            .brokers
-            .move_partitions(&bootstrap, moves)
-            .await
-        {
+        let moved = async {
+            self.configure(shrinking.steps).await?;
+            self.context
+                .brokers
+                .move_partitions(&bootstrap, shrinking.moves)
+                .await
+        };
+        let mut refused = match moved.await {
             Ok(refused) => refused,
             Err(error) => return Some(unanswered(self.removal(&error.to_string()))),
         };
         let factor = staying.len();
-        let state = format!("the replication factor of {OFFSETS_TOPIC} becomes {factor}");
+        let state = format!("the replication factor of the internal topics becomes {factor}");
         let obstacle = refused
             .pop_first()
             .map(|(at, reason)| refusal(&at, &reason));
@@ -489,7 +493,7 @@ impl<B: Brokers> Scaling<'_, B> {
 
     /// Begins the next moves. There is no activity if the partitions are spread evenly.
     async fn spread(&self) -> Result<Report, Error> {
-        let (existing, sizes) = self.survey(&[]).await?;
+        let (existing, sizes) = self.survey().await?;
         if existing.brokers.len() < self.cluster.roster.brokers().count() {
             let message = "waiting until every broker is known to the others";
             return Ok(Activity::silent(MOVING, message).into());
@@ -497,8 +501,8 @@ impl<B: Brokers> Scaling<'_, B> {
         let bootstrap = self.cluster.names.bootstrap_host();
         let space = self.context.brokers.load(&bootstrap).await?.space();
         let startup = plan::startup(self.cluster, self.observed);
-        let offsets = offsets_replicas(startup.config(), existing.brokers.len());
-        let outlook = match outlook(&existing, &sizes, &space, offsets) {
+        let least = |topic: &str| least_replicas(startup.config(), topic, existing.brokers.len());
+        let outlook = match outlook(&existing, &sizes, &space, least) {
             Ok(outlook) => outlook,
             Err(error) => {
                 let message = format!("{error}: give the topic fewer replicas, or add brokers");
@@ -510,6 +514,13 @@ impl<B: Brokers> Scaling<'_, B> {
         };
         let left = outlook.pending_moves.partitions;
         self.throttle(0 < left).await?;
+        if left == 0 {
+            self.configure(internal_topics::raised_min_in_sync(
+                &existing,
+                startup.config(),
+            ))
+            .await?;
+        }
         let mut obstacles = Vec::new();
         if !outlook.next.is_empty() {
             let refused = self
@@ -533,13 +544,21 @@ impl<B: Brokers> Scaling<'_, B> {
         })
     }
 
-    /// The partitions with their sizes in bytes, the staying brokers, and the configs of `topics`.
-    async fn survey(
-        &self,
-        topics: &[String],
-    ) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
+    async fn configure(&self, steps: BTreeMap<String, Step>) -> Result<(), Error> {
+        if steps.is_empty() {
+            return Ok(());
+        }
         let bootstrap = self.cluster.names.bootstrap_host();
-        let existing = self.context.brokers.read(&bootstrap, topics).await?;
+        let mut failed = self.context.brokers.carry_out(&bootstrap, steps).await?;
+        failed.pop_first().map_or(Ok(()), |it| Err(it.1))
+    }
+
+    /// The partitions with their sizes in bytes, the staying brokers, and the configs of internal
+    /// topics.
+    async fn survey(&self) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
+        let bootstrap = self.cluster.names.bootstrap_host();
+        let topics = internal_topics::names();
+        let existing = self.context.brokers.read(&bootstrap, &topics).await?;
         let sizes = self.context.brokers.sizes(&bootstrap).await?;
         Ok((
             existing.with_brokers(&self.cluster.roster.staying_brokers()),

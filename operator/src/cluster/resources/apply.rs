@@ -16,7 +16,11 @@ use crate::{
         },
         observe::objects::{Claim, api, claims, pods},
     },
-    kubernetes::{manifest::Kind, refusals, secret::encode},
+    kubernetes::{
+        manifest::{Kind, Manifest},
+        refusals,
+        secret::encode,
+    },
 };
 
 /// The field manager: the name under which Kubernetes notes which fields the operator has set.
@@ -68,14 +72,13 @@ fn may_be_gone(write: &Write) -> bool {
 
 async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, kube::Result<()>) {
     match write {
-        Write::Apply(manifest) => {
-            let action = format!("write {} {}", manifest.kind.text(), manifest.name);
-            let parameters = PatchParams::apply(FIELD_MANAGER).force();
-            let patch = Patch::Apply(&manifest.document);
-            let api = api(client, names, manifest.kind);
-            let result = api.patch(&manifest.name, &parameters, &patch).await;
-            (action, result.map(|_| ()))
-        }
+        Write::Apply(manifest) => write_whole(client, names, manifest).await,
+        Write::Reclaim { wished, otherwise } => match write_whole(client, names, wished).await {
+            (_, Err(kube::Error::Api(status))) if status.code == 422 => {
+                write_whole(client, names, otherwise).await
+            }
+            written => written,
+        },
         Write::CopyClusterId { uid, cluster_id } => {
             let data = json!({ CLUSTER_ID: encode(cluster_id) });
             let patch = Patch::Merge(json!({ "metadata": { "uid": uid }, "data": data }));
@@ -113,6 +116,19 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
             (format!("replace Pod {name}"), result.map(|_| ()))
         }
     }
+}
+
+async fn write_whole(
+    client: &Client,
+    names: &Names,
+    manifest: &Manifest,
+) -> (String, kube::Result<()>) {
+    let action = format!("write {} {}", manifest.kind.text(), manifest.name);
+    let parameters = PatchParams::apply(FIELD_MANAGER).force();
+    let patch = Patch::Apply(&manifest.document);
+    let api = api(client, names, manifest.kind);
+    let result = api.patch(&manifest.name, &parameters, &patch).await;
+    (action, result.map(|_| ()))
 }
 
 async fn merge(api: Api<DynamicObject>, name: &str, patch: &Value) -> kube::Result<()> {

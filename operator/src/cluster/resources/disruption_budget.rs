@@ -3,7 +3,7 @@
 //! Kubernetes counts ready pods, but a broker is ready before it has caught up. So the
 //! PodDisruptionBudget allows no eviction while the loss of one more broker would leave a partition
 //! without a leader, or with too few in-sync replicas for writes. Partitions that can never lose a
-//! broker safely do not block evictions. A controller-only node needs a majority of the others.
+//! broker safely do not block evictions. A voter also needs a majority of the others.
 
 use futures_util::future::join_all;
 
@@ -18,7 +18,7 @@ use crate::{
     kubernetes::manifest::Kind,
 };
 
-/// `maxUnavailable` of the budget: 1 or 0.
+/// The number of evictions that the budget allows: 1 or 0.
 pub(crate) async fn evictions<B: Brokers>(
     context: &Context<B>,
     names: &Names,
@@ -67,8 +67,10 @@ async fn may_go(
     (broker, is_controller_only): (usize, bool),
 ) -> Option<bool> {
     let safety = brokers.restart_safety(address, broker).await.ok()?;
+    let spares_vote = safety.is_safe || safety.too_few_voters;
     if is_controller_only {
-        return Some(safety.is_safe || safety.too_few_voters);
+        return Some(spares_vote);
     }
-    Some(safety.offline.is_empty() && safety.under_min_isr.is_empty())
+    let spares_replicas = safety.offline.is_empty() && safety.under_min_isr.is_empty();
+    Some(spares_replicas && (spares_vote || safety.quorum_goes_on))
 }

@@ -6,7 +6,10 @@
 use serde_json::{Value, json};
 
 use super::write::Write;
-use crate::kubernetes::manifest::{Kind, Manifest};
+use crate::{
+    cluster::model::transition::running::Reach,
+    kubernetes::manifest::{Kind, Manifest},
+};
 
 /// The patch that must precede the apply of `manifest`, if any.
 pub(super) fn revert(manifest: &Manifest, existing: &Value) -> Option<Write> {
@@ -20,18 +23,37 @@ pub(super) fn revert(manifest: &Manifest, existing: &Value) -> Option<Write> {
 
 fn spec_patch(kind: Kind, wanted: &Value, present: &Value) -> Option<Value> {
     const UNREADY: &str = "publishNotReadyAddresses";
+    const RANGES: &str = "loadBalancerSourceRanges";
     let is_added = |field: &str| wanted[field].is_null() && !present[field].is_null();
     let is_wanted = |port: &Value| {
+        let lacks = |it: &Value, field: &str| it[field].is_null() && !port[field].is_null();
         port.get("protocol").is_none_or(|it| it == "TCP")
-            && ports(wanted).any(|it| it["port"] == port["port"])
+            && ports(wanted).any(|it| it["port"] == port["port"] && !lacks(it, "appProtocol"))
     };
+    let reach = |spec: &Value| Reach::parse(spec["type"].as_str());
+    let has_other_ports = !ports(present).all(is_wanted);
     let fields: &[&str] = match kind {
-        Kind::PodDisruptionBudget if is_added("minAvailable") => {
+        Kind::PodDisruptionBudget if is_added("minAvailable") || is_added("maxUnavailable") => {
             &["minAvailable", "maxUnavailable"]
         }
-        Kind::Service if is_added(UNREADY) || !ports(present).all(is_wanted) => {
-            &["type", "ports", UNREADY]
+        // Only the apply may open a Service to more clients, because it also has the annotations.
+        Kind::Service if reach(present) < reach(wanted) => {
+            let mut ports = wanted["ports"].clone();
+            for port in ports
+                .as_array_mut()?
+                .iter_mut()
+                .filter(|_| reach(present) == Reach::ClusterIp)
+            {
+                port.as_object_mut()?.remove("nodePort");
+            }
+            return has_other_ports.then(|| json!({ "ports": ports }));
         }
+        Kind::Service
+            if reach(wanted) < reach(present) && (has_other_ports || is_added(RANGES)) =>
+        {
+            &["type", "ports", UNREADY, RANGES]
+        }
+        Kind::Service if is_added(UNREADY) || has_other_ports => &["type", "ports", UNREADY],
         _ => return None,
     };
     Some(fields.iter().map(|it| (*it, wanted[*it].clone())).collect())

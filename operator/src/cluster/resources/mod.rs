@@ -6,8 +6,6 @@
 //! - `disruption_budget`: how many brokers may be evicted now
 //! - [`revision`]: the settings that brokers start with, and requests for a restart
 //! - `rollout`: keeps a change away from all brokers but the canary
-//! - `old_ports`: keeps a broker reachable until it restarts with a changed listener
-//! - `old_services`: keeps the Services of a removed listener, or their type, during its roll
 //! - `maintenance`: keeps a new CA away from all brokers until a maintenance window
 //! - `late_revocation`: lets running brokers get CRLs with a roll that happens anyway
 //! - `vintage`: whether the cluster is older than the present defaults
@@ -25,6 +23,7 @@
 //! - `ownership`: whether an object belongs to the cluster
 //! - [`plan`]: chooses the objects to write now
 //! - `drift`, `selection`: edits that an apply would keep, and pods with wrong labels
+//! - `entrances`: the writes of Services that keep their settings, or ask for their node ports
 //! - `allocations`: the fields of Services that an apply cannot change
 //! - `optional`: routes and Certificates, which only some listeners need
 //! - `checks`: mistakes that only the existing objects or the broker's program can show
@@ -39,13 +38,12 @@ pub(crate) mod copies;
 pub mod deletion_policy;
 pub(crate) mod disruption_budget;
 mod drift;
+mod entrances;
 pub(crate) mod ephemeral;
 pub(crate) mod firewall;
 pub(crate) mod late_revocation;
 pub(crate) mod maintenance;
 pub(crate) mod members;
-mod old_ports;
-pub(crate) mod old_services;
 pub(crate) mod optional;
 pub(crate) mod ownership;
 pub mod placement;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::{Client, ResourceExt, api::ListParams};
 use serde_json::Value;
 
-use super::{ownership::has_only_labels, plan::belongs_elsewhere, write::Write};
+use super::{entrances, ownership::has_only_labels, plan::belongs_elsewhere, write::Write};
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle},
@@ -175,23 +175,31 @@ impl OptionalObjects {
         self.objects.get(&(kind, name.to_owned()))
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&(Kind, String), &Value)> {
+        self.objects.iter()
+    }
+
     /// The value of [`KINDS`].
     pub(crate) fn note(&self) -> String {
         let kinds: Vec<_> = self.in_use.iter().map(|it| it.text()).collect();
         kinds.join(",")
     }
 
-    /// The write of an object, unless it is up to date.
+    /// The write of an object, unless it is up to date. A route that `is_held` keeps its settings.
     pub(crate) fn apply(
         &self,
         origin: &Origin,
         manifest: Manifest,
+        is_held: bool,
     ) -> Result<Option<Write>, Obstacle> {
         let Some(existing) = self.get(manifest.kind, &manifest.name) else {
             return Ok(Some(Write::Apply(manifest)));
         };
         if let Some(obstacle) = belongs_elsewhere(origin, existing) {
             return Err(obstacle);
+        }
+        if is_held {
+            return Ok(entrances::held_route(&manifest, existing));
         }
         Ok(differs(&manifest.document, existing).then_some(Write::Apply(manifest)))
     }

@@ -8,8 +8,7 @@ use serde_json::Value;
 
 pub use super::revision::{startup, template_startup};
 use super::{
-    allocations, build, drift, ephemeral, members,
-    old_services::Advertised,
+    allocations, build, drift, entrances, ephemeral, members,
     ownership::{has_only_labels, is_ours, owners},
     relocation, revision, rollout, selection, sizes, vintage, volumes,
     write::Write,
@@ -17,7 +16,8 @@ use super::{
 use crate::{
     cluster::{
         model::{
-            obstacle::Obstacle, pod_revision::STARTUP, roster::Roster, validate::ValidCluster,
+            obstacle::Obstacle, pod_revision::STARTUP, roster::Roster, transition::gate::Gate,
+            validate::ValidCluster,
         },
         observe::objects::{Observed, annotation},
     },
@@ -50,7 +50,8 @@ impl Plan {
 
     /// The writes that a cluster needs while its specification has a mistake. A closed budget would
     /// block the drain of every node until the mistake is corrected.
-    pub fn into_budget(mut self, observed: &Observed) -> Vec<Write> {
+    pub fn into_budget(mut self, cluster: &ValidCluster, observed: &Observed) -> Vec<Write> {
+        self.hold_brokers(cluster, observed);
         self.writes.retain(|write| {
             !observed.sets.is_empty()
                 && matches!(write.updated(), Some((Kind::PodDisruptionBudget, _)))
@@ -58,6 +59,34 @@ impl Plan {
         });
         self.writes
     }
+
+    /// Removes the writes that give brokers other settings, or change their number.
+    pub fn hold_brokers(&mut self, cluster: &ValidCluster, observed: &Observed) {
+        if self.writes.is_empty() {
+            return;
+        }
+        self.writes.retain(|write| match write {
+            Write::Delete { kind, .. } => *kind != Kind::StatefulSet,
+            write => write.updated().is_none_or(|(kind, _)| {
+                ![
+                    Kind::ConfigMap,
+                    Kind::StatefulSet,
+                    Kind::PodDisruptionBudget,
+                ]
+                .contains(&kind)
+            }),
+        });
+        let mut budget = Self::default();
+        let manifest = build::disruption_budget(cluster, present_nodes(observed));
+        apply(cluster, observed, manifest, &mut budget);
+        self.writes.splice(..0, budget.writes);
+    }
+}
+
+/// The nodes that count for the budget until their pods have ended.
+fn present_nodes(observed: &Observed) -> usize {
+    let pods = observed.pods.iter().filter(|it| !it.terminating);
+    observed.replicas().max(pods.count())
 }
 
 /// Plans the next writes. `token` is the operator's token for the admin ports of a new cluster.
@@ -87,7 +116,6 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
     };
     let target = startup(cluster, observed);
     let mut wanted = rollout::manifests(cluster, observed, &target);
-    let advertised = Advertised::new(cluster, observed);
     let sets = cluster.roster.sets().iter();
     for set in sets
         .clone()
@@ -96,7 +124,7 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
         wanted.retain(|it| it.kind != Kind::StatefulSet || it.name != set.name);
     }
     plan.writes.extend(selection::pod_writes(cluster, observed));
-    delete_unwanted(cluster, observed, &wanted, &advertised, &mut plan);
+    delete_unwanted(cluster, observed, &wanted, Kind::Service, &mut plan);
     let mut secret = build::secret(cluster, token);
     if let Some(quorum) = observed.quorum() {
         secret.document["data"][build::CLUSTER_ID] = encode(&quorum.cluster_id);
@@ -113,13 +141,21 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
             plan.writes.extend(copy_cluster_id(observed, existing));
         }
     }
-    for manifest in &wanted {
-        if advertised.holds(manifest, observed, target.network()) {
-            continue;
+    let mut first_service = None;
+    for mut manifest in wanted.iter().cloned() {
+        match manifest.kind {
+            Kind::PodDisruptionBudget => {
+                let nodes = cluster.started().count().max(present_nodes(observed));
+                manifest = build::disruption_budget(cluster, nodes);
+            }
+            Kind::Service => first_service = first_service.or(Some(plan.writes.len())),
+            _ => manifest = relocation::adjust(cluster, observed, manifest),
         }
-        let mut manifest = relocation::adjust(cluster, observed, manifest.clone());
-        advertised.keep_node_port(&mut manifest, observed);
         apply(cluster, observed, manifest, &mut plan);
+    }
+    close_first(cluster, observed, first_service.unwrap_or(0), &mut plan);
+    for kind in [Kind::NetworkPolicy, Kind::PodMonitor] {
+        delete_unwanted(cluster, observed, &wanted, kind, &mut plan);
     }
     plan.writes
         .extend(sets.filter_map(|it| members::deletion(cluster, observed, it)));
@@ -131,6 +167,29 @@ fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
         plan.writes.clear();
     }
     plan
+}
+
+/// One edit may narrow the NetworkPolicy and widen a Service, or the reverse. So the policy closes
+/// before the Services change, and opens after them.
+fn close_first(cluster: &ValidCluster, observed: &Observed, first_service: usize, plan: &mut Plan) {
+    let has = |kind| {
+        let mut updated = plan.writes.iter().filter_map(Write::updated);
+        updated.any(|it| it.0 == kind)
+    };
+    if observed.pods.is_empty() || !has(Kind::Service) || !has(Kind::NetworkPolicy) {
+        return;
+    }
+    let closing = cluster.transition.gates.iter().map(|it| Gate {
+        may_open: false,
+        ..it.clone()
+    });
+    if let Some(policy) = build::network_policy(cluster, &Vec::from_iter(closing)) {
+        let mut first = Plan::default();
+        apply(cluster, observed, policy, &mut first);
+        plan.writes.retain(|it| !first.writes.contains(it));
+        plan.writes
+            .splice(first_service..first_service, first.writes);
+    }
 }
 
 const NAME_TAKEN: &str = "NameTaken";
@@ -154,12 +213,22 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
     if manifest.kind == Kind::Service && manifest.name == cluster.names.bootstrap() {
         selection::reach_all_brokers(&mut manifest.document, observed);
     }
+    let mut entrances = cluster.transition.entrances.iter();
+    let entrance = entrances.find(|it| manifest.kind == Kind::Service && it.name == manifest.name);
     let Some(existing) = existing else {
-        plan.writes.push(Write::Apply(manifest));
+        plan.writes.push(match entrance {
+            Some(entrance) => entrances::creation(entrance, manifest),
+            None => Write::Apply(manifest),
+        });
         return;
     };
     if let Some(obstacle) = belongs_elsewhere(&cluster.origin, existing) {
         plan.obstacles.push(obstacle);
+        return;
+    }
+    if let Some(hold) = entrance.and_then(|it| it.hold.as_ref()) {
+        plan.writes
+            .extend(entrances::held_service(hold, &manifest, existing));
         return;
     }
     if manifest.kind == Kind::StatefulSet {
@@ -234,18 +303,20 @@ pub fn belongs_elsewhere(origin: &Origin, existing: &Value) -> Option<Obstacle> 
     })
 }
 
-/// Plans the deletion of objects that the specification no longer asks for.
+/// Plans the deletion of the objects of one kind that nothing needs any more.
 fn delete_unwanted(
     cluster: &ValidCluster,
     observed: &Observed,
     wanted: &[Manifest],
-    advertised: &Advertised,
+    unwanted: Kind,
     plan: &mut Plan,
 ) {
     for ((kind, name), existing) in &observed.objects {
-        let optional = matches!(kind, Kind::NetworkPolicy | Kind::PodMonitor | Kind::Service);
         let is_wanted = wanted.iter().any(|it| it.kind == *kind && it.name == *name);
-        if !optional || is_wanted || advertised.keeps(name, existing, wanted) {
+        let mut entrances = cluster.transition.entrances.iter();
+        let is_in_use =
+            *kind == Kind::Service && entrances.any(|it| it.is_in_use && it.name == *name);
+        if *kind != unwanted || is_wanted || is_in_use {
             continue;
         }
         let uid = existing["metadata"]["uid"].as_str();

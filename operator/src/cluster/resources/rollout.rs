@@ -8,7 +8,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{build, old_ports, revision};
+use super::{build, revision};
 use crate::{
     cluster::{
         model::{
@@ -124,16 +124,10 @@ pub(super) fn manifests(
     let stable = held.map(|it| {
         let mut stable = it.stable.clone();
         stable.chosen.ids = target.chosen.ids;
-        build::manifests(cluster, &stable)
+        stable
     });
-    let files = |startup: &Startup| {
-        let mut all = build::manifests(cluster, startup).into_iter();
-        let map = all.find(|it| it.kind == Kind::ConfigMap);
-        map.map_or(Value::Null, |mut it| it.document["data"].take())
-    };
+    let files = |startup: &Startup| build::config_map(cluster, startup).document["data"].take();
     let mut wanted = build::manifests(cluster, target);
-    let returning = held.map(|it| it.stable.network());
-    old_ports::keep(&mut wanted, cluster, observed, target.network(), returning);
     for Manifest {
         kind,
         name,
@@ -155,11 +149,13 @@ pub(super) fn manifests(
                 document["metadata"]["annotations"][FILES] = count.to_string().into();
             }
         }
-        if *kind == Kind::StatefulSet && held.is_some_and(|it| !is_open(name, it, observed)) {
-            let mut sets = stable.iter().flatten();
-            if let Some(old) = sets.find(|it| it.kind == *kind && it.name == *name) {
-                document["spec"]["template"] = old.document["spec"]["template"].clone();
-            }
+        if *kind == Kind::StatefulSet
+            && held.is_some_and(|it| !is_open(name, it, observed))
+            && let Some(stable) = &stable
+            && let Some(set) = cluster.roster.sets().iter().find(|it| it.name == *name)
+        {
+            let mut old = build::stateful_set(cluster, stable, set).document;
+            document["spec"]["template"] = old["spec"]["template"].take();
         }
     }
     wanted

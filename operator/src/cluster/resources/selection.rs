@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{old_ports, write::Write};
+use super::{build::RETIRING, write::Write};
 use crate::{
     cluster::{
         model::{
@@ -53,11 +53,11 @@ pub(super) fn pod_writes(cluster: &ValidCluster, observed: &Observed) -> Vec<Wri
 /// An old port keeps its name, because the restarted brokers no longer listen on it.
 pub(super) fn reach_all_brokers(bootstrap: &mut Value, observed: &Observed) {
     let ports = bootstrap["spec"]["ports"].as_array_mut();
-    for port in ports
-        .into_iter()
-        .flatten()
-        .filter(|it| !old_ports::is_old(it))
-    {
+    for port in ports.into_iter().flatten().filter(|it| {
+        !it["name"]
+            .as_str()
+            .is_some_and(|it| it.starts_with(RETIRING))
+    }) {
         let has_it = |pod: &BrokerPod| pod.port_names.iter().any(|it| port["targetPort"] == *it);
         if !observed
             .pods

@@ -9,6 +9,13 @@ use crate::kubernetes::manifest::{Kind, Manifest};
 pub enum Write {
     /// Creates an object, or updates it to match the manifest.
     Apply(Manifest),
+    /// Creates a Service with the node ports that it had, unless Kubernetes refuses them.
+    Reclaim {
+        /// The Service with these ports.
+        wished: Manifest,
+        /// The Service with only the specified ones.
+        otherwise: Manifest,
+    },
     /// Writes the cluster id to the cluster's Secret, and keeps the other entries.
     CopyClusterId {
         /// The uid of the Secret: no other Secret of that name is written.
@@ -37,7 +44,7 @@ pub enum Write {
         /// The merge patch.
         patch: Value,
     },
-    /// Reverts an edit that an apply would keep.
+    /// Changes single fields: those that an apply would keep, or the ports of a held object.
     Revert {
         /// The kind of the object.
         kind: Kind,
@@ -68,9 +75,12 @@ impl Write {
     /// The object that this write makes agree with its manifest, if it does that.
     pub(crate) fn updated(&self) -> Option<(Kind, &String)> {
         match self {
-            Self::Apply(Manifest { kind, name, .. }) | Self::Revert { kind, name, .. } => {
-                Some((*kind, name))
+            Self::Apply(Manifest { kind, name, .. })
+            | Self::Reclaim {
+                wished: Manifest { kind, name, .. },
+                ..
             }
+            | Self::Revert { kind, name, .. } => Some((*kind, name)),
             _ => None,
         }
     }

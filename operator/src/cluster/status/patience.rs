@@ -119,6 +119,12 @@ const LIMITS: &[Limit] = &[
                  issues it, look at the status of its Certificate",
     },
     Limit {
+        reason: "WaitingForAcls",
+        minutes: 5,
+        meanwhile: Meanwhile::Shown,
+        remedy: "Look at the status of the KafkaUsers, and at the log of the operator",
+    },
+    Limit {
         reason: "Deleting",
         minutes: 15,
         meanwhile: Meanwhile::Shown,

@@ -50,7 +50,7 @@ pub(crate) async fn paused<B: Brokers>(
     let tiering = Tiering::enquire(context, input, &Outcome::default()).await;
     let stalls = stalls::findings(&stalls::enquire(context, input.observed).await);
     let status = tiering.describe(input, conditions::paused(input, stalls));
-    let status = security.describe(input.names, status);
+    let status = security.describe(status);
     write_status(context, input.cluster, status).await?;
     Ok(Action::requeue(
         SETTLED.min(security.due_in).min(tiering.due_in()),
@@ -99,7 +99,7 @@ pub(crate) async fn outcome<B: Brokers>(
         .conditions
         .retain(|it| has_relay || it.type_ != RELAY_BUCKET_USABLE);
     let deadline = patience::next_deadline(&status.waits, input.now);
-    let status = security.describe(input.names, status);
+    let status = security.describe(status);
     write_status(context, input.cluster, status).await?;
     let pause = pause(input, &outcome, partitions.is_empty());
     let of_upkeep = outcome.upkeep.and_then(|it| it.due_in).unwrap_or(SETTLED);

@@ -1,20 +1,19 @@
 //! Completes the specified listeners with the ports and addresses that the cluster already has.
 //! Pure.
 
+use std::collections::BTreeSet;
+
 use crate::{
     cluster::{
         model::{
-            endpoint::Endpoint,
             names::{Names, OTHER_CONTROLLER_PORT},
             network::Network,
             pools::Pools,
             roster::{Node, Roster},
         },
         observe::objects::Observed,
-        resources::optional::OptionalObjects,
     },
-    crd::{cluster::KafkaClusterSpec, security::ListenerType},
-    kubernetes::manifest::Kind,
+    crd::cluster::KafkaClusterSpec,
 };
 
 /// The ids of the nodes that serve clients, ascending. Controller-only nodes are in no list.
@@ -59,6 +58,13 @@ impl BrokerIds {
             started: ids(&has_started),
         }
     }
+
+    /// Leaves out the new brokers that need no address yet.
+    pub(super) fn without(mut self, waiting: &BTreeSet<usize>) -> Self {
+        self.all.retain(|id| !waiting.contains(id));
+        self.specified.retain(|id| !waiting.contains(id));
+        self
+    }
 }
 
 /// The volumes store the addresses of the voters, so only a new cluster chooses their port.
@@ -96,36 +102,4 @@ pub(super) fn keep_overrides(network: &mut Network, running: &[Network], brokers
     }
     let has_overrides = network.listeners.iter().any(|it| !it.brokers.is_empty());
     network.brokers = has_overrides.then(|| brokers.members.clone());
-}
-
-/// Adds the hosts and the node ports that the specification leaves to Kubernetes.
-pub(super) fn add_assigned(
-    network: &mut Network,
-    names: &Names,
-    brokers: &[usize],
-    observed: &Observed,
-    routes: &OptionalObjects,
-) {
-    let service = |name: &String| observed.objects.get(&(Kind::Service, name.clone()));
-    let host = |endpoint: Endpoint<'_>| {
-        let name = endpoint.service(names)?;
-        let host = match (endpoint.listener.type_, endpoint.specified_host()) {
-            (ListenerType::LoadBalancer, None) => {
-                let ingress = service(&name)?.pointer("/status/loadBalancer/ingress/0")?;
-                ingress.get("hostname").or_else(|| ingress.get("ip"))?
-            }
-            (ListenerType::Route, None) => &routes.get(Kind::Route, &name)?["spec"]["host"],
-            _ => return None,
-        };
-        Some((name, host.as_str().filter(|it| !it.is_empty())?.to_owned()))
-    };
-    let node_port = |endpoint: Endpoint<'_>| {
-        let is_assigned =
-            endpoint.listener.type_ == ListenerType::NodePort && endpoint.node_port().is_none();
-        let name = endpoint.service(names).filter(|_| is_assigned)?;
-        let port = service(&name)?["spec"]["ports"][0]["nodePort"].as_i64()?;
-        Some((name, i32::try_from(port).ok()?))
-    };
-    network.addresses = network.endpoints(brokers).filter_map(host).collect();
-    network.node_ports = network.endpoints(brokers).filter_map(node_port).collect();
 }

@@ -15,7 +15,7 @@ use crate::{
         observe::objects::annotation,
         resources::{build::retained, plan::belongs_elsewhere, write::Write},
     },
-    crd::warnings::Warning,
+    crd::{security::ListenerType, warnings::Warning},
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
@@ -81,7 +81,7 @@ impl PrivateCertificates {
         &self,
         input: &TlsInput<'_>,
         bundle: &str,
-        notes: [(&str, &str); 2],
+        notes: [(&str, &str); 3],
     ) -> Vec<Write> {
         let mut public = json!({ "data": { BUNDLE: bundle } });
         for (key, note) in notes {
@@ -104,6 +104,15 @@ impl PrivateCertificates {
         let objects = input.names.certificate_objects().into_iter().zip(documents);
         let writes = objects.filter_map(|((kind, name), it)| write(input, kind, &name, it));
         writes.collect()
+    }
+
+    /// Whether the brokers' certificate names a node that the mounted one lacks.
+    pub(super) fn has_new_node(&self, input: &TlsInput<'_>) -> bool {
+        let leaf = |it: &Identity| Certificate::read_all(&it.chain)?.into_iter().next();
+        let mut nodes = input.transition.allocated.nodes().peekable();
+        let old = nodes.peek().and_then(|_| leaf(&mounted(input)?));
+        let both = old.and_then(|old| Some((old, leaf(&self.of_brokers.identity)?)));
+        both.is_some_and(|(old, new)| nodes.any(|it| new.names(it) && !old.names(it)))
     }
 
     /// The end of the validity of the brokers' certificate.
@@ -164,11 +173,14 @@ fn hosts(input: &TlsInput<'_>) -> Vec<String> {
     let mut hosts = BTreeSet::from(names.internal_hosts());
     // Tools in a broker's pod connect to `localhost`.
     hosts.extend(["localhost".to_owned(), names.any_broker()]);
-    for network in input.networks() {
+    for network in input.transition.networks() {
         let endpoints = network.endpoints(&input.brokers.all);
         hosts.extend(endpoints.filter_map(|endpoint| network.host(names, endpoint)));
         for listener in &network.listeners {
             hosts.extend(listener.alternative_names().iter().cloned());
+            if listener.is_issued_here() && listener.type_ == ListenerType::NodePort {
+                hosts.extend(input.transition.allocated.known_nodes().cloned());
+            }
         }
     }
     hosts.into_iter().collect()

@@ -11,11 +11,14 @@ use crate::{
 pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub(super) struct Findings {
     pub(super) obstacles: Vec<Obstacle>,
     pub(super) warnings: Vec<Warning>,
     /// The Events for Secrets that brokers must load at once.
     pub(super) events: Vec<Warning>,
+    /// Whether brokers must load their certificate at once, because it names their node.
+    pub(super) has_new_node: bool,
     /// The first thing that brokers wait for.
     pub(super) awaited: Option<Activity>,
     /// Whether brokers could not start with the new settings.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::addresses::BrokerIds;
 use crate::{
     cluster::{
-        model::{names::Names, network::Network},
+        model::{names::Names, network::Network, transition::Transition},
         observe::objects::Observed,
     },
     crd::{
@@ -27,6 +27,7 @@ pub(super) struct TlsInput<'a> {
     pub(super) renewal: Renewal,
     /// The credentials from this process's last reconciliation of the cluster.
     pub(super) remembered: Option<&'a Access>,
+    pub(super) transition: &'a Transition,
     /// The settings for brokers that start now.
     pub(super) wanted: &'a Network,
     /// The settings of the pods and of their templates.
@@ -59,7 +60,7 @@ impl<'a> TlsInput<'a> {
     /// authority may refuse them.
     pub(super) fn hosts(&self, secret: &str) -> Vec<String> {
         let mut hosts = BTreeSet::new();
-        for network in self.networks() {
+        for network in self.transition.networks() {
             let endpoints = network.endpoints(&self.brokers.all);
             for endpoint in endpoints {
                 let listener = endpoint.listener;

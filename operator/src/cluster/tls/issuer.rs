@@ -70,7 +70,7 @@ pub(super) fn plan(
         }
         let hosts = input.hosts(name);
         let manifest = build::certificate(name, input.origin, issuer, &hosts);
-        match existing.apply(input.origin, manifest) {
+        match existing.apply(input.origin, manifest, false) {
             Ok(write) => {
                 // The status of a Certificate that changes is about its old specification.
                 let current = certificate.filter(|_| write.is_none());

@@ -10,7 +10,8 @@
 //! - `trusted`: the authorities of identity providers and of clients
 //! - `revocation`: the CRLs of the listeners for clients
 //! - `routes`: Ingresses and TLSRoutes
-//! - `addresses`: the ports and addresses that the cluster already has
+//! - `addresses`: the ports and the entries of brokers that the cluster already has
+//! - `running`: the listeners that brokers have, and who reaches them
 //! - `migration`: the way to TLS between brokers, and back
 
 mod addresses;
@@ -24,6 +25,7 @@ pub mod prepare;
 mod replacement;
 mod revocation;
 mod routes;
+mod running;
 pub mod security;
 mod token;
 mod trusted;

@@ -18,6 +18,7 @@ use super::{
     issuer, migration, own_authority,
     replacement::{self, REPLACED},
     revocation, routes,
+    running::{self, ALLOCATED},
     security::{Security, StoredCertificates},
     token, trusted,
 };
@@ -25,8 +26,13 @@ use crate::{
     cluster::{
         Context, ReconcileError,
         model::{
+            endpoint_checks,
             names::{CLIENT_PORT, Names, REPLICATION_PORT, SECRETS_CHANGED_AT},
             network::{Network, TlsStage},
+            transition::{
+                Wanted, next,
+                running::{Allocated, Running},
+            },
             validate::origin,
         },
         observe::objects::{Observed, annotation, api, document},
@@ -37,10 +43,7 @@ use crate::{
             write::Write,
         },
     },
-    crd::{
-        cluster::{KafkaCluster, KafkaClusterSpec},
-        security::{Authentication, Listener},
-    },
+    crd::cluster::{KafkaCluster, KafkaClusterSpec},
     credentials::access::Access,
     kubernetes::{events::warn, manifest::Kind},
     pki::{
@@ -64,14 +67,30 @@ pub async fn prepare<B>(
     let spec = &cluster.spec;
     let origin = origin(cluster, names);
     let brokers = BrokerIds::new(names, spec, observed);
-    let running = migration::networks(observed);
-    let network = observe_network(client, names, spec, &running, &brokers, observed).await;
-    let mut network = network.map_err(ReconcileError::read)?;
+    let started = migration::networks(observed);
+    let network = wanted_network(names, spec, &started, &brokers, observed);
+    let mut running = running::brokers(names, observed);
+    let networks = (&running, &network);
+    let read = observe_network(client, names, spec, networks, &brokers, observed);
+    read.await.map_err(ReconcileError::read)?;
     let retained = retention::keep(client, names, &origin, observed).await;
     let mut findings = Findings::default();
     let optional = observe_optional(client, names, &network, &brokers, observed, &mut findings);
     let optional = optional.await.map_err(ReconcileError::read)?;
-    addresses::add_assigned(&mut network, names, &brokers.all, observed, &optional);
+    running.exposure = running::exposure(names, observed, &optional);
+    running.lacks_acls = running::lacks_acls(cluster, names, observed);
+    let wanted = Wanted {
+        names,
+        network: &network,
+        members: &brokers.members,
+        brokers: &brokers.all,
+    };
+    let mut transition = next(&running, wanted);
+    if transition.awaits_acls {
+        let message = "storing the ACLs of the KafkaUsers before brokers enforce them";
+        findings.wait("WaitingForAcls", message.to_owned());
+    }
+    let brokers = brokers.without(&transition.waiting);
     let remembered = context.keyring.get(cluster);
     let input = TlsInput {
         spec,
@@ -80,8 +99,9 @@ pub async fn prepare<B>(
         observed,
         renewal: Renewal::new(&spec.certificates, (context.now)()),
         remembered: remembered.as_deref(),
-        wanted: &network,
-        running: &running,
+        transition: &transition,
+        wanted: &transition.roll_to,
+        running: &started,
         brokers: &brokers,
     };
 
@@ -91,7 +111,7 @@ pub async fn prepare<B>(
         findings.events.clear();
         findings.report(refused(&error).ok_or(error)?);
     }
-    let stored = if spec.paused && running.is_empty() {
+    let stored = if spec.paused && started.is_empty() {
         None
     } else {
         let kinds = optional.note();
@@ -104,21 +124,17 @@ pub async fn prepare<B>(
     routes::check(&input, &optional, &mut findings);
     trusted::check_mounts(&input, &mut findings);
     revocation::check_foreign(&input, &mut findings);
-    network.provider_authorities = trusted::providers(&input, &mut findings);
+    transition.roll_to.provider_authorities = trusted::providers(&input, &mut findings);
     if let Some(Write::Apply(secret)) = repair {
         observed
             .objects
             .insert((secret.kind, secret.name), secret.document);
     }
-    let pods = observed.pods.iter();
     Ok(Security {
-        network,
+        transition,
+        mistake: endpoint_checks::check(&network, &brokers.members).err(),
         due_in: findings.due_in.unwrap_or(Duration::MAX),
-        requires_tls: running.iter().map(|it| it.stage).min() == Some(TlsStage::Required),
-        running,
-        origin,
-        brokers,
-        nodes: pods.filter_map(|it| it.node_address.clone()).collect(),
+        requires_tls: started.iter().map(|it| it.stage).min() == Some(TlsStage::Required),
         stored,
         optional,
         requests,
@@ -157,7 +173,13 @@ async fn store_certificates<B>(
     bundle.extend(roots.into_iter().map(String::as_str));
     // Clients get a root before the Secret notes the begin of its trust period.
     let mut writes = Vec::from_iter(of_previous);
-    let notes = [(KINDS, optional_kinds), (REPLACED, &replaced)];
+    let allocated = Some(&input.transition.allocated).filter(|it| **it != Allocated::default());
+    let allocated = allocated.map_or_default(|it| json!(it).to_string());
+    let notes = [
+        (KINDS, optional_kinds),
+        (REPLACED, &replaced),
+        (ALLOCATED, &allocated),
+    ];
     writes.extend(private.writes(input, &bundle, notes));
     writes.extend(own.as_ref().and_then(|it| it.write.clone()));
     if let Err(error) = apply(&context.client, input.names, &writes).await {
@@ -165,6 +187,7 @@ async fn store_certificates<B>(
         findings.block(refused(&error).ok_or(error)?);
         return Ok(None);
     }
+    findings.has_new_node = private.has_new_node(input);
     let now = input.renewal.now();
     match private
         .authority
@@ -197,7 +220,7 @@ async fn announce<B>(
     input: &TlsInput<'_>,
     findings: &Findings,
 ) {
-    if findings.events.is_empty() {
+    if findings.events.is_empty() && !findings.has_new_node {
         return;
     }
     for event in &findings.events {
@@ -220,20 +243,33 @@ async fn announce<B>(
     }
 }
 
-/// The settings for brokers that start now. Reads the cluster's Services, also those of removed
-/// listeners, and every other Service and Secret with a name that the listeners need.
+/// The specified listeners, as far as the stage of TLS allows them.
+fn wanted_network(
+    names: &Names,
+    spec: &KafkaClusterSpec,
+    started: &[Network],
+    brokers: &BrokerIds,
+    observed: &Observed,
+) -> Network {
+    let mut network = Network::new(spec, migration::next_stage(spec, observed));
+    network.name_certificate_secrets(names, &spec.certificates);
+    addresses::keep_controller_port(&mut network, started, observed);
+    addresses::keep_overrides(&mut network, started, brokers);
+    network
+}
+
+/// Reads the cluster's Services, and every other object with a name that the running or the wanted
+/// listeners need.
 async fn observe_network(
     client: &Client,
     names: &Names,
     spec: &KafkaClusterSpec,
-    running: &[Network],
+    (running, wanted): (&Running, &Network),
     brokers: &BrokerIds,
     observed: &mut Observed,
-) -> kube::Result<Network> {
-    let mut network = Network::new(spec, migration::next_stage(spec, observed));
-    network.name_certificate_secrets(names, &spec.certificates);
-    addresses::keep_controller_port(&mut network, running, observed);
-    addresses::keep_overrides(&mut network, running, brokers);
+) -> kube::Result<()> {
+    let running = running.networks();
+    let networks = || running.iter().chain([wanted]);
     let ours = ListParams::default().labels(&names.selector_text());
     for service in api(client, names, Kind::Service).list(&ours).await? {
         let key = (Kind::Service, service.name_any());
@@ -242,16 +278,19 @@ async fn observe_network(
             .insert(key, document(Kind::Service, service));
     }
     let mut needed = BTreeSet::from(names.certificate_objects());
-    if network.revocation || running.iter().any(|it| it.revocation) {
+    if wanted.authorization.enabled && running.iter().any(|it| !it.authorization.enabled) {
+        needed.insert((Kind::ConfigMap, names.ledger()));
+    }
+    if networks().any(|it| it.revocation) {
         needed.insert((Kind::ConfigMap, names.register()));
     }
-    let secrets = running.iter().chain([&network]).flat_map(trusted::secrets);
+    let secrets = networks().flat_map(trusted::secrets);
     let secrets = secrets.chain(&spec.certificates.authority_secret);
     // The schema allows any text as `certificateSecret`, and it must not become another path.
     let is_name = |it: char| it.is_ascii_alphanumeric() || "-.".contains(it);
     let secrets = secrets.filter(|name| name.chars().all(is_name));
     needed.extend(secrets.map(|name| (Kind::Secret, name.clone())));
-    for endpoint in network.endpoints(&brokers.all) {
+    for endpoint in networks().flat_map(|it| it.endpoints(&brokers.all)) {
         needed.extend(endpoint.service(names).map(|name| (Kind::Service, name)));
     }
     needed.retain(|key| !observed.objects.contains_key(key));
@@ -274,7 +313,7 @@ async fn observe_network(
             .objects
             .insert((kind, name), document(kind, object));
     }
-    Ok(network)
+    Ok(())
 }
 
 /// Reads the routes and the Certificates, if the cluster has or needs any.
@@ -340,29 +379,6 @@ fn access(
         authority: Authority(Identity { key, chain, bundle }),
         stored_authority,
         private_issuers: issuer::authorities(input).into_keys().collect(),
-        has_authorizer: match input.running {
-            [] => input.wanted.authorization.enabled,
-            running => running.iter().all(|it| it.authorization.enabled),
-        },
-        has_open_listener: input
-            .networks()
-            .flat_map(|it| &it.listeners)
-            .any(|it| it.authentication == Authentication::None),
-        running_listeners: running_listeners(input),
+        served: input.transition.served.clone(),
     }
-}
-
-/// The listeners as they were specified: the Secret of an own authority is not a listener's own.
-fn running_listeners(input: &TlsInput<'_>) -> Vec<Vec<Listener>> {
-    let shared = input.names.listeners_certificate();
-    let mut all: Vec<_> = input
-        .running
-        .iter()
-        .map(|it| it.listeners.clone())
-        .collect();
-    all.dedup();
-    for listener in all.iter_mut().flatten() {
-        listener.certificate_secret.take_if(|it| *it == shared);
-    }
-    all
 }

@@ -13,7 +13,10 @@ use super::{
 };
 use crate::{
     cluster::{
-        model::{activity::Activity, endpoint::Endpoint, network::Network, obstacle::Obstacle},
+        model::{
+            activity::Activity, endpoint::Endpoint, network::Network, obstacle::Obstacle,
+            transition::route::Route,
+        },
         resources::optional::{OptionalApi, OptionalObjects},
     },
     crd::{listener_options::GatewayReference, security::ListenerType},
@@ -28,28 +31,51 @@ pub(super) fn routed<'a>(
     brokers: &'a [usize],
 ) -> impl Iterator<Item = (OptionalApi, Endpoint<'a>)> {
     let endpoints = network.endpoints(brokers);
-    endpoints.filter_map(|endpoint| match endpoint.listener.type_ {
-        ListenerType::Ingress => Some((OptionalApi::Ingress, endpoint)),
-        ListenerType::TlsRoute => Some((OptionalApi::TlsRoute, endpoint)),
-        ListenerType::Route => Some((OptionalApi::Route, endpoint)),
+    endpoints.filter_map(|endpoint| Some((api_of(endpoint.listener.type_)?, endpoint)))
+}
+
+/// The API of the routes for a type of listener.
+pub(super) const fn api_of(type_: ListenerType) -> Option<OptionalApi> {
+    match type_ {
+        ListenerType::Ingress => Some(OptionalApi::Ingress),
+        ListenerType::TlsRoute => Some(OptionalApi::TlsRoute),
+        ListenerType::Route => Some(OptionalApi::Route),
         _ => None,
-    })
+    }
+}
+
+/// The route with the host of an endpoint.
+fn route_of<'a>(input: &TlsInput<'a>, endpoint: Endpoint<'_>) -> Option<&'a Route> {
+    let service = endpoint.service(input.names)?;
+    let mut entrances = input.transition.entrances.iter();
+    let routes = entrances.find(|it| it.name == service)?.routes.iter();
+    let host = endpoint.specified_host();
+    let has_host = |it: &&Route| {
+        host.as_ref()
+            .is_some_and(|host| it.hosts.contains_key(host))
+    };
+    let routes = routes.filter(|it| it.listener.type_ == endpoint.listener.type_);
+    routes.max_by_key(|it| (has_host(it), it.name == service))
 }
 
 /// Reports the routes that a Gateway or a router has not accepted. An Ingress has no such status.
 pub(super) fn check(input: &TlsInput<'_>, existing: &OptionalObjects, findings: &mut Findings) {
     for (api, endpoint) in routed(input.wanted, &input.brokers.specified) {
         findings.schedule(POLL);
-        let (Some(kind), Some(name)) = (existing.kind(api), endpoint.service(input.names)) else {
+        let (Some(kind), Some(planned)) = (existing.kind(api), route_of(input, endpoint)) else {
             continue;
         };
+        let name = &planned.name;
         let host = input.wanted.host(input.names, endpoint);
-        let route = existing.get(kind, &name);
-        if api == OptionalApi::Route && !check_admission(&name, route, host.as_deref(), findings) {
+        let route = existing.get(kind, name);
+        if api == OptionalApi::Route && !check_admission(name, route, host.as_deref(), findings) {
             findings.lacks_route |= is_new(input, endpoint);
         }
         let route = route.filter(|it| it["spec"]["hostnames"][0].as_str() == host.as_deref());
-        for gateway in &endpoint.listener.gateways {
+        let held = route.filter(|_| planned.is_held);
+        let held =
+            held.and_then(|it| serde_json::from_value(it["spec"]["parentRefs"].clone()).ok());
+        for gateway in held.as_ref().unwrap_or(&planned.listener.gateways) {
             let own = input.names.namespace();
             let answer = route.and_then(|it| accepted(it, gateway, own));
             let namespace = gateway.namespace.as_deref().unwrap_or(own);

@@ -4,18 +4,18 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use k8s_openapi::jiff::Timestamp;
-use odradek_client::Address;
 
 use super::{
-    addresses::BrokerIds,
     findings::Findings,
-    routes::{routed, waiting_for_router},
+    routes::{api_of, waiting_for_router},
 };
 use crate::{
     cluster::{
         model::{
-            activity::Activity, endpoint::Endpoint, endpoint_checks, names::Names,
-            network::Network, obstacle::Obstacle, validate::invalid,
+            activity::Activity,
+            obstacle::Obstacle,
+            transition::Transition,
+            validate::{ValidCluster, invalid},
         },
         observe::objects::Observed,
         resources::{build, optional::OptionalObjects, plan::Plan, write::Write},
@@ -23,29 +23,22 @@ use crate::{
     crd::{
         cluster::KafkaClusterStatus,
         conditions::TIME,
-        security::{Listener, ListenerStatus, ListenerType},
+        security::{ListenerStatus, ListenerType},
     },
-    kubernetes::manifest::{Kind, Origin},
+    kubernetes::manifest::Kind,
 };
-
-/// The most nodes in a `bootstrap.servers`.
-const BOOTSTRAP_NODES_MAX: usize = 3;
 
 /// The listeners and certificates of a cluster.
 #[derive(Debug)]
 pub struct Security {
-    /// The settings for brokers that start now.
-    pub network: Network,
-    /// The settings of the pods and of their templates.
-    pub(super) running: Vec<Network>,
+    /// The next step of the listeners.
+    pub transition: Transition,
+    /// Why the specified listeners leave a broker without an address of its own.
+    pub(super) mistake: Option<String>,
     /// The longest time until the cluster must be reconciled again.
     pub due_in: Duration,
     /// Whether the cluster exists, and none of its brokers accepts plaintext from other brokers.
     pub(super) requires_tls: bool,
-    pub(super) origin: Origin,
-    pub(super) brokers: BrokerIds,
-    /// The IP addresses of the pods' nodes.
-    pub(super) nodes: BTreeSet<String>,
     /// `None` if the certificates could not be stored.
     pub(super) stored: Option<StoredCertificates>,
     pub(super) optional: OptionalObjects,
@@ -67,7 +60,7 @@ pub(super) struct StoredCertificates {
 impl Security {
     /// Refuses listeners that leave a broker without an address of its own.
     pub fn check(&self) -> Result<(), Obstacle> {
-        endpoint_checks::check(&self.network, &self.brokers.members).map_err(invalid)
+        self.mistake.as_ref().map_or(Ok(()), |it| Err(invalid(it)))
     }
 
     /// Whether CRLs would lock out the clients of an earlier cluster CA.
@@ -80,26 +73,23 @@ impl Security {
     /// for. Other problems become obstacles.
     pub fn restrict(
         &self,
-        names: &Names,
+        cluster: &ValidCluster,
         observed: &Observed,
         mut plan: Plan,
     ) -> (Plan, Option<Activity>) {
-        let brokers: Vec<_> = plan.roster.brokers().map(|it| it.id).collect();
-        let awaited = self.missing_address(names, &brokers);
+        let awaited = missing_address(cluster);
         let awaited = awaited.or_else(|| self.findings.awaited.clone());
         // A plan that stops at the object of another owner writes nothing at all.
         let may_add = self.stored.is_some() && !plan.has_taken_name();
         let mut holds_brokers = awaited.is_some() || self.findings.holds_brokers;
-        match self.routes(names, &brokers) {
+        match self.routes(cluster) {
             Ok(routes) if may_add => {
-                // A refused route must stop the roll that makes brokers advertise its host.
-                let is_set =
-                    |it: &Write| matches!(it, Write::Apply(it) if it.kind == Kind::StatefulSet);
-                let first_set = plan.writes.iter().position(is_set);
-                let rest = plan
-                    .writes
-                    .split_off(first_set.unwrap_or(plan.writes.len()));
-                plan.writes.extend(routes.into_iter().chain(rest));
+                // Routes come after their Services. A refused one must stop the roll to its host.
+                let kinds = plan.writes.iter().map(|it| it.updated().map(|it| it.0));
+                let opens = |it| matches!(it, Some(Kind::NetworkPolicy | Kind::StatefulSet));
+                let at = kinds.clone().rposition(|it| it == Some(Kind::Service));
+                let at = at.map_or_else(|| kinds.take_while(|it| !opens(*it)).count(), |it| it + 1);
+                plan.writes.splice(at..at, routes);
             }
             Ok(_) => {}
             Err(obstacle) => {
@@ -108,26 +98,12 @@ impl Security {
             }
         }
         if holds_brokers || self.findings.lacks_route {
-            // Drop the writes that would affect the listeners that are still in use.
-            let is_lost = |kind, name: &String| {
-                !observed.sets.is_empty() && !observed.objects.contains_key(&(kind, name.clone()))
-            };
-            plan.writes.retain(|write| match write.updated() {
-                Some((kind @ (Kind::Service | Kind::ServiceAccount), name)) => {
-                    is_lost(kind, name) || ![names.bootstrap(), names.brokers()].contains(name)
-                }
-                Some((Kind::TlsRoute | Kind::TlsRouteAlpha, _)) => !holds_brokers,
-                // A Route gets its generated host when it is created.
-                Some((Kind::Route, name)) => {
-                    !holds_brokers || self.optional.get(Kind::Route, name).is_none()
-                }
-                Some((kind, _)) => kind == Kind::PodDisruptionBudget,
-                None => !matches!(write, Write::Delete { .. }),
-            });
+            plan.hold_brokers(cluster, observed);
         }
         if may_add {
             plan.writes.extend_from_slice(&self.requests);
         }
+        plan.obstacles.extend(self.transition.obstacle.clone());
         plan.obstacles.extend_from_slice(&self.findings.obstacles);
         plan.warnings.extend_from_slice(&self.findings.warnings);
         (
@@ -136,12 +112,22 @@ impl Security {
         )
     }
 
+    /// The activity between two rolls for one edit, and until clients are told its result.
+    pub fn activity(&self) -> Option<Activity> {
+        (!self.transition.is_final).then(|| Activity {
+            reason: "Rolling",
+            message: "changing the listeners".to_owned(),
+            is_silent: false,
+            pending_moves: None,
+        })
+    }
+
     /// Adds the listeners and the certificate to a status.
-    pub fn describe(&self, names: &Names, mut status: KafkaClusterStatus) -> KafkaClusterStatus {
-        let listeners = self.network.listeners.iter().filter_map(|listener| {
+    pub fn describe(&self, mut status: KafkaClusterStatus) -> KafkaClusterStatus {
+        let listeners = self.transition.served.listeners.iter().filter_map(|it| {
             Some(ListenerStatus {
-                name: listener.name.clone(),
-                bootstrap_servers: self.bootstrap_servers(names, listener)?,
+                name: it.listener.name.clone(),
+                bootstrap_servers: it.bootstrap_servers.clone()?,
             })
         });
         status.listeners = listeners.collect();
@@ -156,52 +142,60 @@ impl Security {
         status
     }
 
-    fn bootstrap_servers(&self, names: &Names, listener: &Listener) -> Option<String> {
-        let endpoint = Endpoint::bootstrap(listener, &self.brokers.members);
-        if !endpoint.is_at_node_ip() {
-            return Some(self.network.address(names, endpoint)?.to_string());
+    /// The writes of the routes, and the deletions of routes and Certificates that nothing needs.
+    fn routes(&self, cluster: &ValidCluster) -> Result<Vec<Write>, Obstacle> {
+        let origin = &cluster.origin;
+        let mut wanted = BTreeSet::new();
+        let mut writes = Vec::new();
+        let entrances = self.transition.entrances.iter();
+        let is_member = |id| cluster.roster.get(id).is_some();
+        for entrance in entrances.filter(|it| it.is_in_use || it.broker.is_none_or(is_member)) {
+            for route in &entrance.routes {
+                if let Some(kind) =
+                    api_of(route.listener.type_).and_then(|it| self.optional.kind(it))
+                {
+                    wanted.insert((kind, route.name.as_str()));
+                    let manifest = build::route(origin, kind, entrance, route);
+                    writes.extend(self.optional.apply(origin, manifest, route.is_held)?);
+                }
+            }
         }
-        let port = self.network.port(names, endpoint)?;
-        let nodes = self.nodes.iter().take(BOOTSTRAP_NODES_MAX);
-        let servers: Vec<_> = nodes
-            .map(|it| Address::new(it.as_str(), port).to_string())
-            .collect();
-        (!servers.is_empty()).then(|| servers.join(","))
-    }
-
-    /// The deletions of routes and Certificates that no wanted or running listener needs, and then
-    /// the writes of the routes for these brokers.
-    fn routes(&self, names: &Names, brokers: &[usize]) -> Result<Vec<Write>, Obstacle> {
-        let wanted = routed(&self.network, brokers).filter_map(|(api, endpoint)| {
-            build::route(names, &self.origin, self.optional.kind(api)?, endpoint)
-        });
-        let wanted: Vec<_> = wanted.collect();
-        let advertised = self.running.iter().flat_map(|it| routed(it, brokers));
-        let advertised: BTreeSet<_> = advertised
-            .filter_map(|(api, it)| Some((self.optional.kind(api)?, it.service(names)?)))
-            .collect();
-        let mut writes = self.optional.deletions(&self.origin, |kind, name| {
+        let deletions = self.optional.deletions(origin, |kind, name| {
             kind == Kind::Certificate && self.requested.contains(name)
-                || advertised.contains(&(kind, name.to_owned()))
-                || wanted.iter().any(|it| it.kind == kind && it.name == name)
+                || wanted.contains(&(kind, name))
         });
-        for manifest in wanted {
-            writes.extend(self.optional.apply(&self.origin, manifest)?);
-        }
-        Ok(writes)
+        // An Ingress must give up its host first. Another route waits for its successor.
+        let is_ingress = |it: &Write| {
+            matches!(
+                it,
+                Write::Delete {
+                    kind: Kind::Ingress,
+                    ..
+                }
+            )
+        };
+        let (first, last): (Vec<_>, Vec<_>) = deletions.into_iter().partition(is_ingress);
+        Ok([first, writes, last].concat())
     }
+}
 
-    fn missing_address(&self, names: &Names, brokers: &[usize]) -> Option<Activity> {
-        let endpoint = self.network.without_address(names, brokers).next()?;
-        let service = endpoint.service(names)?;
-        if endpoint.listener.type_ == ListenerType::Route {
-            return Some(waiting_for_router(&service));
-        }
-        Some(Activity {
-            reason: "WaitingForLoadBalancer",
-            message: format!("the Service {service} has no external address yet"),
-            is_silent: false,
-            pending_moves: None,
-        })
+fn missing_address(cluster: &ValidCluster) -> Option<Activity> {
+    let names = &cluster.names;
+    let brokers = cluster.started().filter(|it| it.roles.is_broker());
+    let brokers: Vec<_> = brokers.map(|it| it.id).collect();
+    let endpoint = cluster
+        .transition
+        .roll_to
+        .without_address(names, &brokers)
+        .next()?;
+    let service = endpoint.service(names)?;
+    if endpoint.listener.type_ == ListenerType::Route {
+        return Some(waiting_for_router(&service));
     }
+    Some(Activity {
+        reason: "WaitingForLoadBalancer",
+        message: format!("the Service {service} has no external address yet"),
+        is_silent: false,
+        pending_moves: None,
+    })
 }

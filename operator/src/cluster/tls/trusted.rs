@@ -59,6 +59,7 @@ pub(super) fn check_mounts(input: &TlsInput<'_>, findings: &mut Findings) {
             check_expiry(input, name, findings);
             findings.warnings.extend(refusal(input, listener, name));
         }
+        findings.warnings.extend(uncertified_node(input, listener));
     }
 }
 
@@ -130,6 +131,26 @@ fn refusal(input: &TlsInput<'_>, listener: &Listener, name: &str) -> Option<Warn
         format!("does not cover {host}, which brokers advertise: add that SAN")
     };
     let message = format!("the certificate in the Secret {name} {fault}");
+    Some(Warning::new("CertificateRefusedByClients", message))
+}
+
+/// Only the cluster CA certifies each node that a broker moves to. Another CA may refuse that.
+fn uncertified_node(input: &TlsInput<'_>, listener: &Listener) -> Option<Warning> {
+    let name = listener.certificate_secret.as_ref()?;
+    let mut endpoints = input.wanted.endpoints(&input.brokers.specified);
+    endpoints.find(|it| it.listener.name == listener.name && it.is_at_node_ip())?;
+    let leaf = leaf(input, name)?;
+    let node = input
+        .transition
+        .allocated
+        .nodes()
+        .find(|it| !leaf.names(it))?;
+    let message = format!(
+        "the certificate in the Secret {name} has no SAN for the node {node}, which clients of the \
+         listener {} dial: set its advertisedHost, or add the nodes to the certificate with \
+         bootstrap.alternativeNames",
+        listener.name
+    );
     Some(Warning::new("CertificateRefusedByClients", message))
 }
 

@@ -5,7 +5,7 @@ use crate::{
     brokers::Brokers,
     cluster::{
         input::StageInput,
-        operate::reassignments::{OFFSETS_TOPIC, offsets_replicas},
+        operate::internal_topics::{OFFSETS_TOPIC, least_replicas},
         resources::plan::startup,
     },
     crd::warnings::Warning,
@@ -15,7 +15,11 @@ pub(super) async fn warning<B: Brokers>(input: &StageInput<'_, B>) -> Option<War
     let cluster = input.cluster;
     let brokers = &input.context.brokers;
     let startup = startup(cluster, input.observed);
-    let wanted = offsets_replicas(startup.config(), cluster.roster.brokers().count());
+    let wanted = least_replicas(
+        startup.config(),
+        OFFSETS_TOPIC,
+        cluster.roster.brokers().count(),
+    );
     if wanted == 1 {
         return None;
     }

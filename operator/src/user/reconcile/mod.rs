@@ -1,6 +1,8 @@
 //! One reconciliation of the users of a cluster: its steps, in their order.
 //!
-//! Invariant: the failure of one user goes into its own status, and holds up no other user.
+//! Invariants:
+//! - The failure of one user goes into its own status, and holds up no other user.
+//! - The ACLs are stored before a broker enforces them. The roll waits for a mark in the ledger.
 
 mod revocation;
 mod secrets;
@@ -13,7 +15,7 @@ use kube::{
     ResourceExt,
     api::{Patch, PatchParams},
 };
-use odradek_client::Secret;
+use odradek_client::{Error, ErrorCode, Secret};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -45,7 +47,10 @@ use crate::{
         user::{KafkaUser, KafkaUserStatus},
         warnings,
     },
-    credentials::access::Access,
+    credentials::{
+        access::Access,
+        served::{ACLS_STORED, acls_mark},
+    },
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
@@ -109,6 +114,7 @@ pub async fn reconcile<B: Brokers>(
         names: Names::new(&cluster.name_any(), &namespace),
         topic_owners: BTreeMap::new(),
         existing: BTreeMap::new(),
+        with_acls: cluster.spec.authorization.enabled || access.served.any_enforces_acls,
         register: None,
     };
     let mut result = Reconciled::after(REFRESH);
@@ -121,13 +127,10 @@ pub async fn reconcile<B: Brokers>(
     pass.register = pass.read_register(records).await?;
     let mut ledger = Ledger::read(config_map.as_ref(), &namespace);
     let mut works = pass.assign_accounts(&mut ledger, users.admitted);
-    pass.write(
-        Kind::ConfigMap,
-        &pass.names.ledger(),
-        ledger.document(),
-        config_map,
-    )
-    .await?;
+    let is_marked = config_map
+        .as_ref()
+        .is_some_and(|it| it["data"][ACLS_STORED] == acls_mark(cluster));
+    pass.write_ledger(&ledger, is_marked, config_map).await?;
     let secret = pass.read(Kind::Secret, &pass.names.passwords()).await?;
     let mut holders = Holders::read(secret.as_ref(), cluster);
     let spared = pass.spare(&ledger, &works, users, &mut holders).await?;
@@ -142,7 +145,12 @@ pub async fn reconcile<B: Brokers>(
     let saved = pass
         .save_holders(holders, &works, &spared, secret, recorded.is_ok())
         .await;
-    let unremoved = pass.change_accounts(&ledger, &mut works, &spared).await?;
+    let (unremoved, has_answers) = pass.change_accounts(&ledger, &mut works, &spared).await?;
+    // Without TLS the brokers cannot know the operator, and refuse its ACLs.
+    let is_awaited = cluster.spec.authorization.enabled && !access.served.any_enforces_acls;
+    if is_awaited && access.requires_tls && has_answers && !is_marked {
+        pass.write_ledger(&ledger, true, None).await?;
+    }
     let told = pass.tell_cluster(&spared).await;
     result.unreported = unremoved.or_else(|| recorded.and(saved).and(told).err());
     pass.report(works, &mut result).await;
@@ -159,6 +167,8 @@ struct Pass<'a, B> {
     topic_owners: BTreeMap<String, String>,
     /// The accounts that the brokers have.
     existing: BTreeMap<String, Account>,
+    /// Whether their ACLs are read and changed.
+    with_acls: bool,
     /// `None` if the cluster never had revocation.
     register: Option<Register>,
 }
@@ -195,8 +205,14 @@ impl<B: Brokers> Pass<'_, B> {
             self.topic_owners = owners.namespaces().map(owned).collect();
         }
         let bootstrap = self.names.bootstrap_host();
-        let with_acls = self.access.has_authorizer;
-        self.existing = self.context.brokers.accounts(&bootstrap, with_acls).await?;
+        let brokers = &self.context.brokers;
+        self.existing = match brokers.accounts(&bootstrap, self.with_acls).await {
+            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
+                self.with_acls = false;
+                brokers.accounts(&bootstrap, false).await?
+            }
+            accounts => accounts?,
+        };
         Ok(())
     }
 
@@ -220,7 +236,7 @@ impl<B: Brokers> Pass<'_, B> {
                 refused => decided.push((user, refused)),
             }
         }
-        let results = ledger.assign(&claims, &self.existing, self.access.has_authorizer);
+        let results = ledger.assign(&claims, &self.existing, self.with_acls);
         decided.extend(claims.iter().map(|it| it.user).zip(results));
         let work = |(user, result): (_, Result<(), UserError>)| Work {
             user,
@@ -230,6 +246,20 @@ impl<B: Brokers> Pass<'_, B> {
             failure: result.err(),
         };
         decided.into_iter().map(work).collect()
+    }
+
+    async fn write_ledger(
+        &self,
+        ledger: &Ledger,
+        is_marked: bool,
+        existing: Option<Value>,
+    ) -> Result<(), UserError> {
+        let mut document = ledger.document();
+        if is_marked {
+            document["data"][ACLS_STORED] = acls_mark(self.cluster).into();
+        }
+        self.write(Kind::ConfigMap, &self.names.ledger(), document, existing)
+            .await
     }
 
     /// Writes an object about accounts. They are on the volumes, so it is retained if those are.
@@ -266,13 +296,14 @@ impl<B: Brokers> Pass<'_, B> {
         Ok(())
     }
 
-    /// Changes the accounts in the ledger. Returns a failure to remove an account.
+    /// Changes the accounts in the ledger. Returns a failure to remove an account, and whether the
+    /// brokers have made or refused each change.
     async fn change_accounts(
         &self,
         ledger: &Ledger,
         works: &mut [Work<'_>],
         spared: &BTreeMap<String, Spared>,
-    ) -> Result<Option<UserError>, UserError> {
+    ) -> Result<(Option<UserError>, bool), UserError> {
         let owners = works.iter_mut().filter(|work| work.is_owner);
         let mut owners: BTreeMap<_, _> = owners.map(|it| (account_name(it.user), it)).collect();
         let mut changes = BTreeMap::new();
@@ -311,6 +342,9 @@ impl<B: Brokers> Pass<'_, B> {
         let brokers = &self.context.brokers;
         let bootstrap = self.names.bootstrap_host();
         let mut failures = brokers.change_accounts(&bootstrap, changes).await?;
+        let has_answers = failures
+            .values()
+            .all(|it| matches!(it, Error::Refused { .. }));
         for (account, work) in owners {
             match failures.remove(&account) {
                 Some(error) => work.fail(UserError::of_change(error)),
@@ -318,7 +352,8 @@ impl<B: Brokers> Pass<'_, B> {
             }
         }
         let failure = failures.pop_first();
-        Ok(failure.map(|(account, error)| UserError::NotRemoved(account, error)))
+        let failure = failure.map(|(account, error)| UserError::NotRemoved(account, error));
+        Ok((failure, has_answers))
     }
 
     /// The account of a user, as far as its namespace and the brokers allow it.
@@ -329,7 +364,7 @@ impl<B: Brokers> Pass<'_, B> {
         {
             work.fail(error);
         }
-        if !self.access.has_authorizer {
+        if !self.with_acls {
             wanted.acls.clear();
         }
         wanted
@@ -338,7 +373,6 @@ impl<B: Brokers> Pass<'_, B> {
     /// Writes the statuses, and brings the next reconciliation forward where a user needs it.
     async fn report(&self, works: Vec<Work<'_>>, result: &mut Reconciled) {
         let cluster = self.cluster;
-        let has_authorizer = self.access.has_authorizer;
         let mut writes = Vec::new();
         for work in works {
             let user = work.user;
@@ -350,13 +384,20 @@ impl<B: Brokers> Pass<'_, B> {
                 None => status::applied(user, cluster, self.access),
             };
             result.pause = result.pause.min(work.pause(&progress));
+            if let Some(Stored {
+                name: Some(name),
+                version,
+                ..
+            }) = &work.stored
+            {
+                result
+                    .inputs
+                    .add_output(names::namespace(user), name, version.clone());
+            }
             let mut warnings = status::warnings(user, &cluster.spec);
             warnings.extend(work.stored.as_ref().and_then(|it| it.warning.clone()));
             let mut findings = progress.findings();
-            findings.push(status::protection(
-                has_authorizer,
-                self.access.has_open_listener,
-            ));
+            findings.push(status::protection(&self.access.served));
             findings.push(warnings::finding(&warnings));
             writes.push((user, work.into_status(cluster, self.access), findings));
         }
@@ -420,7 +461,12 @@ impl Work<'_> {
     /// The status without its new conditions.
     fn into_status(self, cluster: &KafkaCluster, access: &Access) -> KafkaUserStatus {
         let mut facts = self.user.status.clone().unwrap_or_default();
-        facts.bootstrap_servers = status::bootstrap_servers(self.user, cluster, access);
+        // Other namespaces cannot read the address in the status of the cluster.
+        let served = access
+            .served
+            .listener_of(self.user, &cluster.spec.listeners);
+        facts.listener = served.map(|it| it.listener.name.clone());
+        facts.bootstrap_servers = served.and_then(|it| it.bootstrap_servers.clone());
         if let Some(stored) = self.stored {
             facts.secret_name = stored.name;
             if self.is_applied {

@@ -5,6 +5,7 @@
 //! StatefulSets, and deletes objects that have lost their owner. An evicted pod is gone at once: no
 //! disruption budget keeps an operator from evicting too many.
 
+mod allocations;
 mod controllers;
 mod requests;
 mod store;
@@ -16,6 +17,14 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
+pub(crate) use self::store::merge;
+
+/// Objects by their path.
+pub(crate) type Objects = BTreeMap<String, Value>;
+
+/// Gets the method and path of a write, and all objects after it.
+type Witness = Box<dyn Fn(&str, &Objects) + Send>;
+
 /// An API server; clones share its state.
 #[derive(Clone, Default)]
 pub(crate) struct ApiServer {
@@ -24,8 +33,7 @@ pub(crate) struct ApiServer {
 
 #[derive(Default)]
 struct State {
-    /// Objects by their path.
-    objects: BTreeMap<String, Value>,
+    objects: Objects,
     /// The number of deletions at each path.
     deletions: BTreeMap<String, u32>,
     version: u64,
@@ -42,6 +50,9 @@ struct State {
     refused: Vec<(String, StatusCode)>,
     /// A merge patch that somebody else writes to this path, right before the operator does.
     rival: Option<(String, Value)>,
+    /// Whether Services get node ports and load balancers. Otherwise tests give them their own.
+    allocates: bool,
+    witness: Option<Witness>,
 }
 
 /// One event for the watches of its object.
@@ -63,9 +74,25 @@ impl ApiServer {
             deletions: old.deletions.clone(),
             version: old.version,
             requests: old.requests.clone(),
+            allocates: old.allocates,
             ..State::default()
         }));
         Self { state }
+    }
+
+    /// Gives each Service that is written from now on its node ports and its load balancer.
+    pub(crate) fn allocate_addresses(&self) {
+        self.state.lock().allocates = true;
+    }
+
+    /// Shows the objects to `witness` after each write of the operator.
+    pub(crate) fn show_writes(&self, witness: impl Fn(&str, &Objects) + Send + 'static) {
+        self.state.lock().witness = Some(Box::new(witness));
+    }
+
+    /// Reads the objects without a copy.
+    pub(crate) fn inspect<T>(&self, read: impl FnOnce(&Objects) -> T) -> T {
+        read(&self.state.lock().objects)
     }
 
     /// A number that grows with each change of an object.

@@ -18,7 +18,16 @@ impl ApiServer {
         let server = self.clone();
         BoxCloneService::new(service_fn(move |request: Request<Body>| {
             let server = server.clone();
-            async move { server.answer(request).await }
+            async move {
+                let line = format!("{} {}", request.method(), request.uri().path());
+                let version = server.version();
+                let answer = server.answer(request).await;
+                let state = server.state.lock();
+                if let Some(witness) = state.witness.as_ref().filter(|_| version < state.version) {
+                    witness(&line, &state.objects);
+                }
+                answer
+            }
         }))
     }
 
@@ -54,8 +63,9 @@ impl ApiServer {
             Method::GET => state.read(&path, query),
             Method::PATCH | Method::POST | Method::PUT => {
                 let mut document: Value = serde_json::from_slice(&body)?;
-                let node_port = document["spec"]["ports"][0]["nodePort"].as_i64();
-                if node_port.is_some_and(|it| it < 30_000) {
+                let ports = document["spec"]["ports"].as_array().into_iter().flatten();
+                let mut node_ports = ports.filter_map(|it| it["nodePort"].as_i64());
+                if node_ports.any(|it| it < 30_000) {
                     return Ok(failure(StatusCode::UNPROCESSABLE_ENTITY));
                 }
                 state.writes.push(format!("{} {path}", parts.method));
@@ -79,6 +89,9 @@ impl ApiServer {
                         Ok(object) => object,
                         Err(status) => return Ok(failure(status)),
                     };
+                }
+                if let Err(status) = state.allocate(&path, &mut document) {
+                    return Ok(failure(status));
                 }
                 Some(state.write(&path, &parts.method, document))
             }

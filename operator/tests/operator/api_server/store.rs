@@ -93,7 +93,7 @@ fn apply_conditions(present: &mut Value, applied: &[Value]) {
 }
 
 /// Applies a merge patch (RFC 7396).
-fn merge(object: &mut Value, patch: Value) {
+pub(crate) fn merge(object: &mut Value, patch: Value) {
     let Value::Object(patch) = patch else {
         *object = patch;
         return;

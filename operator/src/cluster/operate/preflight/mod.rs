@@ -4,7 +4,6 @@
 //! - `references`: its Secrets, ConfigMaps and PVCs
 //! - `admission`: a dry run of its creation, and the ResourceQuotas
 //! - `node`: whether it fits the broker's node
-//! - `node_ports`: whether Kubernetes grants the node ports that it will advertise
 //! - `probe`: a short-lived pod that pulls its images, and finds another node
 //!
 //! Invariant: a check that the operator may not make holds up nothing, and is reported as skipped.
@@ -12,7 +11,6 @@
 mod admission;
 mod amounts;
 mod node;
-mod node_ports;
 mod probe;
 mod references;
 
@@ -100,7 +98,6 @@ pub(super) async fn check<B>(
     let is_new = rollout::current(&target, input.observed).is_some();
     if is_new {
         judge(amounts::check_memory(&pods.old, &pods.new))?;
-        judge(node_ports::check(input, target.network()).await)?;
     }
     judge(references::check(&pods).await)?;
     let mut admitted = pods.new.clone();

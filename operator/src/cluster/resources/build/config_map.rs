@@ -39,7 +39,7 @@ pub struct BrokerIdentity<'a> {
 }
 
 /// One file for each broker, named by its pod.
-pub(super) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest {
+pub(crate) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest {
     let ValidCluster {
         names,
         roster,

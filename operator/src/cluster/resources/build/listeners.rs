@@ -228,24 +228,12 @@ pub(super) fn container_ports(network: &Network) -> Vec<ContainerPort> {
     let metrics = port("metrics".to_owned(), ADMIN_PORT.into());
     let listeners = all(network).into_iter();
     listeners
-        .map(|it| port(port_name(network, &it), pod_port(network, &it)))
+        .map(|it| {
+            let number = pod_port(network, &it);
+            port(Network::name_of_port(&it, number), number)
+        })
         .chain([metrics])
         .collect()
-}
-
-/// The name of a listener's port in the pods. It contains the protection, so an external Service
-/// never leads to an old pod on which the same port is still open to everybody.
-pub(super) fn port_name(network: &Network, listener: &Listener) -> String {
-    let protection = match (listener.authentication, listener.tls) {
-        (Authentication::None, false) => "plain",
-        (Authentication::None, true) => "tls",
-        (Authentication::Scram, false) => "scram",
-        (Authentication::Scram, true) => "scram-tls",
-        (Authentication::Oauth, false) => "oauth",
-        (Authentication::Oauth, true) => "oauth-tls",
-        (Authentication::Tls, _) => "mtls",
-    };
-    format!("{protection}-{}", pod_port(network, listener))
 }
 
 /// The volumes with certificates, and their mounts. The kubelet updates the files when a Secret

@@ -42,10 +42,14 @@ mod stateful_set;
 
 pub(crate) use self::{
     certificate::certificate,
-    external::services as listener_services,
+    config_map::config_map,
+    disruption_budget::disruption_budget,
+    external::listener_service,
     listeners::{certificates as certificate_volumes, client_bundle, joined_crl, protection},
+    network_policy::network_policy,
     retained::{GENERATED_FOR, mark_retained, retained},
     route::route,
+    service::RETIRING,
     stateful_set::stateful_set,
 };
 pub use self::{
@@ -54,9 +58,7 @@ pub use self::{
     secret::{ADMIN_TOKEN, CLUSTER_ID, secret},
 };
 use crate::{
-    cluster::model::{
-        firewall::Firewall, network::Network, pod_revision::Startup, validate::ValidCluster,
-    },
+    cluster::model::{pod_revision::Startup, validate::ValidCluster},
     kubernetes::manifest::Manifest,
 };
 
@@ -66,31 +68,22 @@ use crate::{
 /// `startup` holds the settings that brokers start with. It differs from `cluster.startup` while a
 /// change waits.
 pub fn manifests(cluster: &ValidCluster, startup: &Startup) -> Vec<Manifest> {
-    let network = startup.network();
+    let transition = &cluster.transition;
     let mut manifests = vec![
         service_account::service_account(cluster),
-        config_map::config_map(cluster, startup),
-        service::broker_addresses(cluster, network),
-        service::bootstrap_service(cluster, network),
+        config_map(cluster, startup),
+        disruption_budget(cluster, cluster.started().count()),
+        service::broker_addresses(cluster),
+        service::bootstrap_service(cluster),
     ];
-    manifests.extend(external::services(cluster, network));
-    manifests.push(disruption_budget::disruption_budget(cluster));
-    if cluster.firewall != Firewall::Off {
-        manifests.push(network_policy::network_policy(cluster, network));
-    }
+    let entrances = transition.entrances.iter();
+    manifests.extend(entrances.filter_map(|it| listener_service(cluster, it)));
+    manifests.extend(network_policy(cluster, &transition.gates));
     let sets = cluster.roster.sets().iter();
     manifests.extend(sets.map(|set| stateful_set(cluster, startup, set)));
     if cluster.pod_monitor {
         manifests.push(pod_monitor::pod_monitor(cluster));
     }
-    manifests
-}
-
-/// The objects of [`manifests`] through which clients reach the listeners of `network`.
-pub(crate) fn entrances(cluster: &ValidCluster, network: &Network) -> Vec<Manifest> {
-    let mut manifests = external::services(cluster, network);
-    manifests.push(service::bootstrap_service(cluster, network));
-    manifests.push(network_policy::network_policy(cluster, network));
     manifests
 }
 

@@ -9,24 +9,31 @@ use k8s_openapi::{
 };
 use serde_json::{Value, json};
 
-use super::meta::{brokers, matching, one, unless_empty};
+use super::meta::{brokers, matching, one};
 use crate::{
     cluster::model::{
         firewall::{Firewall, is_unguarded},
         names::{ADMIN_PORT, CONSOLE_PORT, REPLICATION_PORT},
         network::Network,
+        transition::gate::{Clients, Gate},
         validate::ValidCluster,
     },
-    crd::pod::Open,
+    crd::{pod::Open, security::Listener},
     kubernetes::manifest::{Kind, Manifest},
 };
 
 /// Brokers and operators reach all ports, and `cluster.firewall` says what others reach. The
-/// kubelet's probes are never stopped by a policy.
-pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manifest {
-    let namespace = |name: &String| NetworkPolicyPeer {
-        namespace_selector: Some(matching(one("kubernetes.io/metadata.name", name))),
-        ..NetworkPolicyPeer::default()
+/// kubelet's probes are never stopped by a policy. A cluster without a firewall has a policy only
+/// while a gate must stay closed.
+pub(crate) fn network_policy(cluster: &ValidCluster, gates: &[Gate]) -> Option<Manifest> {
+    let network = &cluster.transition.roll_to;
+    let is_closed = |it: &Gate| !it.may_open && matches!(it.present, Some(Clients::Only(_)));
+    let firewall = match &cluster.firewall {
+        Firewall::Off | Firewall::BrokerPorts if gates.iter().any(is_closed) => {
+            &Firewall::AllButListeners
+        }
+        Firewall::Off => return None,
+        firewall => firewall,
     };
     let peers = NetworkPolicyPeer {
         pod_selector: Some(brokers(&cluster.names)),
@@ -36,30 +43,28 @@ pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manif
         pod_selector: Some(matching(one("app.kubernetes.io/name", "odradek-operator"))),
         ..namespace(&cluster.operator_namespace)
     };
-    let rule = |from, ports| NetworkPolicyIngressRule { from, ports };
-    let listeners = network.listeners.iter();
-    let (mut open, limited): (Vec<_>, Vec<_>) =
-        listeners.partition(|it| it.network_policy_peers.is_empty());
-    let neighbours = match &cluster.firewall {
-        Firewall::Namespaces(names) => {
-            let unguarded = open.extract_if(.., |it| is_unguarded(it));
-            let ports = unless_empty(unguarded.map(|it| port(network.pod_port(it))).collect());
-            ports.map(|it| rule(Some(names.iter().map(namespace).collect()), Some(it)))
+    let mut admitted = Vec::<(Clients, Vec<NetworkPolicyPort>)>::new();
+    let console = network
+        .public_console()
+        .map(|_| (Clients::Everybody, CONSOLE_PORT.into()));
+    let of_gates = gates.iter().map(|it| (clients(it, firewall), it.port));
+    for (clients, number) in of_gates.chain(console) {
+        match admitted.iter_mut().find(|it| it.0 == clients) {
+            Some((_, ports)) => ports.push(port(number)),
+            None => admitted.push((clients, vec![port(number)])),
         }
-        Firewall::BrokerPorts => Some(rule(None, Some(all_but_broker_ports(network)))),
-        Firewall::AllButListeners | Firewall::Off => None,
-    };
-    let ports = open.iter().map(|it| port(network.pod_port(it)));
-    let console = network.public_console().map(|_| port(CONSOLE_PORT.into()));
-    // A rule without ports would open all of them.
-    let ports = unless_empty(ports.chain(console).collect::<Vec<_>>());
-    let mut rules = Vec::from_iter(ports.map(|it| rule(None, Some(it))));
-    rules.push(rule(Some(vec![peers, operator]), None));
-    rules.extend(neighbours);
-    for listener in limited {
-        let clients: Option<Vec<_>> = listener.network_policy_peers.iter().map(peer).collect();
-        let ports = vec![port(network.pod_port(listener))];
-        rules.extend(clients.map(|it| rule(Some(it), Some(ports))));
+    }
+    let rule = |from, ports| NetworkPolicyIngressRule { from, ports };
+    let mut rules = vec![rule(Some(vec![peers, operator]), None)];
+    if *firewall == Firewall::BrokerPorts {
+        rules.push(rule(None, Some(all_but_broker_ports(network))));
+    }
+    for (clients, ports) in admitted {
+        match clients {
+            Clients::Everybody => rules.insert(0, rule(None, Some(ports))),
+            Clients::Only(peers) if peers.is_empty() => {}
+            Clients::Only(peers) => rules.push(rule(Some(peers), Some(ports))),
+        }
     }
     let scrapers: Vec<_> = cluster.metrics.namespaces.iter().map(namespace).collect();
     // A rule without sources would admit everybody.
@@ -76,7 +81,51 @@ pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manif
         ..NetworkPolicy::default()
     };
     let name = cluster.names.brokers();
-    Manifest::of(Kind::NetworkPolicy, &name, &cluster.origin, &policy)
+    Some(Manifest::of(
+        Kind::NetworkPolicy,
+        &name,
+        &cluster.origin,
+        &policy,
+    ))
+}
+
+/// The clients of a gate's listener, as far as the gate may open and close for them.
+fn clients(gate: &Gate, firewall: &Firewall) -> Clients {
+    let wanted = gate.listener.as_ref().map(|it| of_listener(it, firewall));
+    match (wanted, gate.present.clone()) {
+        (None, None) => Clients::Only(Vec::new()),
+        (Some(clients), None) | (None, Some(clients)) => clients,
+        (Some(wanted), Some(present)) => {
+            let opens = !wanted.is_within(&present);
+            match (wanted, present) {
+                (_, present) if opens && !gate.may_open => present,
+                (wanted, _) if gate.may_close => wanted,
+                (Clients::Only(mut wanted), Clients::Only(mut peers)) => {
+                    wanted.retain(|it| !peers.contains(it));
+                    peers.extend(wanted);
+                    Clients::Only(peers)
+                }
+                _ => Clients::Everybody,
+            }
+        }
+    }
+}
+
+fn of_listener(listener: &Listener, firewall: &Firewall) -> Clients {
+    match (&listener.network_policy_peers[..], firewall) {
+        ([], Firewall::Namespaces(names)) if is_unguarded(listener) => {
+            Clients::Only(names.iter().map(namespace).collect())
+        }
+        ([], _) => Clients::Everybody,
+        (peers, _) => Clients::Only(peers.iter().filter_map(peer).collect()),
+    }
+}
+
+fn namespace(name: impl Into<String>) -> NetworkPolicyPeer {
+    NetworkPolicyPeer {
+        namespace_selector: Some(matching(one("kubernetes.io/metadata.name", name))),
+        ..NetworkPolicyPeer::default()
+    }
 }
 
 fn port(number: i32) -> NetworkPolicyPort {

@@ -1,6 +1,8 @@
 //! The Ingress, the TLSRoute or the OpenShift Route of one endpoint. The proxy reads only the host
 //! name in the TLS handshake, and passes the connection on to the endpoint's Service.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::networking::v1::{
     HTTPIngressPath, HTTPIngressRuleValue, IngressBackend, IngressRule, IngressServiceBackend,
     IngressSpec, IngressTLS, ServiceBackendPort,
@@ -9,7 +11,10 @@ use serde_json::{Value, json};
 
 use super::meta::{Texts, merged, one};
 use crate::{
-    cluster::model::{endpoint::Endpoint, metadata::UserMetadata, names::Names},
+    cluster::model::{
+        metadata::UserMetadata,
+        transition::{entrance::Entrance, route::Route},
+    },
     kubernetes::{
         difference::SPECIFIED,
         manifest::{Kind, Manifest, Origin},
@@ -23,16 +28,10 @@ const PASSTHROUGH: [(&str, &str); 3] = [
     ("nginx.ingress.kubernetes.io/ssl-passthrough", "true"),
 ];
 
-/// The object of this kind for an endpoint. It has the name of the endpoint's Service.
-pub(crate) fn route(
-    names: &Names,
-    origin: &Origin,
-    kind: Kind,
-    endpoint: Endpoint<'_>,
-) -> Option<Manifest> {
-    let name = endpoint.service(names)?;
-    let host = endpoint.specified_host();
-    let listener = endpoint.listener;
+/// The object of this kind for one route of an entrance.
+pub(crate) fn route(origin: &Origin, kind: Kind, entrance: &Entrance, route: &Route) -> Manifest {
+    let listener = &route.listener;
+    let endpoint = entrance.endpoint(listener);
     let keys: Vec<_> = listener.route_annotations.keys().collect();
     let specified = json!([listener.ingress_class, listener.gateways, keys]);
     let mut annotations = one(SPECIFIED, specified.to_string());
@@ -42,20 +41,26 @@ pub(crate) fn route(
     annotations.extend(endpoint.fill(&listener.route_annotations));
     let own = UserMetadata::of_endpoint(endpoint).listed();
     annotations.retain(|key, _| !own.annotations.contains_key(key));
+    let service = &entrance.name;
+    let (host, port) = route.hosts.first_key_value().unzip();
     let spec = match kind {
-        Kind::Ingress => json!(ingress(endpoint, &name, host?)),
-        Kind::Route => openshift_route(&name, host),
+        Kind::Ingress => json!(ingress(
+            listener.ingress_class.clone(),
+            service,
+            &route.hosts
+        )),
+        Kind::Route => openshift_route(service, host.cloned()),
         _ => json!({
             "parentRefs": listener.gateways,
-            "hostnames": [host?],
-            "rules": [{ "backendRefs": [{ "name": name, "port": listener.port }] }],
+            "hostnames": [host],
+            "rules": [{ "backendRefs": [{ "name": service, "port": port }] }],
         }),
     };
     let document = json!({ "metadata": merged(own, Texts::new(), annotations), "spec": spec });
-    Some(Manifest::new(kind, &name, origin, document))
+    Manifest::new(kind, &route.name, origin, document)
 }
 
-/// Without a port, the router uses the only port of the Service. Without a host, OpenShift
+/// Without a port, the router uses every port of the Service. Without a host, OpenShift
 /// generates one.
 fn openshift_route(service: &str, host: Option<String>) -> Value {
     let mut spec = json!({
@@ -68,11 +73,28 @@ fn openshift_route(service: &str, host: Option<String>) -> Value {
     spec
 }
 
-fn ingress(endpoint: Endpoint<'_>, service: &str, host: String) -> IngressSpec {
+fn ingress(class: Option<String>, service: &str, hosts: &BTreeMap<String, i32>) -> IngressSpec {
+    IngressSpec {
+        ingress_class_name: class,
+        tls: Some(vec![IngressTLS {
+            hosts: Some(hosts.keys().cloned().collect()),
+            secret_name: None,
+        }]),
+        rules: Some(
+            hosts
+                .iter()
+                .map(|(host, port)| rule(host, service, *port))
+                .collect(),
+        ),
+        default_backend: None,
+    }
+}
+
+fn rule(host: &str, service: &str, port: i32) -> IngressRule {
     let service = IngressServiceBackend {
         name: service.to_owned(),
         port: Some(ServiceBackendPort {
-            number: Some(endpoint.listener.port),
+            number: Some(port),
             name: None,
         }),
     };
@@ -84,16 +106,8 @@ fn ingress(endpoint: Endpoint<'_>, service: &str, host: String) -> IngressSpec {
             resource: None,
         },
     };
-    IngressSpec {
-        ingress_class_name: endpoint.listener.ingress_class.clone(),
-        tls: Some(vec![IngressTLS {
-            hosts: Some(vec![host.clone()]),
-            secret_name: None,
-        }]),
-        rules: Some(vec![IngressRule {
-            host: Some(host),
-            http: Some(HTTPIngressRuleValue { paths: vec![path] }),
-        }]),
-        default_backend: None,
+    IngressRule {
+        host: Some(host.to_owned()),
+        http: Some(HTTPIngressRuleValue { paths: vec![path] }),
     }
 }

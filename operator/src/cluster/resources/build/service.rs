@@ -6,14 +6,13 @@ use k8s_openapi::{
 };
 
 use super::{
-    listeners::{in_services, port_name},
+    listeners::in_services,
     meta::{Texts, labels, merged, unless_empty},
 };
 use crate::{
     cluster::model::{
         metadata::UserMetadata,
         names::{ADMIN_PORT, COMPONENT, CONSOLE_PORT},
-        network::Network,
         validate::ValidCluster,
     },
     kubernetes::manifest::{Kind, Manifest},
@@ -22,13 +21,23 @@ use crate::{
 /// Tells a service mesh not to guess the protocol. The admin port serves both HTTP and TLS.
 pub(super) const APP_PROTOCOL: &str = "tcp";
 
+/// Begins the name of a port that only running brokers have. No listener has a hyphen in its name.
+pub(crate) const RETIRING: &str = "was-";
+
 /// Gives every pod a host name, also before it is ready: brokers find each other in order to become
 /// ready.
-pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Manifest {
+pub(super) fn broker_addresses(cluster: &ValidCluster) -> Manifest {
+    let transition = &cluster.transition;
+    let network = &transition.roll_to;
     let ports = in_services(network).map(|it| service_port(&it.name, network.pod_port(&it)));
     let mut ports: Vec<_> = ports.collect();
     ports.push(service_port("metrics", ADMIN_PORT.into()));
     ports.push(service_port("controller", network.controller_port().into()));
+    for port in transition.gates.iter().map(|it| it.port) {
+        if ports.iter().all(|it| it.port != port) {
+            ports.push(service_port(&format!("{RETIRING}{port}"), port));
+        }
+    }
     let mut selector = labels(&cluster.names);
     // A removed controller needs its host name until its pod has ended.
     if cluster.roster.sets().iter().any(|it| !it.roles.is_broker()) {
@@ -52,9 +61,10 @@ pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Man
 }
 
 /// The Service for a client's first connection. It leads to any ready broker.
-pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Manifest {
+pub(super) fn bootstrap_service(cluster: &ValidCluster) -> Manifest {
+    let network = &cluster.transition.roll_to;
     let ports = in_services(network).map(|it| ServicePort {
-        target_port: Some(IntOrString::String(port_name(network, &it))),
+        target_port: Some(IntOrString::String(network.port_name(&it))),
         ..service_port(&it.name, it.port)
     });
     let mut ports: Vec<_> = ports.collect();
@@ -65,6 +75,14 @@ pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Ma
             port.app_protocol = Some("http".to_owned());
         }
         ports.push(port);
+    }
+    for (port, target) in cluster.transition.retiring_ports() {
+        if ports.iter().all(|it| it.port != port) {
+            ports.push(ServicePort {
+                target_port: Some(IntOrString::String(target)),
+                ..service_port(&format!("{RETIRING}{port}"), port)
+            });
+        }
     }
     let spec = ServiceSpec {
         selector: Some(labels(&cluster.names)),

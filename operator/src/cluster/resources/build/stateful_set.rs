@@ -47,8 +47,11 @@ pub(crate) fn stateful_set(cluster: &ValidCluster, startup: &Startup, set: &Node
         .volumes
         .get_or_insert_default()
         .extend(empty_dir);
+    let nodes = cluster.roster.nodes().iter().rev();
+    let waiting = nodes.filter(|it| it.set == set.name);
+    let waiting = waiting.take_while(|it| cluster.transition.waiting.contains(&it.id));
     let spec = StatefulSetSpec {
-        replicas: i32::try_from(set.replicas).ok(),
+        replicas: i32::try_from(set.replicas - waiting.count()).ok(),
         service_name: Some(cluster.names.brokers()),
         pod_management_policy: Some("Parallel".to_owned()),
         update_strategy: Some(StatefulSetUpdateStrategy {
