@@ -37,14 +37,16 @@ use self::{
 use crate::{users::SECRETS, world::World};
 
 /// The number of random sequences in a run without `TRANSITIONS`.
-const SAMPLE: usize = 6;
+const SAMPLE: usize = 4;
 
 /// Sequences in which the phases of a change conflict. Each run has them.
-const CONFLICTS: [&str; 6] = [
+const CONFLICTS: [&str; 8] = [
     "open: nodePort, scram, Reverted, Killed",
     "open: port, add, Reverted, CanaryDeleted",
     "balanced: ranges, remove, InSequence, CanaryDeleted",
     "balanced: scram, public-services, Reverted, CanaryDeleted",
+    "balanced: ingress, acls, Reverted, CanaryDeleted",
+    "routed: add, reverse, InSequence, CanaryDeleted",
     "routed: port, hosts, Reverted, CanaryDeleted",
     "single: acls, grow, Together, CanaryDeleted",
 ];
