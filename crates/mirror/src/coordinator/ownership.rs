@@ -102,8 +102,8 @@ pub fn role_of(topic: &MirrorTopicStatus) -> Role {
 }
 
 /// The owner of the rules that name no topic. At first it is the cluster with more topics. Later a
-/// cluster takes them over with the last topic. It never gives them away, because a copy that is
-/// missing in the other cluster may only be on its way.
+/// cluster takes them over with the last topic. It gives them away only if it has no topic left
+/// that the other selects, because a copy that is missing there may be on its way.
 ///
 /// The takeovers of the topics `finished` count as ended.
 fn pair(stored: &StoredMirror, peers: &[MirrorStatus], finished: &BTreeSet<Uuid>) -> Option<Pair> {
@@ -118,9 +118,22 @@ fn pair(stored: &StoredMirror, peers: &[MirrorStatus], finished: &BTreeSet<Uuid>
         .chain(present.map(|it| it.term));
     let term = known.max().unwrap_or(0);
     let in_term = |term| pair_in_term(image, &stored.mirror, term);
-    let counts = count_topics(stored, &Theirs::of(peers), finished);
+    let theirs = Theirs::of(peers);
+    let counts = count_topics(stored, &theirs, finished);
+    let has_original = || {
+        let mut own = image
+            .topics
+            .iter()
+            .filter(|it| !image.mirrors.state(it.id).is_mirrored());
+        own.any(|it| theirs.selects(&it.name))
+    };
     let is_ours = match counts {
         _ if 0 < term && counts.has_taken_over && counts.theirs == 0 => true,
+        Counts {
+            ours: 0,
+            theirs: 1..,
+            ..
+        } if 0 < term && in_term(term).is_ours && !has_original() => false,
         _ if 0 < term => return Some(in_term(term)),
         Counts {
             ours: 0, theirs: 0, ..
