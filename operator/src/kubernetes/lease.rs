@@ -145,10 +145,11 @@ impl Election {
             return Ok(false);
         }
         spec.renew_time = Some(MicroTime(Timestamp::now()));
-        won(self
-            .api
+        // A conflict may come from any change, such as a label. The next attempt reads the holder.
+        self.api
             .replace(&self.name, &PostParams::default(), &lease)
-            .await)
+            .await?;
+        Ok(true)
     }
 
     /// Gives the lease back, so that the next leader need not wait.

@@ -62,6 +62,7 @@ mod copies;
 mod creation;
 mod definitions;
 mod deletion_policy;
+mod election;
 mod ephemeral;
 mod failures;
 mod firewall;
