@@ -141,7 +141,14 @@ impl ServerCertVerifier for WithExceptions {
         let pins = self.pins.as_ref();
         let of_cas = pins.map_or(Ok(None), |it| it.verifier_for(certificate))?;
         let verifier = of_cas.unwrap_or(&self.usual);
-        match verifier.verify_server_cert(certificate, chain, name, ocsp, now) {
+        let verified = match verifier.verify_server_cert(certificate, chain, name, ocsp, now) {
+            Err(error) if pins.is_some_and(|it| it.excuses(certificate, &error)) => {
+                let named = rustls::client::verify_server_name(&certificate.try_into()?, name);
+                named.map(|()| ServerCertVerified::assertion())
+            }
+            verified => verified,
+        };
+        match verified {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.accepts_any_host => Ok(ServerCertVerified::assertion()),

@@ -24,6 +24,7 @@ type Identity = (Vec<u8>, Vec<u8>);
 #[derive(Debug)]
 pub(super) struct Pins<V: ?Sized> {
     identities: Vec<Identity>,
+    entries: Vec<CertificateDer<'static>>,
     /// `None` if the truststore has no CA.
     of_cas: Option<Arc<V>>,
 }
@@ -37,8 +38,16 @@ impl<V: ?Sized> Pins<V> {
         let (cas, others): (Vec<_>, Vec<_>) = trusted.iter().cloned().partition(|it| may_issue(it));
         (!others.is_empty()).then(|| Self {
             identities: others.iter().filter_map(|it| identity(it)).collect(),
+            entries: others,
             of_cas: build(cas),
         })
+    }
+
+    /// Whether `error` only says that the CA of a pinned certificate is not trusted. rustls checks
+    /// the dates and the key usage before it searches for an issuer.
+    pub(super) fn excuses(&self, certificate: &[u8], error: &Error) -> bool {
+        *error == CertificateError::UnknownIssuer.into()
+            && self.entries.iter().any(|it| **it == *certificate)
     }
 
     /// The verifier that must also accept `certificate`; `None` if it is pinned.
@@ -91,7 +100,10 @@ impl ClientCertVerifier for PinnedClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.of_all.verify_client_cert(der, intermediates, now)?;
+        let verified = match self.of_all.verify_client_cert(der, intermediates, now) {
+            Err(error) if self.pins.excuses(der, &error) => ClientCertVerified::assertion(),
+            verified => verified?,
+        };
         match self.pins.verifier_for(der)? {
             Some(of_cas) => of_cas.verify_client_cert(der, intermediates, now),
             None => Ok(verified),

@@ -428,6 +428,35 @@ fn a_listener_expires_with_its_intermediate_ca_unless_that_is_renewed() {
 }
 
 #[test]
+fn a_trusted_certificate_needs_no_trust_in_its_ca_but_its_dates_and_its_host() {
+    let authority = Authority::new();
+    let other = Authority::new();
+    let peer = other.pem("localhost", NOW);
+    let ca = other.ca();
+    for (host, years, is_pinned, expected) in [
+        ("localhost", NOW, true, [true, true]),
+        ("localhost", NOW, false, [false, false]),
+        ("localhost", (2000, 2001), true, [false, false]),
+        ("elsewhere", NOW, true, [true, false]),
+    ] {
+        let (certificate, key) = authority.issue(host, years);
+        let own = authority.write("own", key.serialize_pem() + &certificate.pem());
+        let sibling = authority.issue(host, years).0;
+        let pin = if is_pinned { certificate } else { sibling };
+        let pin = authority.write("pin", pin.pem());
+        let with = |keystore: &str, truststore: &str| {
+            settings(&[
+                ("ssl.keystore.location", keystore),
+                ("ssl.truststore.location", truststore),
+            ])
+        };
+        let as_client = meet(&with(&peer, &pin), ClientAuth::Required, &with(&own, &ca));
+        let as_server = meet(&with(&own, &ca), ClientAuth::None, &with(&peer, &pin));
+        assert_eq!([as_client, as_server].map(|it| it.is_ok()), expected);
+    }
+}
+
+#[test]
 fn a_trusted_certificate_that_is_no_ca_stands_only_for_itself() {
     let authority = Authority::new();
     let self_signed = |name: &str, is_ca| {
