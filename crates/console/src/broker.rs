@@ -58,6 +58,9 @@ pub trait Broker: Send + Sync + 'static {
     /// Asked for each request.
     fn has_host_rule(&self, principal: &str, groups: &[String]) -> bool;
 
+    /// Whether the user has a SCRAM credential for the mechanism with this number.
+    fn has_credential(&self, user: &str, mechanism: i8) -> bool;
+
     /// The principal and the sorted groups that the Kafka listener gives to an OAUTHBEARER token.
     /// `None` if the listener refuses the token.
     fn principal_of_token(&self, token: &str) -> Option<(String, Vec<String>)>;

@@ -8,6 +8,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::json;
 
 use super::{PASSWORD, protected, tool, visitor::Visitor};
+use crate::broker::admin_port::metric;
 
 #[test]
 fn a_login_gets_a_new_protected_cookie_which_a_logout_makes_useless() {
@@ -86,7 +87,10 @@ fn a_password_of_each_mechanism_works_until_its_user_is_deleted() {
             &broker,
             &format!("{alter} --add-config {mechanism}=[password={PASSWORD}]"),
         );
+        let failures = || metric(&broker, "odradek_authentication_failures_total");
+        let before = failures() as u64;
         Visitor::logged_in(&broker, "bob");
+        assert_eq!(failures() as u64, before, "a good login has no failure");
         tool(&broker, &format!("{alter} --delete-config {mechanism}"));
         Visitor::new(&broker).log_in("bob", PASSWORD).expect(401);
     }

@@ -131,6 +131,11 @@ impl Broker for Backend {
         odradek_config::topic::takes_dead_letters(&image.configs.of_topic(topic))
     }
 
+    fn has_credential(&self, user: &str, mechanism: i8) -> bool {
+        let image = self.documents.services().metadata.image();
+        image.scram.credential(user, mechanism).is_some()
+    }
+
     fn has_host_rule(&self, principal: &str, groups: &[String]) -> bool {
         let services = self.documents.services();
         let authorization = services.config.authorization.as_ref();

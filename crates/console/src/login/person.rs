@@ -59,13 +59,20 @@ impl Person {
         }
     }
 
-    /// Tries the credentials of the login form with each mechanism of the listener.
+    /// Tries the credentials of the login form with each mechanism of the listener. The likeliest
+    /// comes first, because the audit log has each failure.
     pub(crate) async fn log_in(
         form: &Params,
         settings: &Settings,
         broker: &dyn Broker,
     ) -> Result<Self, Problem> {
-        for mechanism in &settings.mechanisms {
+        let mut mechanisms = Vec::from_iter(&settings.mechanisms);
+        mechanisms.sort_by_cached_key(|it| match it {
+            Mechanism::Scram(hash) if broker.has_credential(form.text("user"), hash.number()) => 0,
+            Mechanism::Scram(_) => 2,
+            _ => 1,
+        });
+        for mechanism in mechanisms {
             let Some(login) = credentials(form, *mechanism) else {
                 continue;
             };
