@@ -23,6 +23,7 @@ fn a_stuck_reader_stalls_no_client_and_later_gets_the_count_and_the_last_lines()
         format!("admin.listener=127.0.0.1:{admin_port}"),
         format!("log.dirs={}", folder.path().display()),
         "console.listener=".to_owned(),
+        "log.write.caching=true".to_owned(),
     ] {
         command.args(["--override", &setting]);
     }

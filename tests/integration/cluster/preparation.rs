@@ -121,7 +121,7 @@ impl Site {
         let provider = "org.apache.kafka.common.config.provider.FileConfigProvider";
         let third = [
             (KEYSTORE, authority.issue("listener")),
-            ("listener.name.ssl.ssl.client.auth", "required".to_owned()),
+            ("listener.name.ssl.ssl.client.auth", "requested".to_owned()),
             (
                 "listener.name.ssl.ssl.truststore.location",
                 file("clients.pem", &trusted),

@@ -197,7 +197,7 @@ impl Group {
             }
             None | Some(None) => self.add(&id, request, now, effects),
             Some(Some(former)) => {
-                self.return_static(&former, id, &request, partitions, now, effects)
+                self.return_static(&former, id, &request, partitions, now, effects);
             }
         }
         Ok(())

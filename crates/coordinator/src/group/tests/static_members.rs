@@ -194,7 +194,6 @@ fn partitions_that_were_added_while_the_leader_was_away_get_a_reader() {
         assigned_partitions: vec![TopicPartitions {
             topic: "t".to_owned(),
             partitions: vec![0, 1],
-            ..Default::default()
         }],
         ..Default::default()
     };
