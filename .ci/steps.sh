@@ -130,7 +130,7 @@ step_sim() {
   simulate 1 60 --brokers 3 --slow-store
   simulate 2 30 --brokers 3 --slow-disk
   simulate 4 30 --brokers 3 --sick-disk
-  simulate 2 30 --brokers 3 --elections
+  simulate 6 40 --brokers 3 --elections
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }

@@ -51,8 +51,16 @@ impl Observed {
                 ..Default::default()
             };
             let asking = self.ask_broker(id, request, runtime);
-            let answer = timeout(ANSWER_TIME_MAX + TRIP_TIME_MAX, asking).await;
-            let Some(response) = answer.ok()? else {
+            let Ok(answer) = timeout(ANSWER_TIME_MAX + TRIP_TIME_MAX, asking).await else {
+                // Its files may hang. A broker that hangs as a whole is fenced soon.
+                let image = self.services.metadata.image();
+                image.brokers.get(&id).filter(|it| !it.fenced)?;
+                return Some((
+                    id,
+                    format!("broker {id} has not said in time whether it could start"),
+                ));
+            };
+            let Some(response) = answer else {
                 return Some((id, self.refusal_by(id).await?));
             };
             let reason: Option<String> = serde_json::from_slice(&response.json).ok()?;

@@ -214,7 +214,7 @@ impl Site {
                     .map(|()| scope.spawn(|| lockout(asked, 3)))
                     .map(|it| it.join().unwrap())
             });
-            assert!(reasons.iter().any(Option::is_some), "{case}");
+            assert!(reasons.iter().all(Option::is_some), "{case}");
             assert!(lockout(asked, 3).is_some(), "{case}");
             admin_of(broker).list_topics().await.unwrap();
             // A start would hang too.
