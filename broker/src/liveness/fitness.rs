@@ -1,4 +1,4 @@
-//! What is wrong with this node, and what follows from that. Pure.
+//! The impairments of this node, and their effects. Pure.
 //!
 //! One state would not do: a broker with a failed disk is not ready but serves consumers, and one
 //! without a quorum is ready but must not restart. So a node has a set of impairments, and

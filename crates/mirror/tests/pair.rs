@@ -736,12 +736,20 @@ fn no_switch_loses_anything_and_no_drill_harms_production() {
         3
     };
     let mut seen = HashSet::new();
-    let mut mixed = World::new();
-    mixed.apply(Create(WEST)).unwrap();
-    mixed.apply(WriteOnStandby).unwrap();
-    mixed.settle();
-    let history = vec![Create(WEST), WriteOnStandby, Round(WEST), Round(EAST)];
-    let mut queue = VecDeque::from([(World::new(), 0, Vec::new()), (mixed, 0, history)]);
+    // The standby has no topic, one of its own, or one that it has taken over.
+    let pasts: [&[Event]; 3] = [
+        &[],
+        &[Create(WEST), WriteOnStandby],
+        &[Create(EAST), Round(WEST), SwitchOne],
+    ];
+    let mut queue = VecDeque::from(pasts.map(|past| {
+        let mut world = World::new();
+        for event in past {
+            world.apply(*event).unwrap();
+        }
+        world.settle();
+        (world, 0, past.to_vec())
+    }));
     while let Some((world, count, run)) = queue.pop_front() {
         if !seen.insert(world.fingerprint()) {
             continue;

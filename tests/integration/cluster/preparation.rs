@@ -113,7 +113,7 @@ impl Site {
         let common = Setup::default()
             .set(
                 "listener.security.protocol.map",
-                "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,SSL:SSL",
+                "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,SSL:SSL,SASL:SASL_PLAINTEXT",
             )
             .set("ssl.keystore.location", &authority.issue("others"))
             .set("ssl.truststore.location", &authority.trusted());
@@ -121,7 +121,7 @@ impl Site {
         let provider = "org.apache.kafka.common.config.provider.FileConfigProvider";
         let third = [
             (KEYSTORE, authority.issue("listener")),
-            ("listener.name.ssl.ssl.client.auth", "requested".to_owned()),
+            ("listener.name.ssl.ssl.client.auth", "required".to_owned()),
             (
                 "listener.name.ssl.ssl.truststore.location",
                 file("clients.pem", &trusted),
@@ -138,6 +138,7 @@ impl Site {
                 "listener.name.controller.ssl.truststore.location",
                 file("voters.pem", &trusted),
             ),
+            ("sasl.enabled.mechanisms", "SCRAM-SHA-256".to_owned()),
             ("admin.ssl.enable", "true".to_owned()),
             (
                 "listener.name.admin.ssl.keystore.location",
@@ -170,11 +171,14 @@ impl Site {
         plan.base = third
             .iter()
             .fold(common, |setup, (key, value)| setup.set(key, value));
-        plan.base = plan.base.listener("SSL", tls_port);
+        plan.base = plan
+            .base
+            .listener("SSL", tls_port)
+            .listener("SASL", port::unused());
         let mut brokers = [first, second, plan.launch(3)];
         brokers.iter_mut().for_each(Broker::wait_until_ready);
 
-        let jaas = "KafkaServer { PlainLoginModule required user_alice=\"a\"; };";
+        let jaas = "KafkaServer { ScramLoginModule required; };";
         let option = format!("-Djava.security.auth.login.config={}", file("jaas", jaas));
         let third = &mut brokers[2];
         third.set_variable("KAFKA_OPTS", option.as_ref());

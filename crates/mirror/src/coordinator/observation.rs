@@ -82,7 +82,7 @@ pub struct SourceTopic {
     pub is_mirrored: bool,
     /// The source's mirrors of our cluster, as its metadata describes them.
     pub peers: Arc<[MirrorStatus]>,
-    /// What our cluster is to the source.
+    /// The place of our cluster in the pair.
     pub standing: Standing,
     /// Whether the source is an Odradek with mirrors.
     pub is_odradek: bool,
