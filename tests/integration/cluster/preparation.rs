@@ -178,10 +178,12 @@ impl Site {
         let mut brokers = [first, second, plan.launch(3)];
         brokers.iter_mut().for_each(Broker::wait_until_ready);
 
-        let jaas = "KafkaServer { ScramLoginModule required; };";
+        let jaas = "KafkaServer { PlainLoginModule required user_alice=\"a\"; };";
         let option = format!("-Djava.security.auth.login.config={}", file("jaas", jaas));
         let third = &mut brokers[2];
         third.set_variable("KAFKA_OPTS", option.as_ref());
+        // Only the JAAS file has the users of this mechanism.
+        third.set("sasl.enabled.mechanisms", "PLAIN");
         third.allow_error("the listener SSL");
         let dynamic = authority.issue("dynamic");
         assert!(change(third, 3, &[(KEYSTORE, Some(&dynamic))]).await);
