@@ -54,8 +54,13 @@ impl Log {
         let replayed = replayed.transpose()?;
         let is_complete = replayed.is_some_and(|it| it.is_complete);
         recovery.bytes_from_journal = replayed.map_or(0, |it| it.bytes);
-        // The disk may have written unflushed batches in any order.
-        recovery.has_cut_records &= recovery.bytes_from_journal < recovery.bytes_truncated;
+        // The disk may have written unflushed batches in any order. If the journal has the first
+        // damaged batch, that one was unflushed, and so were all later ones.
+        let was_unflushed = previous_stop == PreviousStop::PageCacheLost
+            && is_complete
+            && 0 < recovery.bytes_from_journal;
+        recovery.has_cut_records &=
+            !was_unflushed && recovery.bytes_from_journal < recovery.bytes_truncated;
         recovery.was_synced = is_complete
             || matches!(
                 previous_stop,
