@@ -3,6 +3,7 @@
 use kube::{
     Api, Client,
     api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions},
+    core::Status,
 };
 use serde_json::{Value, json};
 
@@ -59,6 +60,12 @@ pub async fn apply(client: &Client, names: &Names, writes: &[Write]) -> Result<(
     Ok(())
 }
 
+/// An admission policy answers with 422 too, but only the validation names the field as a cause.
+fn refuses_node_port(status: &Status) -> bool {
+    let mut causes = status.details.iter().flat_map(|it| &it.causes);
+    status.code == 422 && causes.any(|it| it.field.ends_with(".nodePort"))
+}
+
 fn may_be_gone(write: &Write) -> bool {
     matches!(
         write,
@@ -74,7 +81,7 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
     match write {
         Write::Apply(manifest) => write_whole(client, names, manifest).await,
         Write::Reclaim { wished, otherwise } => match write_whole(client, names, wished).await {
-            (_, Err(kube::Error::Api(status))) if status.code == 422 => {
+            (_, Err(kube::Error::Api(status))) if refuses_node_port(&status) => {
                 write_whole(client, names, otherwise).await
             }
             written => written,

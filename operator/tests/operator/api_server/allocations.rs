@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::State;
@@ -19,8 +18,9 @@ fn node_ports(service: &Value) -> impl Iterator<Item = u64> {
 }
 
 impl State {
-    /// Completes a document. An address that was given up never returns by chance.
-    pub(super) fn allocate(&self, path: &str, document: &mut Value) -> Result<(), StatusCode> {
+    /// Completes a document. An address that was given up never returns by chance. The error is
+    /// the invalid field.
+    pub(super) fn allocate(&self, path: &str, document: &mut Value) -> Result<(), &'static str> {
         let earlier = self.objects.get(path).unwrap_or(&Value::Null);
         if self.allocates && path.contains("/routes/") && document["spec"]["host"].is_null() {
             document["spec"]["host"] = earlier["spec"]["host"].clone();
@@ -30,8 +30,11 @@ impl State {
         }
         let others = self.objects.iter().filter(|it| it.0 != path);
         let mut taken: BTreeSet<_> = others.flat_map(|it| node_ports(it.1)).collect();
-        if !is_valid(document) || !node_ports(document).all(|it| taken.insert(it)) {
-            return Err(StatusCode::UNPROCESSABLE_ENTITY);
+        if !is_valid(document) {
+            return Err("spec");
+        }
+        if !node_ports(document).all(|it| taken.insert(it)) {
+            return Err("spec.ports[0].nodePort");
         }
         let spec = &mut document["spec"];
         let is_balanced = spec["type"] == "LoadBalancer";

@@ -90,8 +90,9 @@ impl ApiServer {
                         Err(status) => return Ok(failure(status)),
                     };
                 }
-                if let Err(status) = state.allocate(&path, &mut document) {
-                    return Ok(failure(status));
+                if let Err(field) = state.allocate(&path, &mut document) {
+                    let causes = json!([{ "reason": "FieldValueInvalid", "field": field }]);
+                    return Ok(failure_with(StatusCode::UNPROCESSABLE_ENTITY, &causes));
                 }
                 Some(state.write(&path, &parts.method, document))
             }
@@ -253,12 +254,17 @@ fn respond(status: StatusCode, body: &Value) -> Response<Answer> {
 }
 
 fn failure(status: StatusCode) -> Response<Answer> {
+    failure_with(status, &json!([]))
+}
+
+fn failure_with(status: StatusCode, causes: &Value) -> Response<Answer> {
     let document = json!({
         "kind": "Status",
         "apiVersion": "v1",
         "status": "Failure",
         "message": format!("refused with {status}"),
         "reason": if status == StatusCode::NOT_FOUND { "NotFound" } else { "Forbidden" },
+        "details": { "causes": causes },
         "code": status.as_u16(),
     });
     respond(status, &document)
