@@ -113,7 +113,7 @@ pub(crate) fn of_group(error: &GroupError) -> ErrorCode {
             ErrorCode::GroupIdNotFound
         }
         GroupError::NotEmpty => ErrorCode::NonEmptyGroup,
-        GroupError::Full => ErrorCode::GroupMaxSizeReached,
+        GroupError::Full | GroupError::NoMemory => ErrorCode::GroupMaxSizeReached,
         GroupError::MemberIdRequired => ErrorCode::MemberIdRequired,
         GroupError::UnknownMember => ErrorCode::UnknownMemberId,
         GroupError::FencedInstance => ErrorCode::FencedInstanceId,

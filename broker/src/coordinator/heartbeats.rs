@@ -57,6 +57,9 @@ impl Coordinator {
                 hidden,
             });
         }
+        if JOIN <= request.epoch {
+            self.admit(request.memory_bytes())?;
+        }
         let (answer, barrier) = {
             let mut state = shard.active()?;
             if request.epoch == JOIN {

@@ -9,7 +9,7 @@
 use std::{fmt, sync::Arc};
 
 use odradek_admin_api::Figure;
-use odradek_coordinator::group::GroupError;
+use odradek_coordinator::{group::GroupError, kind::AnyGroup};
 use odradek_metadata::MetadataImage;
 use prometheus_client::{
     collector::Collector,
@@ -27,7 +27,8 @@ pub(crate) const SERIES_MAX: usize = 10_000;
 pub(crate) struct PartitionLag {
     pub(crate) topic: Arc<str>,
     pub(crate) partition: i32,
-    /// The offset of the next record that the group will read.
+    /// The offset of the next record that the group will read. -1 if nobody reads the partition,
+    /// and the group has no offset in it.
     pub(crate) committed: i64,
     /// The partition's high watermark. `None` if it is unknown. The coordinator knows it only for
     /// partitions that this broker leads; the admin port asks the other leaders.
@@ -48,7 +49,7 @@ impl PartitionLag {
     /// end, which happens after records were lost.
     pub(crate) fn records(&self) -> Option<i64> {
         self.end
-            .map(|end| end.saturating_sub(self.committed).max(0))
+            .map(|end| end.saturating_sub(self.committed.max(0)).max(0))
     }
 }
 
@@ -140,16 +141,29 @@ pub(super) fn total<'a>(
     existing.map(|it| Figure::from(it.records())).sum()
 }
 
-/// The committed offsets of a group, with `end` not filled in yet.
+/// The committed offsets of a group, and the partitions that it has forgotten to assign. `end` is
+/// not filled in yet.
 fn positions(entry: &Entry, image: &MetadataImage) -> impl Iterator<Item = PartitionLag> {
     let all = entry.offsets.iter();
     let all = all.filter(|(topic, _, committed)| !is_orphan(image, topic, committed));
-    all.map(|(topic, partition, committed)| PartitionLag {
+    let committed = all.map(|(topic, partition, committed)| PartitionLag {
         topic: Arc::clone(topic),
         partition,
         committed: committed.position(image, partition).0,
         end: None,
-    })
+    });
+    let partitions = |topic: &str| image.topic(topic).map_or(0, |it| it.partitions.len());
+    let mut unread = match &entry.group {
+        AnyGroup::Classic(group) => group.unassigned(&partitions),
+        AnyGroup::Consumer(_) => Vec::new(),
+    };
+    unread.retain(|(topic, partition)| entry.offsets.get(topic, *partition).is_none());
+    committed.chain(unread.into_iter().map(|(topic, partition)| PartitionLag {
+        topic: topic.into(),
+        partition,
+        committed: -1,
+        end: None,
+    }))
 }
 
 impl Collector for Lags {

@@ -33,6 +33,7 @@ impl Coordinator {
         };
         let shard = self.shard_of_members(group).map_err(refused)?;
         self.shared.settings.check(&request)?;
+        self.admit(request.memory_bytes()).map_err(refused)?;
         vacate(&shard, group).await.map_err(refused)?;
         let (answer, barrier) = {
             let mut state = shard.active().map_err(refused)?;
@@ -48,6 +49,7 @@ impl Coordinator {
     /// long as the longest rebalance timeout. Dropping the future does not undo anything.
     pub(crate) async fn sync(&self, group: &str, request: SyncRequest) -> SyncAnswer {
         let shard = self.shard_of_members(group)?;
+        self.admit(request.assignments.iter().map(|it| it.1.len()).sum())?;
         let begun = shard.active().and_then(|mut state| {
             let answer = begin_sync(&shard, &mut state, group, request)?;
             Ok((answer, shard.barrier(&mut state, group)))

@@ -3,6 +3,7 @@
 //!
 //! The modules, in the order in which a request passes through them:
 //! - [`Coordinator`], in this file: all groups of this broker.
+//! - [`memory`]: refuses members beyond their share of the memory budget.
 //! - [`shards`]: finds the shard of a group.
 //! - [`shard`]: the groups of one partition of `__consumer_offsets`, behind one lock.
 //! - [`state_log`]: appends to one partition of `__consumer_offsets`, in order.
@@ -28,6 +29,7 @@ pub(crate) mod internal_topic;
 pub(crate) mod lag;
 mod load;
 mod membership;
+mod memory;
 pub(crate) mod offsets;
 mod replay;
 mod report;
@@ -72,6 +74,8 @@ pub(crate) struct Coordinator {
     /// The state that all shards share.
     shared: Arc<Shared>,
     shards: Shards<Shard>,
+    /// Lock it before a shard.
+    memory: Mutex<memory::MemberMemory>,
     /// Replays, and other tasks that must finish even if no request waits for them.
     tasks: TaskTracker,
     /// Ends the tasks that wait for other brokers.
@@ -111,6 +115,7 @@ impl Coordinator {
             clock,
             shared,
             shards: Shards::new(OFFSETS_TOPIC),
+            memory: Mutex::default(),
             tasks: TaskTracker::new(),
             stopping: CancellationToken::new(),
         })

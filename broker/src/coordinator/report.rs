@@ -93,7 +93,8 @@ struct OffsetReport {
     topic: Arc<str>,
     partition: i32,
     /// The offset of the next record that the group will read. In a share group it is the start
-    /// offset plus the number of finished records after it.
+    /// offset plus the number of finished records after it. -1 for a partition without an offset
+    /// that no member reads.
     committed: i64,
     /// The partition's high watermark. `null` if the leader did not answer.
     end: Option<i64>,

@@ -91,6 +91,14 @@ impl AnyGroup {
         }
     }
 
+    /// An estimate of the memory that the members take.
+    pub fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Classic(group) => group.memory_bytes(),
+            Self::Consumer(group) => group.memory_bytes(),
+        }
+    }
+
     /// The time from which the age of the group's offsets is measured.
     pub fn offsets_age(&self) -> OffsetsAge {
         match self {

@@ -29,6 +29,7 @@ mod commits;
 mod conversion;
 mod heartbeat;
 mod index;
+mod memory;
 mod presence;
 mod progress;
 mod queues;

@@ -24,6 +24,9 @@ pub enum GroupError {
     /// The group already has `group.max.size` members.
     #[error("the group is full")]
     Full,
+    /// The members of this coordinator's groups have used up their share of the memory budget.
+    #[error("the coordinator has no memory for more members or topics: see memory.budget.bytes")]
+    NoMemory,
     /// The member has got its id, and must join again with it (KIP-394).
     #[error("the member must join again with the id that it got")]
     MemberIdRequired,

@@ -338,7 +338,7 @@ impl Group {
             GroupState::Stable
                 if self.roster.elect_protocol() == self.protocol
                     && self.has_same_topics(&former.protocols, &request.protocols)
-                    && !(self.is_leader(&id) && self.omits_partition(partitions)) =>
+                    && (!self.is_leader(&id) || self.unassigned(partitions).is_empty()) =>
             {
                 let back = Box::new(StaticReturn {
                     request: request.id,
@@ -371,11 +371,6 @@ impl Group {
             Subscriptions::of(elected.map(|it| it.metadata.clone()))
         };
         self.protocol_type() != Some(super::CONSUMER) || topics(one) == topics(other)
-    }
-
-    fn omits_partition(&self, partitions: PartitionCounts<'_>) -> bool {
-        let assignments = self.roster.iter().map(|it| &it.assignment);
-        self.subscriptions.are_uncovered(assignments, partitions)
     }
 
     /// Replaces a static member's old entry with a new one, and fences the old member id.

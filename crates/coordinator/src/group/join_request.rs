@@ -31,6 +31,17 @@ pub struct JoinRequest {
     pub can_skip_assignment: bool,
 }
 
+impl JoinRequest {
+    /// An estimate of the memory that the member adds to its group.
+    pub fn memory_bytes(&self) -> usize {
+        let protocols = self
+            .protocols
+            .iter()
+            .map(|it| it.name.len() + it.metadata.len());
+        super::MEMBER_BYTES + self.client_id.len() + protocols.sum::<usize>()
+    }
+}
+
 /// A partition assignment protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Protocol {

@@ -147,6 +147,9 @@ pub enum Storing {
     StaticMember(Box<join::StaticReturn>),
 }
 
+/// An estimate of the memory of a member without its subscription and its assignment.
+pub const MEMBER_BYTES: usize = 1024;
+
 /// The time from which the age of a committed offset is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetsAge {
@@ -256,6 +259,30 @@ impl Group {
     /// Whether a member may be subscribed to the topic, so that its offsets must stay.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.is_of_consumers() && self.subscriptions.may_contain(topic)
+    }
+
+    /// The partitions that a stable group of consumers subscribes to, and that no member has.
+    pub fn unassigned(&self, partitions: PartitionCounts<'_>) -> Vec<(String, i32)> {
+        let is_stable = self.state == GroupState::Stable && self.is_of_consumers();
+        let Some(protocol) = self.protocol.as_ref().filter(|_| is_stable) else {
+            return Vec::new();
+        };
+        let metadata = self.roster.iter().map(|it| it.metadata(protocol));
+        let assignments = self.roster.iter().map(|it| &it.assignment);
+        subscriptions::uncovered(metadata, assignments, partitions).unwrap_or_default()
+    }
+
+    /// An estimate of the memory that the members take.
+    pub fn memory_bytes(&self) -> usize {
+        let members = self.roster.iter().map(|it| {
+            let protocols = it
+                .protocols
+                .iter()
+                .map(|it| it.name.len() + it.metadata.len());
+            MEMBER_BYTES + it.client_id.len() + protocols.sum::<usize>() + it.assignment.len()
+        });
+        let invited = self.invited.keys().map(|id| MEMBER_BYTES + id.len());
+        members.chain(invited).sum::<usize>() + self.subscriptions.memory_bytes()
     }
 
     /// The time from which the age of the group's offsets is measured.

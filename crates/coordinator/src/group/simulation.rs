@@ -7,11 +7,13 @@
 //! Checks during the run:
 //! - no request is answered twice, and the counters match the members (both in [`World`])
 //! - a generation has one leader and one assignment, and its members get that assignment
+//! - no client is refused for its assignors, because all have one in common
 //! - no client is told about a generation that it is not in
 //!
 //! Checks at the end, after the faults have stopped:
 //! - every request was answered, and no member is stuck
 //! - the group has one stable generation, with exactly the live clients as members
+//! - each partition of their topic has a reader, however the topic has grown
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,9 +21,12 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
+use odradek_protocol::consumer_protocol::{Assignment, Subscription, TopicPartitions};
+
 use super::{
-    GroupError, GroupState, JoinRequest, RequestId, Settings, WriteFailure,
-    test_support::{World, protocols, request, settings},
+    GroupError, GroupState, JoinRequest, Protocol, RequestId, Settings, SyncRequest, WriteFailure,
+    test_support::{World, request, settings},
 };
 
 const SEEDS: u64 = 2000;
@@ -76,6 +81,9 @@ struct Client {
     /// The members to assign to, if this client is the leader.
     leads: Option<Vec<Arc<str>>>,
     sends_heartbeats: bool,
+    /// The size of the topic when this client last joined. A leader joins again when it changes.
+    partitions: usize,
+    is_leader: bool,
 }
 
 struct Simulation {
@@ -108,6 +116,8 @@ impl Simulation {
             generation: -1,
             leads: None,
             sends_heartbeats: true,
+            partitions: 0,
+            is_leader: false,
         });
         let clients = clients.collect();
         let world = World::with(Settings {
@@ -173,6 +183,7 @@ impl Simulation {
             }
             10 if self.random.once_in(4) => self.restart_broker(),
             11..=16 => self.disturb_a_client(),
+            17 => self.world.partitions += 1,
             _ => {}
         }
     }
@@ -191,7 +202,7 @@ impl Simulation {
 
     fn disturb_a_client(&mut self) {
         let index = self.random.below(self.clients.len() as u64) as usize;
-        let action = self.random.below(8);
+        let action = self.random.below(9);
         let client = &mut self.clients[index];
         match (action, client.doing) {
             (0, _) => client.doing = Doing::Dead,
@@ -209,6 +220,12 @@ impl Simulation {
             (6, _) => client.sends_heartbeats = !client.sends_heartbeats,
             // The response is lost, or the client stops waiting for it.
             (7, Doing::Joining(_) | Doing::Syncing(_)) => client.doing = Doing::Nothing,
+            // A restart that is faster than the session timeout, while the topic grows.
+            (8, _) if client.instance_id.is_some() => {
+                client.doing = Doing::Nothing;
+                client.member_id.clear();
+                self.world.partitions += 1;
+            }
             _ => {}
         }
     }
@@ -225,6 +242,7 @@ impl Simulation {
                     protocols: protocols(client.protocols),
                     ..request()
                 };
+                client.partitions = self.world.partitions;
                 client.doing = Doing::Joining(self.world.join(wish));
             }
             Doing::Joining(id) => {
@@ -237,6 +255,9 @@ impl Simulation {
                 if let Some(answer) = self.world.syncs.remove(&id) {
                     self.take_sync(index, answer);
                 }
+            }
+            Doing::Consuming if client.is_leader && client.partitions != self.world.partitions => {
+                client.doing = Doing::Nothing;
             }
             Doing::Consuming if client.sends_heartbeats => self.heartbeat(index),
             Doing::Consuming | Doing::Dead | Doing::Fenced => {}
@@ -254,6 +275,7 @@ impl Simulation {
                 client.generation = joined.generation;
                 client.doing = Doing::Joined;
                 let leads = joined.leader == joined.member_id;
+                client.is_leader = leads;
                 client.leads = (leads && !joined.skip_assignment).then(|| {
                     let ids = joined.members.iter();
                     ids.map(|member| Arc::clone(&member.member_id)).collect()
@@ -288,12 +310,22 @@ impl Simulation {
         let label = format!("{} by {}", client.generation, client.member_id);
         let mut assignments = Vec::new();
         if let Some(ids) = &client.leads {
-            assignments.extend(ids.iter().map(|id| (&**id, &*label)));
+            assignments.extend(ids.iter().enumerate().map(|(place, id)| {
+                let partitions = (place..client.partitions).step_by(ids.len());
+                (id.to_string(), assignment(partitions, &label))
+            }));
             self.labels.insert(client.generation, label.clone());
         }
-        let id = self
-            .world
-            .sync_with(&client.member_id, client.generation, &assignments);
+        let id = RequestId(self.world.number());
+        self.world.sync_request(SyncRequest {
+            id,
+            member_id: client.member_id.clone(),
+            instance_id: None,
+            generation: client.generation,
+            protocol_type: None,
+            protocol: None,
+            assignments: assignments.into_iter().collect(),
+        });
         client.doing = Doing::Syncing(id);
     }
 
@@ -302,7 +334,8 @@ impl Simulation {
         match answer {
             Ok(synced) => {
                 client.doing = Doing::Consuming;
-                let label = String::from_utf8(synced.assignment.to_vec()).unwrap();
+                let label = Assignment::decode(&synced.assignment).unwrap().user_data;
+                let label = String::from_utf8(label.unwrap().to_vec()).unwrap();
                 let expected = self.labels.get(&client.generation);
                 // After a broker restart, the simulation does not know the earlier assignments.
                 assert!(
@@ -338,10 +371,7 @@ impl Simulation {
                 client.doing = Doing::Dead;
                 client.member_id.clear();
             }
-            GroupError::RebalanceInProgress
-            | GroupError::Loading
-            | GroupError::NotStored(_)
-            | GroupError::InconsistentProtocol => {}
+            GroupError::RebalanceInProgress | GroupError::Loading | GroupError::NotStored(_) => {}
             other => panic!("{} got {other:?}", client.name),
         }
     }
@@ -367,6 +397,17 @@ impl Simulation {
             GroupState::Stable
         };
         assert_eq!(group.state, expected);
+        let assignments = group
+            .roster
+            .iter()
+            .map(|it| Assignment::decode(&it.assignment).unwrap());
+        let read = assignments
+            .flat_map(|it| it.assigned_partitions)
+            .flat_map(|it| it.partitions);
+        assert!(
+            living.is_empty() || read.count() == self.world.partitions,
+            "a partition is unread"
+        );
         // If the log refused the record of the empty group, it still has the last members. Their
         // sessions time out again after a restart.
         if let Some(stored) = self.world.stored.last()
@@ -380,6 +421,29 @@ impl Simulation {
             assert_eq!(stored, living, "what the log has");
         }
     }
+}
+
+fn protocols(names: &[&str]) -> Vec<Protocol> {
+    let subscription = Subscription {
+        topics: vec!["t".to_owned()],
+        ..Subscription::default()
+    };
+    let protocols = names.iter().map(|name| Protocol {
+        name: (*name).to_owned(),
+        metadata: subscription.encode().unwrap(),
+    });
+    protocols.collect()
+}
+
+fn assignment(partitions: impl Iterator<Item = usize>, label: &str) -> Bytes {
+    let assignment = Assignment {
+        assigned_partitions: vec![TopicPartitions {
+            topic: "t".to_owned(),
+            partitions: partitions.map(|it| it as i32).collect(),
+        }],
+        user_data: Some(label.to_owned().into()),
+    };
+    assignment.encode().unwrap()
 }
 
 fn run(seed: u64) -> Simulation {

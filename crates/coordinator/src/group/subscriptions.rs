@@ -3,7 +3,10 @@
 //! The metadata is otherwise opaque to the broker. It is read because the offsets of subscribed
 //! topics must not expire or be deleted, and a static member with new topics needs a rebalance.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hash, Hasher},
+};
 
 use bytes::Bytes;
 use odradek_protocol::{DecodeError, Decoder, Format, Wire, consumer_protocol::Assignment};
@@ -19,14 +22,14 @@ pub type PartitionCounts<'a> = &'a dyn Fn(&str) -> usize;
 pub(super) enum Subscriptions {
     /// Any topic may be subscribed to.
     Unknown,
-    /// Exactly these topics are subscribed to.
-    Topics(BTreeSet<String>),
+    /// The sorted hashes of the subscribed topics. Their names would take ten times the memory.
+    Topics(Box<[u64]>),
 }
 
 impl Subscriptions {
     /// No subscriptions.
     pub(super) fn none() -> Self {
-        Self::Topics(BTreeSet::new())
+        Self::Topics(Box::default())
     }
 
     /// Reads the topics from the members' metadata. `Unknown` if any metadata cannot be decoded.
@@ -34,40 +37,67 @@ impl Subscriptions {
         let mut all = BTreeSet::new();
         for metadata in metadata {
             match topics(&metadata) {
-                Ok(topics) => all.extend(topics),
+                Ok(topics) => all.extend(topics.iter().map(|it| hash(it))),
                 Err(_) => return Self::Unknown,
             }
         }
-        Self::Topics(all)
+        Self::Topics(all.into_iter().collect())
     }
 
-    /// Whether a partition of these topics is surely in none of the `assignments`.
-    pub(super) fn are_uncovered<'a>(
-        &self,
-        assignments: impl Iterator<Item = &'a Bytes>,
-        partitions: PartitionCounts<'_>,
-    ) -> bool {
-        let decoded: Result<Vec<_>, _> = assignments.map(Assignment::decode).collect();
-        let (Self::Topics(topics), Ok(decoded)) = (self, decoded) else {
-            return false;
-        };
-        let assigned = decoded.iter().flat_map(|it| &it.assigned_partitions);
-        let assigned: BTreeSet<_> = assigned
-            .flat_map(|it| it.partitions.iter().map(|index| (&it.topic, *index)))
-            .collect();
-        topics.iter().any(|topic| {
-            let mut indexes = (0..).take(partitions(topic));
-            indexes.any(|index| !assigned.contains(&(topic, index)))
-        })
+    pub(super) fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Unknown => 0,
+            Self::Topics(hashes) => size_of_val(&**hashes),
+        }
     }
 
     /// Whether a member may be subscribed to the topic.
     pub(super) fn may_contain(&self, topic: &str) -> bool {
         match self {
             Self::Unknown => true,
-            Self::Topics(topics) => topics.contains(topic),
+            Self::Topics(hashes) => hashes.binary_search(&hash(topic)).is_ok(),
         }
     }
+}
+
+fn hash(topic: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    topic.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The partitions of the subscribed topics that are in none of the `assignments`. `None` if
+/// something cannot be decoded.
+pub(super) fn uncovered<'a>(
+    metadata: impl Iterator<Item = Bytes>,
+    assignments: impl Iterator<Item = &'a Bytes>,
+    partitions: PartitionCounts<'_>,
+) -> Option<Vec<(String, i32)>> {
+    let decoded: Vec<_> = assignments
+        .map(|it| Assignment::decode(it).ok())
+        .collect::<Option<_>>()?;
+    let assigned = decoded.iter().flat_map(|it| &it.assigned_partitions);
+    let assigned: BTreeSet<_> = assigned
+        .flat_map(|it| it.partitions.iter().map(|index| (&it.topic, *index)))
+        .collect();
+    let mut existing = BTreeSet::new();
+    for metadata in metadata {
+        existing.extend(
+            topics(&metadata)
+                .ok()?
+                .into_iter()
+                .filter(|it| 0 < partitions(it)),
+        );
+    }
+    let all = existing
+        .iter()
+        .flat_map(|it| (0..).take(partitions(it)).map(move |index| (it, index)));
+    let missing = all.filter(|it| !assigned.contains(it));
+    Some(
+        missing
+            .map(|(topic, index)| (topic.clone(), index))
+            .collect(),
+    )
 }
 
 /// A subscription begins with its version and the topics. The fields that newer versions append are
