@@ -4,7 +4,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use odradek_protocol::{ErrorCode, acl::Operation};
+use odradek_protocol::{ChangeOutcome, ErrorCode, acl::Operation};
 use serde_json::Value;
 
 const TEXT_BYTES_MAX: usize = 255;
@@ -74,20 +74,16 @@ pub(crate) enum Outcome {
 impl Outcome {
     pub(crate) const fn of(code: ErrorCode) -> Self {
         use ErrorCode as Code;
-        match code {
-            Code::None => Self::Success,
-            Code::TopicAuthorizationFailed
-            | Code::GroupAuthorizationFailed
-            | Code::ClusterAuthorizationFailed => Self::Denied,
-            // A leader gives these errors also after it has written the change.
-            Code::RequestTimedOut
-            | Code::NotController
-            | Code::NotCoordinator
-            | Code::CoordinatorNotAvailable
-            | Code::NotLeaderOrFollower
-            | Code::KafkaStorageError
-            | Code::UnknownServerError => Self::Unknown,
-            _ => Self::Failure,
+        match (code, ChangeOutcome::of(code)) {
+            (
+                Code::TopicAuthorizationFailed
+                | Code::GroupAuthorizationFailed
+                | Code::ClusterAuthorizationFailed,
+                _,
+            ) => Self::Denied,
+            (_, ChangeOutcome::Done) => Self::Success,
+            (_, ChangeOutcome::NotDone) => Self::Failure,
+            (_, ChangeOutcome::Unknown) => Self::Unknown,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use odradek_metadata::duty::DutyChange;
-use odradek_protocol::{BrokerId, ErrorCode};
+use odradek_protocol::{BrokerId, ChangeOutcome};
 use tokio::runtime::Handle;
 
 use super::{Observed, duties, recovery};
@@ -59,11 +59,9 @@ async fn change(
     let changed = observed.services.metadata.change_duty(id, change).await;
     changed.map_err(|error| {
         let refusal = error_code::of_change(&error);
-        match refusal.code {
-            ErrorCode::NotController
-            | ErrorCode::RequestTimedOut
-            | ErrorCode::KafkaStorageError => NotChanged::Unavailable(refusal.message),
-            _ => NotChanged::Refused(refusal.message),
+        match ChangeOutcome::of(refusal.code) {
+            ChangeOutcome::Unknown => NotChanged::Unavailable(refusal.message),
+            ChangeOutcome::NotDone | ChangeOutcome::Done => NotChanged::Refused(refusal.message),
         }
     })?;
     tracing::info!(broker = %id, ?change, "changed the duty of a broker");

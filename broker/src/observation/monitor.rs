@@ -41,8 +41,8 @@ const STALE_METADATA: StallCause = StallCause {
 
 const PRODUCE: StallCause = StallCause {
     reason: "ProduceStalled",
-    message: "produce requests wait, and none succeeds. Check the disk of this broker, its \
-              followers, and the network between them",
+    message: "produce requests wait, and none succeeds. Start the brokers that are down. If all \
+              run, check the disks of this broker and its followers, and the network",
 };
 
 const REQUEST_MEMORY: StallCause = StallCause {

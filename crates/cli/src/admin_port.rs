@@ -190,7 +190,13 @@ impl AdminPorts {
         &mut self,
         path: &str,
     ) -> Result<Option<T>, Problem> {
-        self.ask(&Method::POST, path).await
+        match self.ask(&Method::POST, path).await {
+            Err(Problem::Unreachable(reasons)) => Err(Problem::Unreachable(format!(
+                "{reasons}\nThe outcome is unknown. The change may have taken effect, or may do so \
+                 when the brokers are back."
+            ))),
+            answered => answered,
+        }
     }
 
     async fn ask<T: DeserializeOwned>(

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_connection::{CallError, ConnectError};
-use odradek_protocol::{ErrorCode, primitives::EncodeError};
+use odradek_protocol::{ChangeOutcome, ErrorCode, primitives::EncodeError};
 
 /// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -202,6 +202,19 @@ impl Error {
     /// Whether a retry never helps, and the caller must change something.
     pub(crate) fn is_final(&self) -> bool {
         !self.retriable() && !matches!(self, Self::TimedOut { .. })
+    }
+
+    /// Whether a change that has failed with this error may take effect all the same. Never
+    /// [`Done`](ChangeOutcome::Done).
+    pub fn change_outcome(&self) -> ChangeOutcome {
+        match self {
+            Self::Call(CallError::Lost { .. }) | Self::Unanswered | Self::Incomplete(_) => {
+                ChangeOutcome::Unknown
+            }
+            Self::Refused { code, .. } => ChangeOutcome::of(*code),
+            Self::TimedOut { last, .. } => last.change_outcome(),
+            _ => ChangeOutcome::NotDone,
+        }
     }
 
     /// Kafka's error code, if a broker returned one.

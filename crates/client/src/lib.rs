@@ -46,8 +46,8 @@ pub use consumer::Consumer;
 pub use error::Error;
 pub use odradek_connection::{Address, CallError, ConnectError, Security};
 pub use odradek_protocol::{
-    ErrorCode, LeaderEpoch, TopicPartition, Uuid, VersionRange, uuid_text::decode as parse_uuid,
-    uuid_text::encode as uuid_text,
+    ChangeOutcome, ErrorCode, LeaderEpoch, TopicPartition, Uuid, VersionRange,
+    uuid_text::decode as parse_uuid, uuid_text::encode as uuid_text,
 };
 pub use odradek_security::{mechanism::Mechanism, scram::Hash as ScramHash, secret::Secret};
 pub use producer::Producer;

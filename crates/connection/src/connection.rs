@@ -34,11 +34,12 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::{
     address::Address,
     budget::{Account, ResponseBudget},
-    error::{CallError, Lost},
+    error::{CallError, LoginError, Lost},
     frames::FrameReader,
     in_flight::{InFlight, Waiter},
+    login::Login,
     network::Network,
-    security::Security,
+    security::{Caller, Security, log_in_with},
     versions::{Expected, ServedVersions},
     watchdog::{Activity, Watchdog},
 };
@@ -116,8 +117,8 @@ struct Shared {
     in_flight: Arc<InFlight>,
     next_correlation_id: AtomicI32,
     spare: Arc<SpareBuffer>,
-    /// When the login must be renewed, if ever. Renewing it needs a new connection.
-    usable_until: Option<Instant>,
+    /// When the login must be renewed, if ever.
+    usable_until: Mutex<Option<Instant>>,
     /// Ends both tasks.
     closed: CancellationToken,
     _close_with_the_last_handle: DropGuard,
@@ -211,7 +212,7 @@ impl Connection {
                 in_flight,
                 next_correlation_id: AtomicI32::new(0),
                 spare,
-                usable_until,
+                usable_until: Mutex::new(usable_until),
                 _close_with_the_last_handle: closed.clone().drop_guard(),
                 closed,
             }),
@@ -244,9 +245,24 @@ impl Connection {
     /// their responses.
     pub fn lost(&self) -> Option<Lost> {
         let is_over = |until: Instant| until <= Instant::now();
-        let login = self.shared.usable_until.filter(|until| is_over(*until));
+        let login = self
+            .shared
+            .usable_until
+            .lock()
+            .filter(|until| is_over(*until));
         let lost = self.shared.in_flight.lost();
         lost.or_else(|| login.map(|_| Lost::LoginEnds))
+    }
+
+    /// Logs in again on this connection (KIP-368), after [`Lost::LoginEnds`]. No other request may
+    /// be sent meanwhile.
+    pub async fn renew_login(&self, login: &Login) -> Result<(), LoginError> {
+        // A login that is cancelled half way leaves the connection unusable.
+        let unfinished = self.shared.closed.clone().drop_guard();
+        let usable_until = log_in_with(login, self).await?;
+        *self.shared.usable_until.lock() = usable_until;
+        unfinished.disarm();
+        Ok(())
     }
 
     /// Closes the connection for all clones. Requests in flight fail.
@@ -487,6 +503,17 @@ impl PendingFrame {
             after: self.after,
         });
         Err(connection.lost_error())
+    }
+}
+
+impl Caller for &Connection {
+    async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, Lost> {
+        Connection::call(self, request)
+            .await
+            .map_err(|error| match error {
+                CallError::Lost { reason, .. } => reason,
+                other => std::io::Error::other(other).into(),
+            })
     }
 }
 

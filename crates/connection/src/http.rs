@@ -3,18 +3,26 @@
 //! **Invariant:** the time and the length of a response have limits. Redirects are not followed,
 //! so a secret goes only to the server that the caller named.
 
-use std::{io, pin::pin, sync::Arc, time::Duration};
+use std::{io, net::IpAddr, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{Response, request::Builder};
+use http::{Response, Uri, request::Builder};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper_util::rt::TokioIo;
+use hyper_util::{
+    client::{
+        legacy::connect::{HttpConnector, proxy::Tunnel},
+        proxy::matcher::Matcher,
+    },
+    rt::TokioIo,
+};
 use odradek_security::tls::client::ClientConfig;
 use odradek_security::tls::unsupported::explain_handshake;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
     time::timeout,
 };
+use tower::Service as _;
 
 use crate::{
     address::Address,
@@ -78,9 +86,50 @@ impl Server {
         time_max: Duration,
         bytes_max: usize,
     ) -> Result<Response<Bytes>, HttpError> {
+        let connecting = async { Ok(dial(&self.address, DIAL_TIME_MAX).await?) };
+        self.send_on(connecting, request, body, time_max, bytes_max)
+            .await
+    }
+
+    /// Like [`Self::send`], for a server in the internet. HTTPS goes through `HTTPS_PROXY`, unless
+    /// the host is in `NO_PROXY` or on loopback.
+    pub(crate) async fn send_outside(
+        &self,
+        request: Builder,
+        body: Bytes,
+        time_max: Duration,
+    ) -> Result<Response<Bytes>, HttpError> {
+        let host = &self.address.host;
+        let is_local = host == "localhost" || host.parse().is_ok_and(|it: IpAddr| it.is_loopback());
+        let uri = format!("https://{}", self.address).parse::<Uri>();
+        let uri = uri.map_err(|it| HttpError::Request(it.into()))?;
+        let proxy = Matcher::from_env().intercept(&uri);
+        let Some(proxy) = proxy.filter(|_| self.tls.is_some() && !is_local) else {
+            return self.send(request, body, time_max).await;
+        };
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), HttpConnector::new());
+        if let Some(login) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(login.clone());
+        }
+        let connecting = async {
+            let stream = tunnel.call(uri).await.map(TokioIo::into_inner);
+            stream.map_err(|it| HttpError::Response(format!("HTTPS_PROXY: {it}").into()))
+        };
+        self.send_on(connecting, request, body, time_max, BODY_BYTES_MAX)
+            .await
+    }
+
+    async fn send_on(
+        &self,
+        connecting: impl Future<Output = Result<TcpStream, HttpError>>,
+        request: Builder,
+        body: Bytes,
+        time_max: Duration,
+        bytes_max: usize,
+    ) -> Result<Response<Bytes>, HttpError> {
         let request = request.body(Full::new(body)).map_err(HttpError::Request)?;
         let sending = async {
-            let stream = dial(&self.address, DIAL_TIME_MAX).await?;
+            let stream = connecting.await?;
             let Some((config, host)) = &self.tls else {
                 return exchange(stream, request, bytes_max).await;
             };

@@ -13,7 +13,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
-use http::{Method, Request, StatusCode, Uri, header, request::Builder};
+use http::{Method, Request, Response, StatusCode, Uri, header, request::Builder};
 use odradek_security::{
     jaas::JaasConfig,
     oauth::Login,
@@ -24,6 +24,7 @@ use odradek_text::ReadError;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
+use url::Url;
 
 use crate::{
     address::Address,
@@ -33,6 +34,9 @@ use crate::{
 
 /// The time limit for a request to the provider.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The most redirects that a GET follows.
+const REDIRECTS_MAX: usize = 5;
 
 /// The share of a token's lifetime after which it is replaced. Connections are replaced later, so
 /// they get the new token.
@@ -151,16 +155,22 @@ impl Endpoint {
         }
     }
 
-    /// Gets the document. A file is read on the calling thread.
+    /// Gets the document, and follows redirects that keep the scheme. A file is read on the calling
+    /// thread.
     pub async fn get(&self) -> Result<Bytes, FetchError> {
         // Kubernetes' own issuer serves its keys only with the media type of RFC 7517.
         let accept = "application/json, application/jwk-set+json";
-        let request = Request::builder().header(header::ACCEPT, accept);
-        self.send(request, Bytes::new()).await
+        let request = || Request::builder().header(header::ACCEPT, accept);
+        self.send(request, Bytes::new(), REDIRECTS_MAX).await
     }
 
-    async fn send(&self, request: Builder, body: Bytes) -> Result<Bytes, FetchError> {
-        let (server, uri) = match &self.target {
+    async fn send(
+        &self,
+        request: impl Fn() -> Builder,
+        body: Bytes,
+        mut redirects: usize,
+    ) -> Result<Bytes, FetchError> {
+        let (mut server, mut uri) = match &self.target {
             Target::File(path) => {
                 let path = path.clone();
                 #[expect(clippy::disallowed_methods, reason = "a client has no disk pool")]
@@ -172,13 +182,22 @@ impl Endpoint {
                 let token = signer.sign().await.map_err(io::Error::other)?;
                 return Ok(token.reveal().to_owned().into());
             }
-            Target::Http(server, uri, tls) => (reloaded(server, tls.as_deref()).await, uri),
+            Target::Http(server, uri, tls) => (reloaded(server, tls.as_deref()).await, uri.clone()),
         };
-        let request = request
-            .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
-            .header(header::HOST, uri.authority().map_or("", |it| it.as_str()))
-            .header(header::USER_AGENT, "odradek");
-        let response = server.send(request, body, REQUEST_TIME_MAX).await?;
+        let response = loop {
+            let request = request()
+                .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
+                .header(header::HOST, uri.authority().map_or("", |it| it.as_str()))
+                .header(header::USER_AGENT, "odradek");
+            let response = server
+                .send_outside(request, body.clone(), REQUEST_TIME_MAX)
+                .await?;
+            let Some(next) = redirected(&server, &uri, &response).filter(|_| 0 < redirects) else {
+                break response;
+            };
+            redirects -= 1;
+            (server, uri) = next;
+        };
         if !response.status().is_success() {
             let body = format!("{:.200}", String::from_utf8_lossy(response.body()));
             return Err(FetchError::Status(
@@ -188,6 +207,23 @@ impl Endpoint {
         }
         Ok(response.into_body())
     }
+}
+
+/// The place to which a response leads. Another scheme could turn TLS off.
+fn redirected(server: &Server, from: &Uri, response: &Response<Bytes>) -> Option<(Server, Uri)> {
+    let location = response.headers().get(header::LOCATION);
+    let location = location.filter(|_| response.status().is_redirection())?;
+    let from = Url::parse(&from.to_string()).ok()?;
+    let to = from.join(location.to_str().ok()?).ok()?;
+    let host = to.host_str()?.trim_matches(['[', ']']);
+    let server = Server {
+        address: Address::new(host, to.port_or_known_default()?),
+        tls: server
+            .tls
+            .clone()
+            .map(|(config, _)| (config, host.to_owned())),
+    };
+    (to.scheme() == from.scheme()).then_some((server, to.as_str().parse().ok()?))
 }
 
 /// The server with the present content of the TLS files, if they are usable: the provider may have
@@ -323,17 +359,20 @@ impl ClientCredentials {
             }
         });
         let account = BASE64.encode(account.join(":"));
-        let request = Request::builder()
-            .method(Method::POST)
-            .header(header::ACCEPT, "application/json")
-            .header(header::AUTHORIZATION, format!("Basic {account}"))
-            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let request = || {
+            Request::builder()
+                .method(Method::POST)
+                .header(header::ACCEPT, "application/json")
+                .header(header::AUTHORIZATION, format!("Basic {account}"))
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+        };
         let mut form = "grant_type=client_credentials".to_owned();
         if let Some(scope) = &self.scope {
             form.extend(["&scope=", &url_encoded(scope)]);
         }
         let asked_at = Instant::now();
-        let response = endpoint.send(request, form.into()).await?;
+        // The secret goes only to the configured server.
+        let response = endpoint.send(request, form.into(), 0).await?;
         let response: Value = serde_json::from_slice(&response).unwrap_or_default();
         let token = response["access_token"].as_str();
         // Some providers send the number as a string. Without it the token is used only once.

@@ -1,8 +1,8 @@
 //! Encryption and login: the steps between connecting and the first request.
 //!
 //! The login follows the `ApiVersions` request, and uses the messages of KIP-152. A login may
-//! expire (KIP-368). After that, new requests need a new connection. Requests in flight still get
-//! their responses.
+//! expire (KIP-368). After that, new requests need a new connection or a new login. Requests in
+//! flight still get their responses.
 
 use std::{fmt, io, sync::Arc, time::Duration};
 
@@ -69,12 +69,20 @@ pub(crate) async fn log_in<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let mut caller = Caller {
+    let caller = FirstCaller {
         reader,
         client_id,
         versions,
         correlation_id: 0,
     };
+    log_in_with(login, caller).await
+}
+
+/// Like [`log_in`], on any [`Caller`].
+pub(crate) async fn log_in_with(
+    login: &Login,
+    mut caller: impl Caller,
+) -> Result<Option<Instant>, LoginError> {
     let handshake = SaslHandshakeRequest {
         mechanism: login.mechanism().to_string(),
     };
@@ -124,15 +132,10 @@ where
     Ok(lifetime.map(|lifetime| Instant::now() + lifetime.mul_f64(USED_SHARE)))
 }
 
-/// Sends requests one at a time, before the connection is shared.
-struct Caller<'a, S> {
-    reader: &'a mut FrameReader<S>,
-    client_id: &'a str,
-    versions: &'a ServedVersions,
-    correlation_id: i32,
-}
+/// Carries the requests of a login.
+pub(crate) trait Caller {
+    async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, Lost>;
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Caller<'_, S> {
     /// Sends a SASL message. Returns the broker's message and the lifetime of the login.
     async fn exchange(
         &mut self,
@@ -151,7 +154,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Caller<'_, S> {
         let lifetime = lifetime.filter(|ms| 0 < *ms).map(Duration::from_millis);
         Ok((answer.auth_bytes.to_vec(), lifetime))
     }
+}
 
+/// Sends requests one at a time, before the connection is shared.
+struct FirstCaller<'a, S> {
+    reader: &'a mut FrameReader<S>,
+    client_id: &'a str,
+    versions: &'a ServedVersions,
+    correlation_id: i32,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Caller for FirstCaller<'_, S> {
     async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, Lost> {
         let version = self.versions.highest_common(R::KEY, R::VERSIONS);
         let version = version.ok_or(Lost::Refused(ErrorCode::UnsupportedVersion))?;

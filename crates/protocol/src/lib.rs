@@ -10,6 +10,7 @@
 //! - [`messages`]: one file per API, declared with the macro of [`mod@message`]
 //! - [`request`]: the response type of each request type
 //! - [`error_code`]: the numbered errors inside responses
+//! - [`change`]: the errors after which a change may still take effect
 //! - [`acl`], [`quota`]: the names and numbers in requests about ACLs and quotas
 //! - [`uuid_text`]: the text form of ids
 //! - [`consumer_protocol`]: the subscriptions and assignments in a consumer group
@@ -31,6 +32,7 @@
 pub mod acl;
 pub mod api;
 pub mod api_key;
+pub mod change;
 pub mod consumer_protocol;
 pub mod dead_letter;
 pub mod error_code;
@@ -55,6 +57,7 @@ mod versioned;
 
 pub use api::Api;
 pub use api_key::ApiKey;
+pub use change::ChangeOutcome;
 pub use error_code::ErrorCode;
 pub use header::{RequestHeader, ResponseHeader};
 pub use message::Message;

@@ -106,6 +106,7 @@ impl Provider {
             && request.ends_with("grant_type=client_credentials&scope=read+write");
         let (status, body) = match self.key.load(Relaxed) {
             0 => (503, String::new()),
+            _ if request.contains(" /moved/") => (307, String::new()),
             // Kubernetes' issuer answers in this way.
             _ if request.starts_with("GET /keys ")
                 && !request.contains("application/jwk-set+json") =>
@@ -123,7 +124,8 @@ impl Provider {
             _ => (401, json!({"error": "invalid_client"}).to_string()),
         };
         let length = body.len();
-        let response = format!("HTTP/1.1 {status} -\r\ncontent-length: {length}\r\n\r\n{body}");
+        let head = format!("HTTP/1.1 {status} -\r\nlocation: ../keys\r\ncontent-length: {length}");
+        let response = format!("{head}\r\n\r\n{body}");
         stream.get_mut().write_all(response.as_bytes())?;
         stream.get_mut().flush()
     }
@@ -184,7 +186,7 @@ async fn keys_and_tokens_come_from_a_provider_that_fails_and_rotates_its_key() {
     let port = port::unused();
     let url = Arc::clone(&provider).start(&authority);
     let trusting = |it: &Authority| format!("ssl.truststore.location=\"{}\"", it.trusted());
-    let mut broker = start(port, &format!("{url}/keys"), &trusting(&authority));
+    let mut broker = start(port, &format!("{url}/moved/keys"), &trusting(&authority));
     assert!(log_in(port, &good_token(1)).is_none(), "no keys, no login");
     let has_keys = |count: usize| {
         let metrics = odradek_harness::http::get(broker.admin_port(), "/metrics")
@@ -333,4 +335,22 @@ fn a_broker_does_not_start_without_issuer_and_audience() {
             "{error}"
         );
     }
+}
+
+#[test]
+fn keys_are_requested_through_the_https_proxy() {
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", proxy.local_addr().unwrap());
+    proxy.set_nonblocking(true).unwrap();
+    let mut broker = start(port::unused(), "https://127.0.0.1:1/keys", "");
+    broker.stop();
+    let key = "listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url";
+    broker.set(key, "https://provider.invalid/keys");
+    broker.set_variable("HTTPS_PROXY", url.as_ref());
+    broker.launch_again();
+    let (stream, _) = wait::until("the broker calls the proxy", || proxy.accept().ok());
+    let mut line = String::new();
+    BufReader::new(stream).read_line(&mut line).unwrap();
+    assert_eq!(line, "CONNECT provider.invalid:443 HTTP/1.1\r\n");
+    broker.wait_until_ready();
 }

@@ -11,17 +11,23 @@ mod execution;
 mod report;
 mod wish;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use odradek_client::{
-    Admin, TopicPartition,
+    Admin, ErrorCode, TopicPartition,
     admin::{offsets::ByPartition, reassignments::Reassignment},
 };
 use odradek_placement::{load::Cluster, moves::Move};
+use tokio::time::{Instant, sleep};
 
 use super::{reason, throttle};
 use crate::{Outcome, connection::ConnectionOptions, output};
 use wish::{Failure, Wish};
+
+/// Several times the pause between two steps of an execution.
+const QUIET: Duration = Duration::from_secs(2);
+const CANCEL_INTERVAL: Duration = Duration::from_millis(20);
+const CANCEL_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Spreads partitions evenly over the brokers, or changes how many replicas topics have.
 ///
@@ -167,25 +173,39 @@ async fn carry_out(
     Ok(outcome)
 }
 
-/// Cancels all reassignments.
+/// Cancels reassignments until none has begun for [`QUIET`]. A running `--execute` has no move
+/// between two of its steps, and stops only when it finds one of its moves cancelled.
 async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
-    let under_way = admin.list_reassignments(None).await?;
-    if under_way.is_empty() {
-        output::line("No partitions are moving.");
-        clear_throttles(admin, BTreeSet::new()).await?;
-        return Ok(Outcome::Done);
-    }
-    let topics = under_way.keys().map(|at| at.topic.to_string()).collect();
-    let cancelled = under_way.into_keys().map(|at| (at, Reassignment::Cancel));
+    let mut topics = BTreeSet::new();
     let mut outcome = Outcome::Done;
-    for (at, result) in admin.alter_reassignments(&cancelled.collect()).await {
-        match result {
-            Ok(()) => output::line(&format!("{at}: the move was cancelled")),
-            Err(error) => {
-                output::error(&format!("{at}: cannot cancel the move: {}", reason(&error)));
-                outcome = Outcome::Failed;
+    let began = Instant::now();
+    let mut quiet_since = began;
+    while matches!(outcome, Outcome::Done) && quiet_since.elapsed() < QUIET {
+        if CANCEL_TIME_MAX < began.elapsed() {
+            output::error("new moves keep beginning: stop the program that starts them.");
+            return Ok(Outcome::Failed);
+        }
+        let under_way = admin.list_reassignments(None).await?;
+        if under_way.is_empty() {
+            sleep(CANCEL_INTERVAL).await;
+            continue;
+        }
+        topics.extend(under_way.keys().map(|at| at.topic.to_string()));
+        let cancelled = under_way.into_keys().map(|at| (at, Reassignment::Cancel));
+        for (at, result) in admin.alter_reassignments(&cancelled.collect()).await {
+            match result {
+                Ok(()) => output::line(&format!("{at}: the move was cancelled")),
+                Err(error) if error.code() == Some(ErrorCode::NoReassignmentInProgress) => {}
+                Err(error) => {
+                    output::error(&format!("{at}: cannot cancel the move: {}", reason(&error)));
+                    outcome = Outcome::Failed;
+                }
             }
         }
+        quiet_since = Instant::now();
+    }
+    if topics.is_empty() {
+        output::line("No partitions are moving.");
     }
     clear_throttles(admin, topics).await?;
     Ok(outcome)

@@ -138,7 +138,7 @@ impl Admin {
         let request = CreateAclsRequest {
             creations: creations.collect(),
         };
-        let asked = self.ask(
+        let asked = self.change(
             WHAT,
             Target::Controller,
             |_| Ok(request.clone()),
@@ -165,7 +165,7 @@ impl Admin {
         let request = DeleteAclsRequest {
             filters: wanted.collect(),
         };
-        let asked = self.ask(
+        let asked = self.change(
             WHAT,
             Target::Controller,
             |_| Ok(request.clone()),

@@ -139,7 +139,7 @@ impl Admin {
         let read = |answer: UnregisterBrokerResponse| {
             Error::check(WHAT, answer.error_code, answer.error_message)
         };
-        self.ask(WHAT, Target::Controller, request, read).await
+        self.change(WHAT, Target::Controller, request, read).await
     }
 
     /// Returns the APIs and features of a broker.

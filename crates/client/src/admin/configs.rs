@@ -21,6 +21,7 @@ use odradek_protocol::{
     },
 };
 
+use super::change::all_reported;
 use super::{Admin, outcomes, topics::unless_repeatable};
 use crate::{cluster::Target, error::Error};
 
@@ -283,7 +284,7 @@ impl Admin {
                 Some(owner) => self.change_configs_of(owner, &request).await,
                 None => self.change_configs_at(Target::Any, &request).await,
             };
-            let answer = answer.map(alterations);
+            let answer = answer.map(|it| all_reported("change configs", alterations(it)));
             changed.extend(outcomes(resources, answer, ConfigResource::to_string));
         }
         changed
@@ -315,7 +316,7 @@ impl Admin {
             unless_repeatable(answer.responses.iter().map(|it| it.error_code))?;
             Ok(answer)
         };
-        self.ask("change configs", target, |_| Ok(request.clone()), read)
+        self.change("change configs", target, |_| Ok(request.clone()), read)
             .await
     }
 }

@@ -13,6 +13,7 @@ use odradek_protocol::{
     },
 };
 
+use super::change::all_reported;
 use super::{Admin, offsets::ByPartition, outcomes};
 use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 
@@ -72,9 +73,9 @@ impl Admin {
             }
             Ok(request.clone())
         };
-        self.ask(WHAT, Target::Controller, ask, |answer| {
+        self.change(WHAT, Target::Controller, ask, |answer| {
             Error::check(WHAT, answer.error_code, None)?;
-            Ok(read(answer))
+            Ok(all_reported(WHAT, read(answer)))
         })
         .await
     }

@@ -48,7 +48,7 @@ impl Admin {
             validate_only,
         };
         let what = "update features";
-        self.ask(what, Target::Controller, |_| Ok(request.clone()), read)
+        self.change(what, Target::Controller, |_| Ok(request.clone()), read)
             .await
     }
 }

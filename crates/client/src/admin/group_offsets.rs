@@ -22,6 +22,7 @@ use odradek_protocol::{
 };
 
 use super::Admin;
+use super::change::all_reported;
 pub use super::offsets::ByPartition;
 use crate::{LeaderEpoch, TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 
@@ -94,7 +95,8 @@ impl Admin {
         };
         let what = "set a group's offsets";
         let target = Target::Coordinator(group);
-        self.ask(what, target, |_| Ok(request.clone()), read).await
+        let results = self.change(what, target, |_| Ok(request.clone()), read);
+        Ok(all_reported(what, results.await?))
     }
 
     /// Deletes committed offsets of a group, for topics that no member reads.
@@ -125,7 +127,8 @@ impl Admin {
         };
         let what = "delete a group's offsets";
         let target = Target::Coordinator(group);
-        self.ask(what, target, |_| Ok(request.clone()), read).await
+        let results = self.change(what, target, |_| Ok(request.clone()), read);
+        Ok(all_reported(what, results.await?))
     }
 }
 

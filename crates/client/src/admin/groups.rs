@@ -25,6 +25,7 @@ use odradek_protocol::{
     },
 };
 
+use super::change::Doubts;
 use super::{
     Admin,
     by_coordinator::ByGroup,
@@ -229,18 +230,21 @@ impl Admin {
 
     /// Deletes groups that have no members, with their offsets.
     pub async fn delete_groups(&self, groups: &[String]) -> ByGroup<()> {
-        let request = |groups_names| DeleteGroupsRequest { groups_names };
+        let doubts = Doubts::new();
+        let request = |groups_names: Vec<String>| {
+            doubts.sent(groups_names.clone());
+            DeleteGroupsRequest { groups_names }
+        };
         let read = |answer: DeleteGroupsResponse, _: &Coordinator| {
-            let results = answer.results.into_iter();
-            results
-                .map(|deleted| {
-                    let outcome = Error::check(&deleted.group_id, deleted.error_code, None);
-                    (deleted.group_id, outcome)
-                })
-                .collect()
+            let results = answer.results.into_iter().map(|deleted| {
+                let outcome = Error::check(&deleted.group_id, deleted.error_code, None);
+                (deleted.group_id, outcome)
+            });
+            doubts.all_answered(results.collect())
         };
         let what = "delete groups";
-        self.ask_coordinators(what, groups, request, read).await
+        let results = self.ask_coordinators(what, groups, request, read).await;
+        doubts.concluded(what, results)
     }
 }
 

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_protocol::{ErrorCode, request::Request};
 
+use super::change::Doubts;
 use crate::{
     TopicPartition,
     cluster::{
@@ -71,6 +72,21 @@ where
         found
     }
 
+    /// Like [`Self::put`], for a request that changes something.
+    pub(super) async fn change(self, cluster: &Cluster) -> ByPartition<Result<T, Error>> {
+        let doubts = Doubts::new();
+        let counted = Question {
+            what: self.what,
+            wanted: self.wanted,
+            ask: |partitions: &[(&TopicPartition, &Q)]| {
+                doubts.sent(partitions.iter().map(|it| it.0.clone()));
+                (self.ask)(partitions)
+            },
+            read: |response| doubts.all_answered((self.read)(response)),
+        };
+        doubts.concluded(self.what, counted.put(cluster).await)
+    }
+
     /// Like [`Self::put`] without retries, so that an offline partition delays no other.
     pub(crate) async fn try_put(&self, cluster: &Cluster) -> ByPartition<Result<T, Error>> {
         let wanted: Vec<_> = self.wanted.iter().collect();
@@ -120,10 +136,9 @@ where
         leader: i32,
         partitions: &[(&TopicPartition, &Q)],
     ) -> ByPartition<Result<T, Error>> {
-        let request = (self.ask)(partitions);
         let answer = async {
             let connection = cluster.connect(Target::Broker(leader)).await?;
-            Ok::<_, Error>(connection.call(&request).await?)
+            Ok::<_, Error>(connection.call(&(self.ask)(partitions)).await?)
         };
         let mut answered = answer.await.map(&self.read);
         let each = partitions.iter().map(|(partition, _)| {

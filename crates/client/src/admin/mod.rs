@@ -12,6 +12,7 @@
 //! - [`share_groups`]: the members and start offsets of share groups
 //! - [`by_coordinator`]: requests about many groups at once
 //! - [`listing`]: lists from all coordinators, with their gaps
+//! - `change`: sends changes, and tells a failure from an unknown outcome
 //! - `leaders`: sends requests about partitions to their leaders
 //! - [`offsets`]: the start and end offsets of partitions, and offsets by time
 //! - [`records`]: delete the oldest records
@@ -25,10 +26,12 @@
 //! - [`transactions`]: list transactions and abort hanging ones
 //!
 //! A call is repeated after temporary errors, for at most `default.api.timeout.ms`. If a broker
-//! refuses an item permanently, the refusal is the result of this item.
+//! refuses an item permanently, the refusal is the result of this item. A change that fails may
+//! still take effect, which [`Error::change_outcome`] tells.
 
 pub mod acls;
 pub mod by_coordinator;
+mod change;
 pub mod cluster;
 pub mod configs;
 pub mod elections;

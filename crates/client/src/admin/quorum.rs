@@ -17,6 +17,7 @@ use odradek_protocol::{
 };
 
 use super::Admin;
+use super::change::reported;
 use crate::{cluster::Target, error::Error};
 
 /// The state of the quorum, from its leader.
@@ -91,7 +92,7 @@ impl Admin {
             listeners: listeners.iter().map(listener).collect(),
         };
         let ask = |_: &_| Ok(request.clone());
-        self.ask(WHAT, Target::Any, ask, |answer| {
+        self.change(WHAT, Target::Any, ask, |answer| {
             changed(WHAT, answer.error_code, answer.error_message)
         })
         .await?
@@ -106,7 +107,7 @@ impl Admin {
             voter_directory_id: directory_id,
         };
         let ask = |_: &_| Ok(request.clone());
-        self.ask(WHAT, Target::Any, ask, |answer| {
+        self.change(WHAT, Target::Any, ask, |answer| {
             changed(WHAT, answer.error_code, answer.error_message)
         })
         .await?
@@ -124,7 +125,7 @@ fn changed(
     if code == ErrorCode::NotController {
         outcome.map(Ok)
     } else {
-        Ok(outcome)
+        Ok(reported(what, outcome))
     }
 }
 

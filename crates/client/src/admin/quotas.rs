@@ -112,7 +112,7 @@ impl Admin {
             }],
             validate_only: false,
         };
-        let asked = self.ask(
+        let asked = self.change(
             WHAT,
             Target::Controller,
             |_| Ok(request.clone()),

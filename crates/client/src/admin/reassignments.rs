@@ -17,6 +17,7 @@ use odradek_protocol::messages::{
     },
 };
 
+use super::change::all_reported;
 use super::{Admin, offsets::ByPartition, outcomes};
 use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 
@@ -67,13 +68,13 @@ impl Admin {
             topics: reassignable(reassignments),
             ..Default::default()
         };
-        let answer = self.ask(
+        let answer = self.change(
             WHAT,
             Target::Controller,
             |_| Ok(request.clone()),
             |answer| {
                 Error::check(WHAT, answer.error_code, answer.error_message.clone())?;
-                Ok(altered(answer))
+                Ok(all_reported(WHAT, altered(answer)))
             },
         );
         outcomes(reassignments.keys(), answer.await, ToString::to_string)

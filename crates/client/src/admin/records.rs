@@ -36,7 +36,7 @@ impl Admin {
             ask: |partitions: &[(&TopicPartition, &DeleteBefore)]| request(partitions, timeout_ms),
             read,
         };
-        question.put(&self.cluster).await
+        question.change(&self.cluster).await
     }
 }
 

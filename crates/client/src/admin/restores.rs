@@ -118,7 +118,7 @@ impl Admin {
         };
         let what = format!("restore the topic {}", source.name);
         let read = |response: CreateTopicsResponse| checked(&what, response.restore);
-        let answer = self.ask(&what, Target::Controller, |_| Ok(request.clone()), read);
+        let answer = self.change(&what, Target::Controller, |_| Ok(request.clone()), read);
         let started = answer.await?.restores.pop().map(restore);
         started.ok_or_else(|| Error::Incomplete(name.to_owned()))
     }

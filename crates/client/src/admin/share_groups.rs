@@ -20,6 +20,7 @@ use odradek_protocol::messages::{
     share_group_describe::{DescribedGroup, ShareGroupDescribeRequest, ShareGroupDescribeResponse},
 };
 
+use super::change::all_reported;
 use super::{
     Admin,
     by_coordinator::ByGroup,
@@ -149,7 +150,8 @@ impl Admin {
         };
         let what = "set a share group's offsets";
         let target = Target::Coordinator(group);
-        self.ask(what, target, |_| Ok(request.clone()), read).await
+        let results = self.change(what, target, |_| Ok(request.clone()), read);
+        Ok(all_reported(what, results.await?))
     }
 
     /// Makes a share group without members forget these topics. Returns a result for each topic.
@@ -173,7 +175,8 @@ impl Admin {
         };
         let what = "delete a share group's offsets";
         let target = Target::Coordinator(group);
-        self.ask(what, target, |_| Ok(request.clone()), read).await
+        let results = self.change(what, target, |_| Ok(request.clone()), read);
+        Ok(all_reported(what, results.await?))
     }
 }
 

@@ -16,6 +16,7 @@ use odradek_protocol::{
 };
 
 use super::Admin;
+use super::change::reported;
 use crate::{
     cluster::{
         Target,
@@ -133,7 +134,7 @@ impl Admin {
             validate_only,
             ..Default::default()
         };
-        let results = self.ask(
+        let results = self.change(
             "create topics",
             Target::Controller,
             |connection| {
@@ -155,7 +156,10 @@ impl Admin {
                     .then_some(topic.replication_factor),
             };
             let outcome = Error::check(&topic.name, topic.error_code, topic.error_message);
-            (topic.name, outcome.map(|()| created))
+            (
+                topic.name,
+                reported("create topics", outcome).map(|()| created),
+            )
         });
         Ok(results.collect())
     }
@@ -189,7 +193,7 @@ impl Admin {
     /// Deletes topics, with everything in them.
     pub async fn delete_topics(&self, names: &[String]) -> Result<ByTopic<()>, Error> {
         let timeout_ms = self.timeout_ms();
-        let results = self.ask(
+        let results = self.change(
             "delete topics",
             Target::Controller,
             |connection| {
@@ -212,7 +216,7 @@ impl Admin {
         let results = results.await?.into_iter().map(|topic| {
             let name = topic.name.unwrap_or_default();
             let outcome = Error::check(&name, topic.error_code, topic.error_message);
-            (name, outcome)
+            (name, reported("delete topics", outcome))
         });
         Ok(results.collect())
     }
@@ -224,7 +228,7 @@ impl Admin {
     ) -> Result<Vec<(Uuid, Result<(), Error>)>, Error> {
         const WHAT: &str = "delete topics by id";
         let timeout_ms = self.timeout_ms();
-        let results = self.ask(
+        let results = self.change(
             WHAT,
             Target::Controller,
             |connection| {
@@ -246,7 +250,7 @@ impl Admin {
         let results = results.await?.into_iter().map(|topic| {
             let what = topic.name.unwrap_or_else(|| topic.topic_id.to_string());
             let outcome = Error::check(what, topic.error_code, topic.error_message);
-            (topic.topic_id, outcome)
+            (topic.topic_id, reported(WHAT, outcome))
         });
         Ok(results.collect())
     }
@@ -262,7 +266,7 @@ impl Admin {
             timeout_ms: self.timeout_ms(),
             validate_only: false,
         };
-        let results = self.ask(
+        let results = self.change(
             "add partitions",
             Target::Controller,
             |_| Ok(request.clone()),
@@ -273,7 +277,7 @@ impl Admin {
         );
         let results = results.await?.into_iter().map(|topic| {
             let outcome = Error::check(&topic.name, topic.error_code, topic.error_message);
-            (topic.name, outcome)
+            (topic.name, reported("add partitions", outcome))
         });
         Ok(results.collect())
     }

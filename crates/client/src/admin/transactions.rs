@@ -157,7 +157,7 @@ impl Admin {
             ask: markers,
             read: outcomes,
         };
-        let outcome = question.put(&self.cluster).await.remove(&partition);
+        let outcome = question.change(&self.cluster).await.remove(&partition);
         outcome.unwrap_or_else(|| Err(Error::Incomplete(partition.to_string())))
     }
 }

@@ -89,7 +89,7 @@ impl Admin {
                 salted_password: salted.into(),
             });
         }
-        let asked = self.ask(
+        let asked = self.change(
             WHAT,
             Target::Controller,
             |_| Ok(request.clone()),

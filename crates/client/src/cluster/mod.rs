@@ -16,7 +16,7 @@ mod controllers;
 pub(crate) mod coordinator_link;
 pub mod coordinators;
 pub mod image;
-mod outage;
+pub(crate) mod outage;
 mod pool;
 pub(crate) mod staleness;
 
@@ -26,6 +26,7 @@ use arc_swap::ArcSwap;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
 use odradek_protocol::{
+    ErrorCode,
     messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
     request::Request,
 };
@@ -216,9 +217,34 @@ impl Cluster {
         }
     }
 
+    /// Like [`connect`](Self::connect), for a change. A broker without a quorum gets no change of
+    /// the metadata, because that would time out, and could take effect much later.
+    pub(crate) async fn connect_to_change(&self, target: Target<'_>) -> Result<Connection, Error> {
+        let first = self.connect(target).await?;
+        let needs_quorum = matches!(target, Target::Any | Target::Controller);
+        if !needs_quorum || self.is_of_controllers() || !outage::lacks_quorum(&first).await? {
+            return Ok(first);
+        }
+        if let Ok(other) = self.any_but(Some(first.address())).await
+            && let Ok(false) = outage::lacks_quorum(&other).await
+        {
+            return Ok(other);
+        }
+        Err(Error::Refused {
+            what: "the request was not sent".to_owned(),
+            code: ErrorCode::LeaderNotAvailable,
+            message: Some("the brokers reach no metadata quorum".to_owned()),
+        })
+    }
+
     /// A connection for requests that wait at the broker for records.
     pub(crate) async fn connect_to_fetch(&self, id: i32) -> Result<Connection, Error> {
         self.broker(&self.image(), id, Purpose::Fetches).await
+    }
+
+    /// The connection for the share session with a broker.
+    pub(crate) async fn connect_to_share(&self, id: i32) -> Result<Connection, Error> {
+        self.broker(&self.image(), id, Purpose::ShareSession).await
     }
 
     async fn broker(

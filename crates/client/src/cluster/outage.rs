@@ -76,7 +76,7 @@ impl Outages {
             tracing::debug!(
                 target: TARGET,
                 "the broker reaches no metadata quorum. Leaders, ISRs and brokers may be out of \
-                 date, and nothing can be changed."
+                 date. Topics, configs, ACLs and users cannot be changed."
             );
         }
         if response.lacks_coordinators {
@@ -86,6 +86,15 @@ impl Outages {
             );
         }
     }
+}
+
+/// Says that a change whose outcome is unknown is no failure.
+pub(crate) fn warn_of_doubt(what: &str) {
+    tracing::debug!(
+        target: TARGET,
+        "the outcome of the request to {what} is unknown. It may have taken effect, or may do so \
+         when the brokers are back. Check before you repeat it."
+    );
 }
 
 /// Whether the broker reaches no metadata quorum. Kafka does not say so.

@@ -6,7 +6,7 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
+use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected, Lost};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
@@ -23,6 +23,8 @@ pub(crate) enum Purpose {
     Requests,
     /// Fetches, which wait for records.
     Fetches,
+    /// The requests of a share session, one at a time. The session ends with its connection.
+    ShareSession,
     /// Joins of a group, which wait for its other members.
     Membership,
 }
@@ -91,8 +93,8 @@ impl Pool {
         let place = self.place(address, purpose);
         let mut state = place.state.lock().await;
         if let Some(connection) = &state.connection
-            && connection.lost().is_none()
             && (expected.is_none() || expected == state.confirmed)
+            && self.is_usable(connection, purpose).await
         {
             return Ok(connection.clone());
         }
@@ -121,6 +123,16 @@ impl Pool {
                 state.not_before = Some(Instant::now() + pause);
                 Err(error)
             }
+        }
+    }
+
+    /// An expiring login is renewed only where a new connection would lose state.
+    async fn is_usable(&self, connection: &Connection, purpose: Purpose) -> bool {
+        match (connection.lost(), &self.options.security.login) {
+            (Some(Lost::LoginEnds), Some(login)) if purpose == Purpose::ShareSession => {
+                Box::pin(connection.renew_login(login)).await.is_ok()
+            }
+            (lost, _) => lost.is_none(),
         }
     }
 

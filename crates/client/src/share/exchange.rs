@@ -47,7 +47,7 @@ pub(super) async fn exchange(
     request: Request,
     timeout: Duration,
 ) -> Result<Answer, Error> {
-    let connection = cluster.connect_to_fetch(broker).await?;
+    let connection = cluster.connect_to_share(broker).await?;
     match request {
         Request::Fetch(request) => of_fetch(connection.call_within(&request, timeout).await?),
         Request::Acknowledge(request) => of_acknowledge(connection.call(&request).await?),

@@ -129,7 +129,7 @@ impl Admin {
             ..Default::default()
         };
         let read = |response: CreateTopicsResponse| checked(what, response.mirror).map(drop);
-        Box::pin(self.ask(what, Target::Controller, |_| Ok(request.clone()), read)).await
+        Box::pin(self.change(what, Target::Controller, |_| Ok(request.clone()), read)).await
     }
 
     async fn query_mirrors(
