@@ -249,6 +249,39 @@ test("a record is sent again to another topic, and that topic is purged", async 
   assert.match(await cluster.tool("get-offsets --topic retries --time earliest"), /:1$/m);
 });
 
+test("Back keeps the form, in the page and in the browser", async () => {
+  await admin.visit(PAGES.produce);
+  await admin.page.locator("#value").fill("two\nlines");
+  await admin.press("Review");
+  await admin.page.goBack();
+  assert.equal(await admin.page.locator("#value").inputValue(), "two\nlines");
+  await admin.press("Review");
+  await admin.press("Back");
+  assert.equal(await admin.page.locator("#value").inputValue(), "two\nlines");
+  await check(admin);
+});
+
+test("a list of records says how it has read its times", async () => {
+  await admin.visit(PAGES.records);
+  await admin.page.locator("#from").selectOption("time");
+  await admin.page.locator("#at").fill("20270105");
+  await admin.page.locator("#to").selectOption("time");
+  await admin.page.locator("#until").fill("1799150400");
+  await admin.press("Search");
+  await check(admin, "from 2027-01-05 00:00:00.000 UTC to before 2027-01-05 12:00:00.000 UTC");
+});
+
+test("a live tail marks a topic that is created again", async () => {
+  await cluster.tool("topics --create --topic again");
+  await admin.visit("/records?topic=again&from=tail");
+  await cluster.tool("topics --delete --topic again");
+  await cluster.tool("topics --create --topic again");
+  await admin.page.locator("#records .gap", { hasText: "created again" }).waitFor();
+  // A step may have come while there was no topic.
+  admin.faults.length = 0;
+  await check(admin);
+});
+
 test("links and forms work without scripts", async () => {
   const plain = await Tab.open(browser, cluster.url, { javaScriptEnabled: false });
   await plain.visit(PAGES["create-topic"]);
@@ -293,6 +326,24 @@ test("a logout ends the login", async () => {
   await reader.press("Log out");
   await reader.visit(PAGES.records);
   assert.equal(new URL(reader.page.url()).pathname, "/login");
+});
+
+test("a change in an outage has an unknown outcome, and later ones are refused", async () => {
+  await admin.visit(PAGES.drain);
+  cluster.kill(2);
+  await admin.follow(admin.page.locator("#confirm"));
+  assert.match(await admin.text(), /may still take effect|Nothing was changed/);
+  await until("the quorum is missed", async () => (await admin.visit(PAGES.drain)) === 409);
+  await admin.visit(PAGES.brokers);
+  admin.faults.length = 0;
+  await check(admin, "Broker 2 is down, or does not answer", "Start it");
+});
+
+test("an open overview takes its verdict back when its own broker is gone", async () => {
+  await admin.visit(PAGES.overview);
+  cluster.kill(1);
+  await admin.page.locator("#verdict.neutral", { hasText: "The last update was at" }).waitFor();
+  assert.equal(await admin.page.locator(".good").count(), 0);
 });
 
 test("no broker has logged an error", () => {

@@ -31,6 +31,24 @@ async function wait(ms) {
   }
 }
 
+// The time of the newest content of this page.
+let loadedAt = new Date();
+
+/** Takes back each claim that all is well, because nobody knows that any more. */
+function showUnknown() {
+  const verdict = byId("verdict");
+  if (verdict) {
+    const [title, detail] = [document.createElement("h2"), document.createElement("p")];
+    title.textContent = "The state is unknown";
+    detail.textContent = `The last update was at ${timeOfUpdate()}.`;
+    verdict.className = "neutral";
+    verdict.replaceChildren(title, detail);
+  }
+  document.querySelectorAll(".badge.good").forEach((it) => it.classList.replace("good", "neutral"));
+}
+
+const timeOfUpdate = () => `${loadedAt.toISOString().slice(0, 19).replace("T", " ")} UTC`;
+
 /**
  * Loads a page of the console. After a failure it shows the reason, and returns null.
  * @param {string} url
@@ -50,6 +68,7 @@ async function load(url, isBackground) {
       location.reload();
     } else if (response.ok) {
       page = loaded;
+      loadedAt = new Date();
     } else {
       problem = loaded.querySelector(".finding > div > :last-child")?.textContent ?? problem;
     }
@@ -61,6 +80,7 @@ async function load(url, isBackground) {
     stale.hidden = page !== null;
     stale.textContent = page ? "" : `This page is not up to date. ${problem}`;
   }
+  if (!page && byId("live")) showUnknown();
   return page;
 }
 

@@ -6,6 +6,7 @@
 use std::{pin::Pin, sync::Arc};
 
 use odradek_admin_api::lost_records::LossReport;
+use odradek_client::{ChangeOutcome, Mechanism, Uuid};
 use odradek_connection::schema_registry::RegistrySettings;
 use odradek_protocol::acl::{Operation, ResourceType};
 use serde::{Deserialize, Serialize};
@@ -33,8 +34,14 @@ pub trait Broker: Send + Sync + 'static {
         name: &str,
     ) -> bool;
 
-    /// Whether the metadata of this broker has the topic.
-    fn has_topic(&self, name: &str) -> bool;
+    /// Whether there is a topic, other than an internal one, that the principal may not describe.
+    fn hides_topics(&self, principal: &str, groups: &[String]) -> bool;
+
+    /// The topic with this name in the metadata of this broker.
+    fn topic(&self, name: &str) -> Option<TopicRules>;
+
+    /// The size of the ISR that `acks=all` needs in a partition with this many replicas.
+    fn isr_needed(&self, topic: &str, replicas: usize) -> usize;
 
     /// Whether this broker reaches no controller, so that its metadata may be out of date.
     fn lacks_quorum(&self) -> bool;
@@ -61,17 +68,24 @@ pub trait Broker: Send + Sync + 'static {
     /// Whether the user has a SCRAM credential for the mechanism with this number.
     fn has_credential(&self, user: &str, mechanism: i8) -> bool;
 
+    /// Whether any listener of this broker offers the mechanism.
+    fn offers(&self, mechanism: Mechanism) -> bool;
+
+    /// Whether this broker logs in to other nodes as this SCRAM user.
+    fn logs_in_as(&self, user: &str) -> bool;
+
     /// The principal and the sorted groups that the Kafka listener gives to an OAUTHBEARER token.
     /// `None` if the listener refuses the token.
     fn principal_of_token(&self, token: &str) -> Option<(String, Vec<String>)>;
 
-    /// Changes the duty of a broker. The change continues if the future is dropped.
+    /// Changes the duty of a broker. The change continues if the future is dropped. The error has
+    /// a sentence for people.
     fn change_duty(
         &self,
         by: Visitor<'_>,
         broker: i32,
         change: DutyChange,
-    ) -> Soon<Result<(), String>>;
+    ) -> Soon<Result<(), (ChangeOutcome, String)>>;
 
     /// Records a login in the audit log.
     fn record_login(&self, by: Visitor<'_>, failure: Option<&str>);
@@ -99,6 +113,17 @@ pub struct Visitor<'a> {
     pub groups: &'a [String],
     /// The address of the browser, or of a proxy.
     pub address: std::net::IpAddr,
+}
+
+/// The identity of a topic, and the records that it takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TopicRules {
+    /// A topic that is created again has another id.
+    pub id: Uuid,
+    /// `max.message.bytes`.
+    pub batch_bytes_max: usize,
+    /// Whether each record needs a key.
+    pub is_compacted: bool,
 }
 
 /// An operation on a resource.

@@ -32,6 +32,6 @@ mod show;
 mod visit;
 mod web;
 
-pub use broker::{Broker, Document, DutyChange, Right, Sample, Soon, Visitor};
+pub use broker::{Broker, Document, DutyChange, Right, Sample, Soon, TopicRules, Visitor};
 pub use server::Console;
 pub use settings::{Settings, UnsafeSettings};

@@ -75,6 +75,12 @@ impl Visit<'_> {
         self.may(Operation::Describe, ResourceType::Topic, topic)
     }
 
+    /// Whether a group may have offsets that the brokers hide from the person.
+    pub(crate) fn misses_topics(&self) -> bool {
+        self.broker
+            .hides_topics(&self.person.principal, &self.person.groups)
+    }
+
     /// Whether the person may describe the topic of a name such as `orders-2`.
     pub(crate) fn sees_partition(&self, name: &str) -> bool {
         name.rsplit_once('-')
@@ -158,7 +164,8 @@ impl Visit<'_> {
             .map_err(Problem::unavailable)?;
         let found = found.ok_or_else(|| Problem::not_found("There is no such broker or group."))?;
         serde_json::from_value(found).map_err(|error| {
-            Problem::unavailable(format!("The broker's report cannot be read: {error}"))
+            tracing::warn!(%error, "the console cannot read the report of a broker");
+            Problem::unavailable("The broker's report cannot be read. It may run another version.")
         })
     }
 

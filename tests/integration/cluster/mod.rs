@@ -69,6 +69,7 @@ mod membership;
 mod monitoring;
 mod moves;
 mod operating;
+mod outage_changes;
 mod outage_reports;
 mod overload;
 mod pinning;

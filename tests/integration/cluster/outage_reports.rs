@@ -106,7 +106,18 @@ fn check_without_broker_3(cluster: &Cluster) {
     assert_eq!(topics.column("State")[..2], ["Under-replicated", "Offline"]);
     assert_eq!(topics.column("Records")[..2], ["3", "–"]);
     assert_eq!(topics.column("Retention")[0], "7 d");
-    assert_eq!(visitor.get("/brokers").column("Recovery")[2], "–");
+    let brokers = visitor.get("/brokers");
+    assert_eq!(brokers.column("Recovery")[2], "–");
+    assert_eq!(brokers.column("Restart now")[2], "Start it");
+    let balance = visitor.get("/brokers/balance?by=count");
+    assert_eq!(balance.column("Leaders")[2], "0");
+    assert!(balance.body.contains("Broker 3 is down"));
+    assert!(page(cluster, "/bucket").contains("The figures lack broker 3"));
+    let strict = "configs --alter --topic orders --add-config min.insync.replicas=3";
+    assert_eq!(said(cluster.broker(1), strict, "").0, 0);
+    wait::until("the topic refuses writes", || {
+        (visitor.get("/topics").column("State")[0] == "Refuses writes").then_some(())
+    });
     let lag = wait::until("a sample of the lag", || {
         let overview = page(cluster, "/");
         let (_, rest) = overview.split_once("<dt>Records</dt><dd>")?;

@@ -168,13 +168,11 @@ impl Site {
         let mut plan = Plan::new();
         plan.base = common.clone();
         let [first, second] = [1, 2].map(|node| plan.launch(node));
-        plan.base = third
+        let base = third
             .iter()
-            .fold(common, |setup, (key, value)| setup.set(key, value));
-        plan.base = plan
-            .base
-            .listener("SSL", tls_port)
-            .listener("SASL", port::unused());
+            .fold(common, |it, (key, value)| it.set(key, value));
+        let base = base.listener("SSL", tls_port);
+        plan.base = base.listener("SASL", port::unused());
         let mut brokers = [first, second, plan.launch(3)];
         brokers.iter_mut().for_each(Broker::wait_until_ready);
 

@@ -5,7 +5,7 @@ use crate::{cli::said, queues::redrive::write_letters};
 
 /// Asks for a change, and returns the fields that its button "Confirm" sends.
 pub(crate) fn preview(visitor: &mut Visitor, path: &str, fields: &str) -> String {
-    visitor.get(&format!("{path}?{fields}"));
+    visitor.get(&format!("{path}?{fields:.200}"));
     let page = visitor.post(path, fields).expect(200);
     let carried = page.attribute(r#"name="carried""#, "value").unwrap();
     let carried = carried.replace('%', "%25").replace('&', "%26");
@@ -46,6 +46,10 @@ fn a_confirmation_does_not_reach_a_new_topic_with_the_same_name() {
         ("/group/reset", "group=billing&to=earliest"),
         ("/topic/delete", "topic=orders"),
         ("/topic/purge", "topic=orders"),
+        ("/topic/config", "topic=orders&key=retention.ms&value=1"),
+        ("/topic/partitions", "topic=orders&total=2"),
+        ("/group/offsets/delete", "group=billing&topic=orders"),
+        ("/records/produce", "topic=orders&value=a"),
         ("/records/resend", "topic=orders&partition=0&offset=1"),
     ];
     let changes = changes.map(|(path, fields)| (path, preview(&mut visitor, path, fields)));
@@ -140,4 +144,65 @@ fn a_redrive_sends_the_letters_of_its_preview_once() {
     tool(&broker, "topics --delete --topic jobs");
     tool(&broker, "topics --create --topic jobs");
     visitor.post(path, &confirmed).expect(409).shows("Sent 0");
+}
+
+#[test]
+fn a_confirmation_that_is_sent_again_is_carried_out_once() {
+    let broker = open().start();
+    tool(&broker, "topics --create --topic t");
+    let mut visitor = Visitor::anonymous(&broker);
+    let path = "/records/produce";
+    for end in ["t:0:1\n", "t:0:2\n"] {
+        let confirmed = preview(&mut visitor, path, "topic=t&value=a");
+        std::thread::scope(|clicks| {
+            for _ in 0..3 {
+                clicks.spawn(|| visitor.clone().post(path, &confirmed).expect(303));
+            }
+        });
+        visitor.get("/topics").shows("was made already");
+        assert_eq!(tool(&broker, "get-offsets --topic t"), end);
+    }
+}
+
+#[test]
+fn a_record_that_passes_its_preview_is_accepted() {
+    let broker = open().start();
+    tool(&broker, "topics --create --topic t");
+    tool(
+        &broker,
+        "topics --create --topic small --config max.message.bytes=100",
+    );
+    tool(
+        &broker,
+        "topics --create --topic table --config cleanup.policy=compact",
+    );
+    let mut visitor = Visitor::anonymous(&broker);
+    let path = "/records/produce";
+    let letters: String = ('a'..='z').chain('A'..='Z').chain('0'..='9').collect();
+    for (topic, value, refusal) in [
+        ("t", "%22+".repeat(250_000), None),
+        (
+            "t",
+            "%22".repeat(400_000),
+            Some("too large for the console"),
+        ),
+        ("small", "a".repeat(32), None),
+        ("small", letters, Some("max.message.bytes is 100")),
+        ("table", "a".to_owned(), Some("needs a key")),
+    ] {
+        let fields = format!("topic={topic}&value={value}");
+        if let Some(refusal) = refusal {
+            visitor
+                .post(path, &fields)
+                .shows(refusal)
+                .shows("<textarea");
+        } else {
+            let confirmed = preview(&mut visitor, path, &fields);
+            visitor
+                .post(path, &format!("{confirmed}&back=yes"))
+                .shows("<textarea");
+            visitor.post(path, &confirmed).expect(303);
+        }
+    }
+    assert_eq!(tool(&broker, "get-offsets --topic t"), "t:0:1\n");
 }

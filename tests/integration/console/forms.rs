@@ -2,7 +2,7 @@
 
 use odradek_client::{Admin, admin::acls::AclFilter};
 
-use super::{AUTHORIZER, fill, open, tool, visitor::Visitor};
+use super::{AUTHORIZER, fill, open, protected, tool, visitor::Visitor};
 use crate::client::transactions::cluster;
 
 #[tokio::test]
@@ -193,4 +193,73 @@ fn a_form_names_the_topic_policy_that_refuses_it() {
     ] {
         visitor.confirm(path, fields).expect(400).shows(rule);
     }
+}
+
+#[test]
+fn an_error_calls_a_field_by_its_label() {
+    let broker = open().start();
+    fill(&broker, "orders", "billing");
+    let mut visitor = Visitor::anonymous(&broker);
+    for (path, fields, label) in [
+        ("/topic/partitions", "topic=orders&total=x", "“Partitions”"),
+        (
+            "/group/reset",
+            "group=billing&to=offset",
+            "“Time or offset”",
+        ),
+        (
+            "/records/resend",
+            "topic=orders&partition=0",
+            "“Source offset”",
+        ),
+    ] {
+        visitor.post(path, fields).expect(400).shows(label);
+    }
+    visitor
+        .get("/records?topic=orders&to=offset")
+        .shows("“End offset or time (UTC)”");
+}
+
+#[test]
+fn a_user_has_only_usable_mechanisms_and_links_to_its_own_acls() {
+    let broker = protected()
+        .set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256")
+        .start();
+    tool(
+        &broker,
+        "configs --alter --user bob --add-config SCRAM-SHA-256=[password=a]",
+    );
+    for user in ["bob", "bobby", "*"] {
+        tool(
+            &broker,
+            &format!("acls --add --allow-principal User:{user} --operation Read --topic t"),
+        );
+    }
+    let mut admin = Visitor::logged_in(&broker, "admin");
+    admin
+        .get("/access/users/set")
+        .shows("SCRAM-SHA-256")
+        .hides("SCRAM-SHA-512");
+    let link = admin
+        .get("/access/users")
+        .attribute("principal=", "href")
+        .unwrap();
+    assert_eq!(admin.get(&link).column("Principal"), ["User:*", "User:bob"]);
+}
+
+#[test]
+fn a_person_with_few_rights_gets_no_part_as_the_whole() {
+    let broker = protected().start();
+    fill(&broker, "orders", "billing");
+    fill(&broker, "salaries", "billing");
+    let allow = "acls --add --allow-principal User:alice --operation Describe";
+    tool(&broker, &format!("{allow} --topic orders --group billing"));
+    let mut alice = Visitor::logged_in(&broker, "alice");
+    for path in ["/groups?figures=1", "/topics?figures=1"] {
+        assert_eq!(alice.get(path).column("Lag"), ["≥ 0"], "{path}");
+    }
+    alice.get("/group?group=billing&sort=lag").shows("≥ 0");
+    let overview = alice.get("/").hides("The cluster is healthy").body;
+    let (_, controller) = overview.split_once("<dt>Controller</dt>").unwrap();
+    assert!(controller.split_once("</dd>").unwrap().0.contains('–'));
 }

@@ -14,7 +14,10 @@ use odradek_client::{
 use odradek_harness::{broker::Broker, wait};
 use serde_json::Value;
 
-use super::{fill, open, protected, tool, visitor::Visitor};
+use super::{
+    fill, open, protected, tool,
+    visitor::{Response, Visitor},
+};
 
 /// Creates the topic `t` with these records.
 fn write(broker: &Broker, records: impl IntoIterator<Item = ProducerRecord>) {
@@ -133,6 +136,13 @@ fn each_start_and_each_filter_selects_its_records_and_bad_ones_are_refused() {
     for (query, expected) in [
         ("from=offset&at=2", &[2][..]),
         ("from=time&at=1970-01-01T00:00:30Z", &[1, 2]),
+        ("to=offset&until=2", &[0, 1]),
+        (
+            "from=time&at=19700101&to=time&until=1970-01-01+00:01+UTC",
+            &[0],
+        ),
+        ("from=offset&at=1&to=time&until=1799150400", &[1, 2]),
+        ("partition=0&cursor=0.1.2", &[1]),
         ("from=tail", &[]),
         ("q=SPAN0", &[0]),
         ("match=regex&q=span%5B02%5D", &[0, 2]),
@@ -143,11 +153,21 @@ fn each_start_and_each_filter_selects_its_records_and_bad_ones_are_refused() {
             .expect(200);
         let shown = (0..3).filter(|number| page.body.contains(&format!("row-{number}")));
         assert_eq!(shown.collect::<Vec<_>>(), expected, "{query}");
+        if let Some(export) = page.attribute("/records/export", "href") {
+            let lines = visitor.get(&export).records();
+            let offsets = lines.iter().map(|it| it["offset"].as_i64().unwrap());
+            assert_eq!(
+                offsets.collect::<Vec<_>>(),
+                expected,
+                "the export of {query}"
+            );
+        }
     }
     for query in [
         "match=groovy&q=true",
         "match=regex&q=(",
         "cursor=x",
+        "from=offset&at=2&to=offset&until=2",
         "from=offset&at=%3Cxmp",
     ] {
         visitor
@@ -155,6 +175,24 @@ fn each_start_and_each_filter_selects_its_records_and_bad_ones_are_refused() {
             .expect(400)
             .hides("<xmp");
     }
+}
+
+#[test]
+fn a_live_tail_shows_the_first_records_of_a_new_topic_behind_a_mark() {
+    let broker = open().start();
+    let records = |value| vec![ProducerRecord::new("t", value); 3];
+    write(&broker, records("former"));
+    let mut visitor = Visitor::new(&broker);
+    let next = |page: &Response| page.attribute("id=\"more\"", "href").unwrap();
+    let url = next(&visitor.get("/records?topic=t&from=tail"));
+    tool(&broker, "topics --delete --topic t");
+    write(&broker, records("latter"));
+    let page = visitor.get(&url).shows("created again");
+    assert_eq!(page.body.matches("<details").count(), 3);
+    visitor
+        .get(&next(&page))
+        .hides("record gap")
+        .hides("latter");
 }
 
 #[test]

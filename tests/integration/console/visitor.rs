@@ -28,7 +28,7 @@ pub(crate) struct Visitor {
 #[derive(Debug)]
 pub(crate) struct Response {
     request: String,
-    pub(super) status: u16,
+    pub(crate) status: u16,
     head: String,
     pub(crate) body: String,
 }

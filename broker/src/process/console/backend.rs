@@ -4,14 +4,14 @@ use std::{net::Ipv4Addr, sync::Arc};
 
 use odradek_admin_api::lost_records::LossReport;
 use odradek_config::{console::CONSOLE_LISTENER, listeners::Address};
-use odradek_connection::schema_registry::RegistrySettings;
-use odradek_console::{Broker, Document, DutyChange, Right, Sample, Soon, Visitor};
-use odradek_metadata::{AclsImage, authorization::Asker, duty};
+use odradek_connection::{login::Login, schema_registry::RegistrySettings};
+use odradek_console::{Broker, Document, DutyChange, Right, Sample, Soon, TopicRules, Visitor};
+use odradek_metadata::{AclsImage, authorization::Asker, duty, topic_name::is_internal};
 use odradek_protocol::{
-    BrokerId,
+    BrokerId, ChangeOutcome,
     acl::{CLUSTER_NAME, Operation, ResourceType},
 };
-use odradek_security::tls::server::ServerTls;
+use odradek_security::{mechanism::Mechanism, tls::server::ServerTls};
 use rustls::{ClientConfig, ServerConfig};
 use serde_json::Value;
 
@@ -97,9 +97,54 @@ impl Broker for Backend {
         })
     }
 
-    fn has_topic(&self, name: &str) -> bool {
-        let image = self.documents.services().metadata.image();
-        image.topic(name).is_some()
+    fn hides_topics(&self, principal: &str, groups: &[String]) -> bool {
+        let services = self.documents.services();
+        let image = services.metadata.image();
+        let is_hidden = |name: &str| {
+            !self.allows(
+                principal,
+                groups,
+                Operation::Describe,
+                ResourceType::Topic,
+                name,
+            )
+        };
+        let mut names = image.topics.names();
+        services.authorizer.is_some() && names.any(|it| !is_internal(it) && is_hidden(it))
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicRules> {
+        let services = self.documents.services();
+        let image = services.metadata.image();
+        let id = image.topic(name)?.id;
+        let defaults = &services.replicas.live_config().now().topic_defaults;
+        let config = defaults.log_config(&image.configs.of_topic(name));
+        Some(TopicRules {
+            id,
+            batch_bytes_max: config.max_message_bytes as usize,
+            is_compacted: config.cleanup_compact,
+        })
+    }
+
+    fn isr_needed(&self, topic: &str, replicas: usize) -> usize {
+        let services = self.documents.services();
+        let overrides = services.metadata.image().configs.of_topic(topic);
+        let defaults = &services.replicas.live_config().now().topic_defaults;
+        defaults.min_insync_replicas(&overrides).needed_of(replicas)
+    }
+
+    fn offers(&self, mechanism: Mechanism) -> bool {
+        let config = self.documents.services().replicas.live_config().now();
+        let mut logins = config.security.values().filter_map(|it| it.sasl.as_ref());
+        logins.any(|it| it.mechanisms.contains(&mechanism))
+    }
+
+    fn logs_in_as(&self, name: &str) -> bool {
+        let peers = &self.documents.services().replicas.live_config().now().peers;
+        let mut logins = [&peers.brokers.login, &peers.controllers.login]
+            .into_iter()
+            .flatten();
+        logins.any(|it| matches!(&**it, Login::Scram { user, .. } if user == name))
     }
 
     fn lacks_quorum(&self) -> bool {
@@ -154,7 +199,7 @@ impl Broker for Backend {
         by: Visitor<'_>,
         broker: i32,
         change: DutyChange,
-    ) -> Soon<Result<(), String>> {
+    ) -> Soon<Result<(), (ChangeOutcome, String)>> {
         let config = &self.documents.services().config;
         let admin_port = config.admin_listener.as_ref();
         let is_open =
@@ -170,7 +215,8 @@ impl Broker for Backend {
                 ),
             );
             let reason = "in a cluster without ACLs, this change needs the token of the admin port";
-            return Box::pin(std::future::ready(Err(reason.to_owned())));
+            let refusal = (ChangeOutcome::NotDone, reason.to_owned());
+            return Box::pin(std::future::ready(Err(refusal)));
         }
         let change = match change {
             DutyChange::Cordon => duty::DutyChange::Cordon,
@@ -189,14 +235,21 @@ impl Broker for Backend {
             let mut audited = log.change(event);
             log.attempt(vec![&mut audited])
                 .await
-                .map_err(|it| it.to_string())?;
-            let (outcome, reason) = match (documents.brokers.change)(broker, change).await {
-                Ok(()) => (Outcome::Success, None),
-                Err(NotChanged::Refused(reason)) => (Outcome::Failure, Some(reason)),
-                Err(NotChanged::Unavailable(reason)) => (Outcome::Unknown, Some(reason)),
-            };
-            audited.end(outcome, reason.as_deref());
-            reason.map_or(Ok(()), Err)
+                .map_err(|it| (ChangeOutcome::NotDone, it.to_string()))?;
+            match (documents.brokers.change)(broker, change).await {
+                Ok(()) => {
+                    audited.end(Outcome::Success, None);
+                    Ok(())
+                }
+                Err(NotChanged::Refused(reason)) => {
+                    audited.end(Outcome::Failure, Some(&reason));
+                    Err((ChangeOutcome::NotDone, reason))
+                }
+                Err(NotChanged::Unavailable(reason)) => {
+                    audited.end(Outcome::Unknown, Some(&reason));
+                    Err((ChangeOutcome::Unknown, reason))
+                }
+            }
         })
     }
 

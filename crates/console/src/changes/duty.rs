@@ -4,6 +4,7 @@
 
 use odradek_admin_api::duty::BrokerDuty;
 use odradek_admin_api::restart_safety::RestartSafety;
+use odradek_client::ChangeOutcome;
 
 use super::plan::Plan;
 use crate::{
@@ -51,7 +52,10 @@ pub(super) async fn change<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
             .broker
             .change_duty(visit.person.at(visit.peer), id, change)
             .await;
-        changed.map_err(|reason| Problem::conflict(sentence(&reason)))?;
+        changed.map_err(|(outcome, reason)| match outcome {
+            ChangeOutcome::Unknown => Problem::doubtful(sentence(&reason)),
+            ChangeOutcome::NotDone | ChangeOutcome::Done => Problem::conflict(sentence(&reason)),
+        })?;
         Ok(format!(
             "The cluster has accepted the {name} of broker {id}."
         ))

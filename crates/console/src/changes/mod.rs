@@ -1,11 +1,13 @@
 //! Changes of the cluster. Each has up to three stages: a form, a confirmation, and the change.
 //!
 //! - [`plan`]: the description of a change, with the action that makes it
+//! - [`receipts`]: what has become of each confirmation
 //! - [`offsets`], [`partitioning`]: find the offsets and the partitions that a plan names
 //! - the other modules: the forms and the plans
 //! - [`redrive`]: the same for dead letters
 //!
 //! **Invariant:** making a plan changes nothing. Only [`carry_out`] runs an action, and logs it.
+//! **Invariant:** a page calls a change failed only if it can never take effect.
 
 mod acls;
 mod duty;
@@ -16,6 +18,7 @@ mod plan;
 mod produce;
 mod purge;
 mod rebalance;
+mod receipts;
 mod redrive;
 mod resend;
 mod restore;
@@ -25,8 +28,11 @@ mod users;
 use std::rc::Rc;
 
 use futures_util::FutureExt;
+use http::StatusCode;
+use odradek_client::{parse_uuid, uuid_text};
 
-use self::plan::Plan;
+pub(crate) use self::receipts::Receipts;
+use self::{plan::Plan, receipts::Receipt};
 use crate::{
     records::pace::Searches,
     routes::Change,
@@ -47,6 +53,13 @@ const TOPIC_OPERATOR: &str = "If a KafkaTopic manages this topic, change that re
 const USER_OPERATOR: &str = "If a KafkaUser manages this user, change that resource: the operator \
     undoes other changes to the values that it sets.";
 
+/// The size limit of the encoded values of a form. They may contain a record.
+pub(crate) const VALUES_BYTES_MAX: usize = 1 << 20;
+
+/// The parameters of a confirmation with its own id, and with that of the topic of its preview.
+const RECEIPT: &str = "receipt";
+const TOPIC_ID: &str = "topic_id";
+
 /// The fixed parts of the pages of one change.
 struct Dialog {
     title: &'static str,
@@ -61,36 +74,77 @@ pub(crate) async fn handle(
     change: Change,
     visit: &Visit<'_>,
     searches: &Rc<Searches>,
+    receipts: &Receipts,
     is_post: bool,
 ) -> Result<Reply, Problem> {
-    let dialog = Dialog::of(change, &visit.params);
-    if !is_post && !dialog.fields.is_empty() {
+    let params = &visit.params;
+    let dialog = Dialog::of(change, visit);
+    if !dialog.fields.is_empty() && (!is_post || params.text("back") == "yes") {
         return Ok(Reply::page(dialog.form(visit, None)));
     }
-    let result = match plan(change, visit, searches).await {
-        Ok(plan) if is_post && visit.params.text("confirmed") == "yes" => {
-            carry_out(plan, visit, &dialog.back).await
+    let result = if is_post && params.text("confirmed") == "yes" {
+        let mut receipt = receipts.hold(parse_uuid(params.text(RECEIPT))).await;
+        match &*receipt {
+            Receipt::NotDone => match plan(change, visit, searches).await {
+                Ok(plan) => carry_out(plan, visit, &dialog.back, &mut receipt).await,
+                Err(problem) => Err(problem),
+            },
+            Receipt::Unknown => {
+                let cause = "This confirmation was sent before, and was not carried out again.";
+                Ok(unknown_outcome(cause, &dialog.back))
+            }
+            Receipt::Done { url, notice } => Ok(Reply::Redirect {
+                url: url.clone(),
+                notice: Some(format!("This change was made already. {notice}")),
+            }),
         }
-        Ok(plan) => return Ok(Reply::page(dialog.confirmation(visit, plan))),
-        Err(problem) => Err(problem),
+    } else {
+        let plan = plan(change, visit, searches).await;
+        match plan.and_then(|plan| Ok((carried(visit, &plan)?, plan))) {
+            Ok((carried, plan)) => {
+                return Ok(Reply::page(dialog.confirmation(visit, plan, carried)));
+            }
+            Err(problem) => Err(problem),
+        }
     };
-    result.or_else(|problem| {
-        if dialog.fields.is_empty() {
-            return Err(Problem {
-                link: Some(Link::new("Go back", dialog.back.url)),
-                ..problem
-            });
-        }
-        if let Some(missing) = &problem.missing {
-            visit
-                .broker
-                .record_denial(visit.person.at(visit.peer), missing);
-        }
-        Ok(Reply::Page(
-            problem.status,
-            Box::new(dialog.form(visit, Some(&problem))),
-        ))
-    })
+    result.or_else(|problem| dialog.refusal(visit, problem))
+}
+
+/// Everything that a confirmation sends back, encoded.
+fn carried(visit: &Visit<'_>, plan: &Plan<'_>) -> Result<String, Problem> {
+    let carried = visit.params.without(&["password", "confirmed"]);
+    let carried = carried
+        .with(plan::PINNED, &plan.pinned)
+        .with(RECEIPT, uuid_text(Receipts::new_id()))
+        .with(TOPIC_ID, topic_id(visit))
+        .encode();
+    if VALUES_BYTES_MAX < carried.len() {
+        let message = "This change is too large for the console. Use the command line.";
+        return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, message));
+    }
+    Ok(carried)
+}
+
+/// The id that the topic of the form has now. Empty if there is no such topic.
+fn topic_id(visit: &Visit<'_>) -> String {
+    let topic = visit.broker.topic(visit.params.text("topic"));
+    topic.map_or_default(|it| uuid_text(it.id))
+}
+
+/// Refuses a change that cannot be made now, or that was meant for another topic.
+fn check_possible(visit: &Visit<'_>) -> Result<(), Problem> {
+    if visit.broker.lacks_quorum() {
+        return Err(Problem::conflict(
+            "Without a metadata quorum, a change could take effect much later, so the console \
+             refuses it. Nothing was changed.",
+        ));
+    }
+    match visit.params.optional(TOPIC_ID) {
+        Some(seen) if seen != topic_id(visit) => Err(Problem::conflict(
+            "The topic of the preview was deleted. Nothing was changed.",
+        )),
+        _ => Ok(()),
+    }
 }
 
 async fn plan<'a>(
@@ -98,6 +152,7 @@ async fn plan<'a>(
     visit: &'a Visit<'a>,
     searches: &Rc<Searches>,
 ) -> Result<Plan<'a>, Problem> {
+    check_possible(visit)?;
     match change {
         Change::Duty => duty::change(visit).await,
         Change::Rebalance => rebalance::rebalance(visit).boxed_local().await,
@@ -121,19 +176,53 @@ async fn plan<'a>(
     }
 }
 
-async fn carry_out(plan: Plan<'_>, visit: &Visit<'_>, back: &Link) -> Result<Reply, Problem> {
+async fn carry_out(
+    plan: Plan<'_>,
+    visit: &Visit<'_>,
+    back: &Link,
+    receipt: &mut Receipt,
+) -> Result<Reply, Problem> {
     let principal = &visit.person.principal;
     let change = &plan.summary;
-    // The line comes first, because the browser may leave before the result is known.
+    // The line and the receipt come first, because the browser may leave at any time.
     let detail = (!plan.pinned.is_empty()).then_some(plan.pinned.as_str());
     tracing::info!(?principal, peer = %visit.peer, ?change, detail, "console change");
-    let notice = plan.action.await.inspect_err(|problem| {
-        tracing::info!(?principal, ?change, reason = ?problem.message, "console change failed");
-    })?;
-    Ok(Reply::Redirect {
-        url: plan.next_url.unwrap_or_else(|| back.url.clone()),
-        notice: Some(notice),
-    })
+    *receipt = Receipt::Unknown;
+    match plan.action.await {
+        Ok(notice) => {
+            let url = plan.next_url.unwrap_or_else(|| back.url.clone());
+            *receipt = Receipt::Done {
+                url: url.clone(),
+                notice: notice.clone(),
+            };
+            let notice = Some(notice);
+            Ok(Reply::Redirect { url, notice })
+        }
+        Err(Problem {
+            is_doubtful: true,
+            message,
+            ..
+        }) => {
+            tracing::warn!(?principal, ?change, reason = ?message, "console change in doubt");
+            Ok(unknown_outcome(&message, back))
+        }
+        Err(problem) => {
+            tracing::info!(?principal, ?change, reason = ?problem.message, "console change failed");
+            *receipt = Receipt::NotDone;
+            Err(problem)
+        }
+    }
+}
+
+/// This page has no form, so that nobody repeats the change without a look.
+fn unknown_outcome(cause: &str, back: &Link) -> Reply {
+    let finding = Finding::new(Tone::Warning, "The change may still take effect")
+        .detail("The cluster has not confirmed it. It may be done, or happen when brokers return.")
+        .detail(cause)
+        .link("Check the result", back.url.clone());
+    let mut view = View::narrow("The outcome is unknown");
+    view.add(Block::Findings(vec![finding]));
+    Reply::Page(StatusCode::SERVICE_UNAVAILABLE, Box::new(view))
 }
 
 fn note(change: Change, back: &Link) -> Option<&'static str> {
@@ -147,7 +236,8 @@ fn note(change: Change, back: &Link) -> Option<&'static str> {
 }
 
 impl Dialog {
-    fn of(change: Change, params: &Params) -> Self {
+    fn of(change: Change, visit: &Visit<'_>) -> Self {
+        let params = &visit.params;
         let topic = params.text("topic");
         let group = params.text("group");
         let topic = Link::new(topic, topic_url(topic));
@@ -187,7 +277,7 @@ impl Dialog {
             Change::DeleteGroup => ("Delete the group", group, vec![]),
             Change::AddAcl => ("Add an ACL", acls, acls::fields()),
             Change::DeleteAcl => ("Delete the ACL", acls, vec![]),
-            Change::SetUser => ("Set a password", users, users::password_fields()),
+            Change::SetUser => ("Set a password", users, users::password_fields(visit)),
             Change::DeleteUser => ("Delete the password", users, vec![]),
             Change::Quota => (
                 "Set a quota",
@@ -204,6 +294,22 @@ impl Dialog {
         }
     }
 
+    /// A change that was not made leads back to its form, with the person's values.
+    fn refusal(self, visit: &Visit<'_>, problem: Problem) -> Result<Reply, Problem> {
+        if self.fields.is_empty() {
+            let link = Some(Link::new("Go back", self.back.url));
+            return Err(Problem { link, ..problem });
+        }
+        if let Some(missing) = &problem.missing {
+            visit
+                .broker
+                .record_denial(visit.person.at(visit.peer), missing);
+        }
+        let problem = problem.in_form(&self.fields);
+        let form = self.form(visit, Some(&problem));
+        Ok(Reply::Page(problem.status, Box::new(form)))
+    }
+
     fn form(mut self, visit: &Visit<'_>, problem: Option<&Problem>) -> View {
         let subject = ["topic", "group"].map(|name| (name, visit.params.text(name)));
         let form = visit.form_carrying(
@@ -215,7 +321,7 @@ impl Dialog {
         self.view(Vec::from_iter(blocks), form)
     }
 
-    fn confirmation(self, visit: &Visit<'_>, plan: Plan<'_>) -> View {
+    fn confirmation(self, visit: &Visit<'_>, plan: Plan<'_>, carried: String) -> View {
         let tone = if plan.is_dangerous {
             Tone::Warning
         } else {
@@ -228,19 +334,15 @@ impl Dialog {
             plan.command
                 .map(|it| Block::Command(visit.connected(it).to_string())),
         );
-        let carried = visit
-            .params
-            .without(&["password"])
-            .with(plan::PINNED, plan.pinned);
         let form = Form {
             confirms: true,
+            has_back: !self.fields.is_empty(),
             is_dangerous: plan.is_dangerous,
             ..Form::new(visit.path, "Confirm", plan.secrets)
         };
         self.view(
             blocks,
-            form.hidden(CARRIED, carried.encode())
-                .hidden("confirmed", "yes"),
+            form.hidden(CARRIED, carried).hidden("confirmed", "yes"),
         )
     }
 

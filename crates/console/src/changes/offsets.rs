@@ -5,9 +5,10 @@
 
 use std::fmt;
 
+use http::StatusCode;
 use odradek_client::{Error, TopicPartition, admin::group_offsets::ByPartition, uuid_text};
 
-use super::plan::PINNED;
+use super::plan::{PINNED, worst};
 use crate::{
     kafka::topics::{self, Figures, OffsetSpec, Topic},
     show::units::{self, plural},
@@ -89,10 +90,11 @@ pub(super) fn report<T>(
 ) -> Result<String, Problem> {
     let changed = results.values().flatten().count();
     let all = plural(results.len(), "partition");
-    match results.into_values().find_map(Result::err) {
-        Some(error) => Err(Problem::conflict(format!(
-            "{done} {changed} of {all}. {error}"
-        ))),
+    match worst(results.into_values()) {
+        Some(problem) => Err(Problem {
+            status: StatusCode::CONFLICT,
+            ..problem.reworded(|cause| format!("{done} {changed} of {all}. {cause}"))
+        }),
         None => Ok(format!("{done} {all}.")),
     }
 }

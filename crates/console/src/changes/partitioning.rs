@@ -63,12 +63,14 @@ impl Partitioner {
     }
 }
 
+/// `home` is a partition that is known to have the key. A value goes there.
 pub(super) async fn choose(
     visit: &Visit<'_>,
     searches: &Rc<Searches>,
     topic: &Topic,
     key: &Bytes,
     is_tombstone: bool,
+    home: Option<i32>,
 ) -> Choice {
     if topic.partitions.len() == 1 && !is_tombstone {
         return Choice::default();
@@ -87,7 +89,9 @@ pub(super) async fn choose(
     };
     let evidence = search.await;
     let failure = evidence.as_ref().err().map(Problem::to_string);
-    let (of_key, sample) = evidence.unwrap_or_default();
+    let (mut of_key, sample) = evidence.unwrap_or_default();
+    of_key.found.retain(|it| Some(*it) != home);
+    of_key.found.splice(..0, home);
     let mut choice = decide(key, is_tombstone, topic.partitions.len(), of_key, &sample);
     choice.reasons.extend(failure);
     choice
@@ -116,35 +120,54 @@ fn decide(
     if !is_complete && (is_tombstone || found.is_empty()) {
         reasons.push("Not all records were searched: other partitions may have the key.".into());
     }
-    if found.is_empty() && 1 < count {
-        let fits = |it: &Partitioner| {
-            !sample.is_empty()
-                && sample
-                    .iter()
-                    .all(|(key, at)| it.partition(key, count) == *at)
-        };
-        let fitting = Partitioner::ALL.into_iter().find(fits);
-        found.push(
-            fitting
-                .unwrap_or(Partitioner::Murmur2)
-                .partition(key, count),
-        );
-        reasons.push(match fitting {
-            Some(it) => format!(
-                "The partitioner is {}, which fits the newest keys.",
-                it.name()
-            ),
-            None => "The partitioner is Java's murmur2. If your producers use another one, as \
-                     librdkafka does, enter the partition."
-                .to_owned(),
-        });
-    }
+    let fits = |it: &Partitioner| {
+        !sample.is_empty()
+            && sample
+                .iter()
+                .all(|(key, at)| it.partition(key, count) == *at)
+    };
+    let fitting: Vec<_> = Partitioner::ALL.into_iter().filter(fits).collect();
+    let likely = fitting.first().copied().unwrap_or(Partitioner::Murmur2);
+    let by_hash = likely.partition(key, count);
     if !is_tombstone {
         found.truncate(1);
+    }
+    if found.is_empty() && 1 < count {
+        found.push(by_hash);
+        reasons.push(guess(key, count, &fitting));
+    } else if 1 < count
+        && !found.contains(&by_hash)
+        && !fitting
+            .iter()
+            .any(|it| found.contains(&it.partition(key, count)))
+    {
+        reasons.push(format!(
+            "Warning: {} now puts this key into partition {by_hash}, as happens when partitions \
+             were added. A consumer may get this record before or after newer ones of its key.",
+            likely.name()
+        ));
     }
     Choice {
         partitions: found.into_iter().collect(),
         reasons,
+    }
+}
+
+/// Says how sure the partition of a new key is.
+fn guess(key: &[u8], count: usize, fitting: &[Partitioner]) -> String {
+    const ADVICE: &str = "If your producers use another one, enter the partition.";
+    match fitting {
+        [] => format!("The partitioner is not known, so this uses Java's murmur2. {ADVICE}"),
+        [only] => format!("Only the partitioner {} fits the newest keys.", only.name()),
+        several => {
+            let each = several
+                .iter()
+                .map(|it| format!("{} gives partition {}", it.name(), it.partition(key, count)));
+            let each = list(each);
+            format!(
+                "Several partitioners fit the newest keys: {each}. This uses the first. {ADVICE}"
+            )
+        }
     }
 }
 
@@ -169,6 +192,30 @@ mod tests {
                 assert_eq!(choice.partitions, [*partition].into());
                 assert!(choice.reasons[0].starts_with("Not all records were searched"));
             }
+        }
+    }
+
+    #[test]
+    fn weak_evidence_names_each_partitioner_that_fits() {
+        let sample = [(b"user-0".to_vec(), 5)].into();
+        let choice = decide(b"user-1", false, 7, KeyPartitions::default(), &sample);
+        let both = "murmur2 (Java) gives partition 3, CRC32 (librdkafka) gives partition 5";
+        assert!(choice.reasons.concat().contains(both), "{choice:?}");
+    }
+
+    #[test]
+    fn a_key_that_has_moved_gets_a_warning() {
+        for (at, is_tombstone) in [(2, false), (2, true), (3, false), (3, true)] {
+            let of_key = KeyPartitions {
+                found: vec![at],
+                is_complete: true,
+            };
+            let choice = decide(b"user-1", is_tombstone, 7, of_key, &BTreeSet::new());
+            assert_eq!(choice.partitions, [at].into());
+            assert_eq!(
+                choice.reasons.concat().contains("into partition 3"),
+                at != 3
+            );
         }
     }
 }

@@ -76,6 +76,15 @@ impl<'a> Plan<'a> {
 pub(super) fn only<K, T>(
     results: impl IntoIterator<Item = (K, Result<T, Error>)>,
 ) -> Result<T, Problem> {
-    let missing = || Problem::unavailable("The broker's response has no result.");
+    let missing = || Problem::doubtful("The broker's response has no result.");
     Ok(results.into_iter().next().ok_or_else(missing)?.1?)
+}
+
+/// The problem of a request about several items. An unknown outcome matters more than a refusal.
+pub(super) fn worst<T>(results: impl IntoIterator<Item = Result<T, Error>>) -> Option<Problem> {
+    let problems = results
+        .into_iter()
+        .filter_map(Result::err)
+        .map(Problem::from);
+    problems.min_by_key(|it| !it.is_doubtful)
 }

@@ -8,13 +8,14 @@ use odradek_client::{
     producer::{config::ProducerConfig, record::ProducerRecord},
     uuid_text,
 };
-use odradek_protocol::records::Compression;
+use odradek_protocol::records::{BatchBuilder, Compression};
 
 use super::{
     partitioning::{Choice, Partitioner, choose},
     plan::{PINNED, Plan},
 };
 use crate::{
+    broker::TopicRules,
     kafka::topics,
     records::{found::Limits, pace::Searches},
     show::{
@@ -23,6 +24,7 @@ use crate::{
         record::Shown,
         table::{Cell, Table},
         text::list,
+        units::plural,
     },
     visit::Visit,
     web::{params::Params, problem::Problem},
@@ -58,21 +60,26 @@ pub(super) async fn produce<'a>(
     visit: &'a Visit<'a>,
     searches: &Rc<Searches>,
 ) -> Result<Plan<'a>, Problem> {
-    plan(visit, searches, record(&visit.params)?, "").await
+    plan(visit, searches, record(&visit.params)?, "", None).await
 }
 
 /// The preview pins the partitions, the id of the topic, and that of the source of a copy.
+/// `home` is the partition of that source, if the copy stays in its topic.
 pub(super) async fn plan<'a>(
     visit: &'a Visit<'a>,
     searches: &Rc<Searches>,
     record: ProducerRecord,
     source_id: &str,
+    home: Option<i32>,
 ) -> Result<Plan<'a>, Problem> {
     // A producer would create a missing topic.
     let topic = topics::find(&visit.admin, &record.topic)
         .await?
         .unless_internal()?;
     let name = topic.name.as_str();
+    if let Some(rules) = visit.broker.topic(name) {
+        check(&record, rules)?;
+    }
     let count = topic.partitions.len();
     let ids = uuid_text(topic.id) + source_id;
     let is_tombstone = record.value.is_none();
@@ -82,10 +89,10 @@ pub(super) async fn plan<'a>(
     } = match (visit.params.optional(PINNED), record.partition, &record.key) {
         (Some(pinned), ..) => unpin(pinned, &ids)?,
         (None, None, Some(key)) => {
-            Box::pin(choose(visit, searches, &topic, key, is_tombstone)).await
+            Box::pin(choose(visit, searches, &topic, key, is_tombstone, home)).await
         }
         (None, given, _) => Choice {
-            partitions: given.into_iter().collect(),
+            partitions: given.or(home).into_iter().collect(),
             ..Choice::default()
         },
     };
@@ -125,6 +132,31 @@ pub(super) async fn plan<'a>(
             .map(|it| it.url),
         ..Plan::new(format!("Produce a record to “{name}”"), command, action)
     })
+}
+
+/// Refuses a record that the leader would refuse, however it is sent.
+fn check(record: &ProducerRecord, rules: TopicRules) -> Result<(), Problem> {
+    if rules.is_compacted && record.key.is_none() {
+        return Err(Problem::invalid(
+            "The topic is compacted, so each record needs a key.",
+        ));
+    }
+    let size = |compression| {
+        let headers = record.headers.iter();
+        let headers = headers.map(|(key, value)| (key.as_bytes(), value.as_deref()));
+        let mut batch = BatchBuilder::new().compression(compression);
+        batch.push(0, record.key.as_deref(), record.value.as_deref(), headers);
+        batch.build().header().total_len()
+    };
+    let plain = size(Compression::None);
+    let limit = rules.batch_bytes_max;
+    if limit < plain && limit < size(Compression::Gzip) {
+        return Err(Problem::invalid(format!(
+            "The record has {}, and the topic's max.message.bytes is {limit}.",
+            plural(plain, "byte")
+        )));
+    }
+    Ok(())
 }
 
 fn unpin(pinned: &str, ids: &str) -> Result<Choice, Problem> {
@@ -172,12 +204,11 @@ async fn send_to_each(
         };
         let stored = stored.map_err(|error| match notices.join(" ").as_str() {
             done if matches!(error, odradek_client::Error::TimedOut { .. }) => {
-                let doubt = "The record may have been written all the same: look before you send \
-                             it again.";
-                Problem::unavailable(format!("{done} {doubt} Cause: {error}").trim_start())
+                Problem::doubtful(format!("{done} {error}").trim_start())
             }
             "" => error.into(),
-            done => Problem::conflict(format!("{done} The next partition failed: {error}")),
+            done => Problem::from(error)
+                .reworded(|cause| format!("{done} The next partition failed: {cause}")),
         })?;
         let offset = stored
             .offset

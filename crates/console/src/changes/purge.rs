@@ -94,6 +94,7 @@ pub(super) async fn purge<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem>
         command,
         action,
     )
+    .effect(format!("These are the records before {target}."))
     .effect("Groups that have not read them never get them.")
     .effect("The topic, its configs and the records that arrive after this preview stay.");
     Ok(Plan {

@@ -16,9 +16,10 @@ use odradek_placement::{load::Cluster, moves::Move};
 use odradek_rebalance::{AGE_MIN, observe, throttle};
 use tokio::{sync::oneshot, task, time::sleep};
 
-use super::plan::{PINNED, Plan};
+use super::plan::{PINNED, Plan, worst};
 use crate::{
     kafka::balance::{GOALS, plan},
+    pages::balance::leading,
     show::{balance, command::Command, form::Field, units::plural},
     visit::Visit,
     web::problem::Problem,
@@ -74,6 +75,7 @@ pub(super) async fn rebalance<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
             "The plan has more than {MOVES_MAX} moves. Use the tool: {command}"
         )));
     }
+    let leading = leading(visit, &cluster).await;
     let run = Run::new(visit.admin.clone(), &moves, rate);
     let action = async move {
         let (begun, notice) = oneshot::channel();
@@ -81,13 +83,13 @@ pub(super) async fn rebalance<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
         task::spawn_local(run.carry_out(begun));
         notice
             .await
-            .map_err(|it| Problem::unavailable(it.to_string()))?
+            .map_err(|it| Problem::doubtful(it.to_string()))?
     };
     let pins = moves
         .iter()
         .map(|it| (it.topic, it.index, &it.from, &it.to));
     Ok(Plan {
-        preview: Some(balance::brokers(&cluster.preview(&moves))),
+        preview: Some(balance::brokers(&cluster.preview(&moves), &leading)),
         pinned: serde_json::json!(pins.collect::<Vec<_>>()).to_string(),
         ..Plan::new(format!("Rebalance by {goal}"), command, action)
             .effect(balance::summary(&moves) + ".")
@@ -153,9 +155,9 @@ impl Run {
         let wanted = wanted.map(|(at, to)| (at.clone(), Reassignment::To(to.clone())));
         let results = self.admin.alter_reassignments(&wanted.collect()).await;
         let begun = plural(results.values().flatten().count(), "reassignment");
-        match results.into_values().find_map(Result::err) {
+        match worst(results.into_values()) {
             None => Ok(format!("The cluster has begun {begun}.")),
-            Some(error) => Err(Problem::conflict(format!("Only {begun} began: {error}."))),
+            Some(problem) => Err(problem.reworded(|it| format!("Only {begun} began: {it}."))),
         }
     }
 

@@ -93,8 +93,7 @@ pub(super) async fn redrive<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Proble
             let _turn = turn;
             sending.await
         });
-        task.await
-            .map_err(|it| Problem::unavailable(it.to_string()))?
+        task.await.map_err(|it| Problem::doubtful(it.to_string()))?
     };
     Ok(Plan {
         effects,
@@ -140,7 +139,7 @@ async fn send(admin: Admin, redrive: Redrive, extent: Extent) -> Result<String, 
     match result.map_err(problem) {
         Ok(()) if report.has_more => Ok(done + " The time was up: redrive again for the rest."),
         Ok(()) => Ok(done),
-        Err(it) => Err(Problem::new(it.status, format!("{} {done}", it.message))),
+        Err(it) => Err(it.reworded(|cause| format!("{cause} {done}"))),
     }
 }
 
@@ -202,7 +201,7 @@ fn problem(error: RedriveError) -> Problem {
     match error {
         RedriveError::Client(cause)
         | RedriveError::Progress(_, cause)
-        | RedriveError::NotSent(_, _, cause) => Problem::new(Problem::from(cause).status, message),
+        | RedriveError::NotSent(_, _, cause) => Problem::from(cause).reworded(|_| message),
         RedriveError::InvalidSource => Problem::invalid(message),
         _ => Problem::conflict(message),
     }

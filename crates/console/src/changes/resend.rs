@@ -71,10 +71,8 @@ pub(super) async fn resend<'a>(
     } else {
         format!("Send {place} again to “{target}”")
     };
-    if target == topic {
-        record.partition.get_or_insert(partition);
-    }
-    let mut plan = produce::plan(visit, searches, record, &source_id).await?;
+    let home = (target == topic).then_some(partition);
+    let mut plan = produce::plan(visit, searches, record, &source_id, home).await?;
     plan.effects
         .push("It gets a new offset and a new timestamp.".to_owned());
     plan.effects.extend(transaction.map(|it| {

@@ -56,7 +56,7 @@ pub(super) async fn restore<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Proble
     if !visit.may(Operation::Create, ResourceType::Cluster, CLUSTER_NAME) {
         visit.require(Operation::Create, ResourceType::Topic, name)?;
     }
-    if visit.broker.has_topic(name) {
+    if visit.broker.topic(name).is_some() {
         return Err(Problem::conflict(format!(
             "The topic “{name}” exists, and a restore never overwrites a topic. Enter a new name."
         )));
@@ -92,7 +92,7 @@ pub(super) async fn restore<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Proble
             .admin
             .restore_topic(&source, name, &BTreeMap::new())
             .await?;
-        wait_for_metadata(|| visit.broker.has_topic(name)).await;
+        wait_for_metadata(|| visit.broker.topic(name).is_some()).await;
         let mut notice = format!("The brokers restore the topic “{name}”.");
         if with_offsets {
             notice += &offsets_notice(visit.admin.restore_group_offsets(name, None, &[]).await);

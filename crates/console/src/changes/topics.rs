@@ -88,7 +88,7 @@ pub(super) async fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
     }
     let action = async move {
         only(visit.admin.create_topics(vec![topic]).await?)?;
-        wait_for_metadata(|| visit.broker.has_topic(name)).await;
+        wait_for_metadata(|| visit.broker.topic(name).is_some()).await;
         Ok(format!("Created the topic “{name}”."))
     };
     let next = if visit.sees_topic(name) {
@@ -259,7 +259,7 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
         .option("--topic", pattern(name));
     let action = async move {
         only(visit.admin.delete_topics_by_id(&[id]).await?)?;
-        wait_for_metadata(|| !visit.broker.has_topic(name)).await;
+        wait_for_metadata(|| visit.broker.topic(name).is_none()).await;
         Ok(format!("Deleted the topic “{name}”."))
     };
     let undo = if visit.settings.has_bucket {

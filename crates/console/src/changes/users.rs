@@ -28,12 +28,18 @@ const MECHANISMS: [(&str, ScramHash); 2] = [
 /// The default of the command line.
 const ITERATIONS: u32 = 4096;
 
-pub(super) fn password_fields() -> Vec<Field> {
+/// Before any listener has SCRAM, a person may prepare users for either mechanism.
+pub(super) fn password_fields(visit: &Visit<'_>) -> Vec<Field> {
+    let is_offered = |hash| visit.broker.offers(Mechanism::Scram(hash));
+    let has_scram = MECHANISMS.iter().any(|it| is_offered(it.1));
+    let mechanisms = MECHANISMS
+        .iter()
+        .filter(|it| !has_scram || is_offered(it.1));
     vec![
         Field::line("user", "User")
             .hint("The next page asks for the password.")
             .required(),
-        Field::one_of("mechanism", "Mechanism", MECHANISMS.map(|it| it.0)),
+        Field::one_of("mechanism", "Mechanism", mechanisms.map(|it| it.0)),
     ]
 }
 
@@ -65,19 +71,37 @@ pub(super) async fn set_password<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, P
         command,
         action,
     );
-    let effects = password_effects(visit, user, mechanism).await?;
+    let mut effects = password_effects(visit, user, mechanism).await?;
+    if !visit.broker.offers(Mechanism::Scram(mechanism)) {
+        effects.push(format!(
+            "No listener offers {name}, so nobody can log in with it yet."
+        ));
+    }
     let password = Field::new("password", "Password", Control::Secret("new-password"));
-    Ok(Plan {
+    let plan = Plan {
         effects,
         secrets: vec![password.required()],
         ..plan
-    })
+    };
+    Ok(warn_of_own_account(visit, user, plan))
+}
+
+fn warn_of_own_account<'a>(visit: &Visit<'_>, user: &str, plan: Plan<'a>) -> Plan<'a> {
+    if !visit.broker.logs_in_as(user) {
+        return plan;
+    }
+    plan.dangerous().effect(
+        "Warning: the brokers log in to each other as this user. Without the password of their \
+         config, replication stops, and the cluster may refuse all writes.",
+    )
 }
 
 /// The name of an entity that does not exist yet. An existing one keeps its exact name.
 fn new_name<'a>(field: &str, typed: &'a str) -> Result<&'a str, Problem> {
     match trim(typed) {
-        "" => Err(Problem::invalid(format!("“{field}” has only blanks."))),
+        "" => Err(Problem::of_parameter(field, |it| {
+            format!("{it} has only blanks.")
+        })),
         name if field == "user" && name.starts_with("User:") => Err(Problem::invalid(
             "Write the user without “User:”. Only ACLs have that prefix.",
         )),
@@ -133,13 +157,10 @@ pub(super) fn delete_password<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
             .await?;
         Ok(format!("Deleted the {name} password of “{user}”."))
     };
-    Ok(Plan::new(
-        format!("Delete the {name} password of “{user}”"),
-        command,
-        action,
-    )
-    .effect("New logins with it fail. Open connections, ACLs and quotas stay.")
-    .dangerous())
+    let summary = format!("Delete the {name} password of “{user}”");
+    let plan = Plan::new(summary, command, action)
+        .effect("New logins with it fail, and its connections end. ACLs and quotas stay.");
+    Ok(warn_of_own_account(visit, user, plan.dangerous()))
 }
 
 fn alter_user(user: &str) -> Command {

@@ -49,8 +49,9 @@ use crate::{
 /// The time limit for the body of a request and for its handler.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The size limit of a form from a person with a login. It may contain a record.
-const FORM_BYTES_MAX: usize = 1 << 20;
+/// The size limit of a form from a person with a login. A confirmation encodes its values once
+/// more, which can triple their size.
+const FORM_BYTES_MAX: usize = 4 * changes::VALUES_BYTES_MAX;
 
 /// A notice waits only for the redirect after its change.
 const NOTICES_MAX: usize = 64;
@@ -79,6 +80,7 @@ pub(crate) struct Gate {
     attempts: RefCell<Attempts>,
     notices: RefCell<VecDeque<(Cookie, String)>>,
     searches: Rc<Searches>,
+    receipts: changes::Receipts,
 }
 
 /// A request with a known Host.
@@ -105,6 +107,7 @@ impl Gate {
             sessions: RefCell::new(Sessions::new()),
             attempts: RefCell::default(),
             notices: RefCell::default(),
+            receipts: changes::Receipts::default(),
             searches: Rc::new(Searches::new(broker.schema_registry())),
             settings,
             broker,
@@ -213,7 +216,10 @@ impl Gate {
             },
             Target::Change(change) => match self.admit(call, route, body).await? {
                 Some(visit) => {
-                    Box::pin(changes::handle(change, &visit, &self.searches, is_post)).await
+                    let Self {
+                        searches, receipts, ..
+                    } = self;
+                    Box::pin(changes::handle(change, &visit, searches, receipts, is_post)).await
                 }
                 None => Ok(entrance::ask_for_login(call)),
             },

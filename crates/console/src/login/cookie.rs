@@ -39,7 +39,7 @@ impl Cookie {
 
 impl FormKey {
     pub(crate) fn random() -> Self {
-        Self(hmac::Key::new(hmac::HMAC_SHA256, &random_bytes()))
+        Self(hmac::Key::new(hmac::HMAC_SHA256, &random_bytes::<32>()))
     }
 
     pub(crate) fn token(&self, cookie: &Cookie) -> String {
@@ -58,7 +58,10 @@ fn prefix(host: &Authority) -> String {
     format!("odradek-{}=", host.port_u16().unwrap_or(0))
 }
 
-fn random_bytes() -> [u8; 32] {
+pub(crate) fn random_bytes<const N: usize>() -> [u8; N]
+where
+    [u8; N]: rand::RandomlyConstructable,
+{
     rand::generate(&rand::SystemRandom::new())
         .expect("the kernel has random numbers")
         .expose()

@@ -73,6 +73,13 @@ pub(super) async fn acls(visit: &Visit<'_>) -> Result<View, Problem> {
         described => described?,
     };
     rules.retain(|it| listing.matches(&it.principal) || listing.matches(&it.resource.name));
+    let principal = visit.params.text("principal");
+    if !principal.is_empty() {
+        rules.retain(|it| it.principal == principal || it.principal == "User:*");
+        let note =
+            format!("These ACLs name {principal} or User:*. Those of its groups also apply.");
+        view.add(Block::Note(note));
+    }
     rules.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let mut table = Table::new(plural(rules.len(), "ACL"), &ACL_COLUMNS)
         .when_empty("There are no ACLs. Add one to grant a user a permission.");
@@ -140,7 +147,7 @@ pub(super) async fn users(visit: &Visit<'_>) -> Result<View, Problem> {
                 visit.link("Delete", "/access/users/delete", &user),
             ];
             let acls = Params::default()
-                .with("q", format!("User:{name}"))
+                .with("principal", format!("User:{name}"))
                 .url("/access");
             vec![
                 Cell::link(name, acls).noting_blanks(),

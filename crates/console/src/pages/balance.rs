@@ -1,8 +1,14 @@
 //! The load of each broker, and the effect that a rebalance would have.
 
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use odradek_admin_api::duty::BrokerDuty;
+use odradek_placement::load::Cluster;
 use odradek_rebalance::{AGE_MIN, observe};
 
 use crate::{
+    broker::Document,
     kafka::balance::{GOALS, plan},
     show::{
         Link, Tone, balance,
@@ -33,6 +39,13 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             (vec![finding], (Vec::new(), Vec::new()))
         }
     };
+    let closed = cluster.brokers.iter().filter(|it| !it.is_open);
+    let closed = list(closed.map(|it| it.id));
+    if !closed.is_empty() {
+        let title = format!("Broker {closed} is down, cordoned or drained");
+        let effect = "It gets no new replicas, and may lead less than its share.";
+        findings.push(warning(title).detail(effect));
+    }
     if !overloaded.is_empty() {
         let title = format!("Broker {} stays above its share", list(overloaded));
         findings
@@ -50,6 +63,19 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         }
     }
     view.add(Block::Findings(findings));
-    view.add(Block::Table(balance::brokers(&cluster.preview(&moves))));
+    let leading = leading(visit, &cluster).await;
+    view.add(Block::Table(balance::brokers(
+        &cluster.preview(&moves),
+        &leading,
+    )));
     Ok(view)
+}
+
+/// The number of partitions that each broker leads now. A plan knows only the preferred leaders.
+pub(crate) async fn leading(visit: &Visit<'_>, cluster: &Cluster) -> BTreeMap<i32, usize> {
+    let each = cluster.brokers.iter().map(async |it| {
+        let duty: BrokerDuty = visit.document(Document::Duty(it.id)).await.ok()?;
+        Some((it.id, duty.leaders))
+    });
+    join_all(each).await.into_iter().flatten().collect()
 }

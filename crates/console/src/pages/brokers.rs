@@ -18,7 +18,7 @@ use crate::{
         table::{Cell, Table},
         text::{list, sentence},
         units::{bytes, count, duration, plural},
-        view::{Block, View},
+        view::{Block, Finding, View},
     },
     visit::Visit,
     web::problem::Problem,
@@ -51,9 +51,14 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         actions: Vec::from_iter(visit.link("Balance", "/brokers/balance", &[])),
         ..View::new("Brokers")
     };
+    let missing = reports.iter().filter(|it| it.status.is_none());
+    let missing = missing.map(|it| {
+        let title = format!("Broker {} is down, or does not answer", it.broker.id);
+        Finding::new(Tone::Bad, title).detail("Start it first. Other problems may follow from it.")
+    });
     let findings =
         statuses().flat_map(|(id, it)| health::of_broker(id, it, &|topic| visit.sees_topic(topic)));
-    view.add(Block::Findings(findings.collect()));
+    view.add(Block::Findings(missing.chain(findings).collect()));
     let columns = [
         "Broker",
         "Rack",
@@ -147,6 +152,9 @@ impl<'a> Report<'a> {
             _ => Cell::badge(Tone::Warning, "No answer"),
         };
         let safety = match (&self.safety, silent.iter().find(|it| **it != id)) {
+            _ if self.status.is_none() => {
+                Cell::badge(Tone::Warning, "Start it").notes(["If it hangs, restart it."])
+            }
             (Some(it), Some(other)) if it.is_safe => Cell::badge(Tone::Warning, "Unknown")
                 .notes([format!("Broker {other} does not answer.")]),
             (Some(it), _) => safety(visit, it),

@@ -36,7 +36,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         )
     };
     let mut reports = Vec::new();
-    let mut silent = Vec::new();
+    let down = described.brokers.values().filter(|it| it.is_fenced);
+    let mut silent: Vec<_> = down.map(|it| it.id).collect();
     for (id, status) in join_all(up.map(|it| ask(it.id))).await {
         match status {
             Ok(status) => reports.extend(status.tier.map(|it| (id, it))),
@@ -50,7 +51,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let mut found = findings(visit, &reports);
     if !silent.is_empty() {
         let title = format!("The figures lack broker {}", list(&silent));
-        found.push(Finding::new(Tone::Warning, title).detail("There was no answer."));
+        found.push(Finding::new(Tone::Warning, title).detail("It is down, or does not answer."));
     } else if reports.is_empty() {
         let advice = "Set tier.url on all brokers, to get a backup and tiered topics.";
         found.push(Finding::new(Tone::Neutral, "The cluster has no bucket").detail(advice));
@@ -152,7 +153,8 @@ fn add_figures(reports: &[Report], lacks_broker: bool, view: &mut View) {
         row.extend(sizes(tier).map(|it| Cell::bytes(Some(it))));
         row
     });
-    let mut table = Table::new(plural(reports.len(), "broker"), &columns).rows(rows);
+    let brokers = Figure::Known(reports.len()).at_least_if(lacks_broker);
+    let mut table = Table::new(brokers.shown(|it| plural(it, "broker")), &columns).rows(rows);
     table.footer = "Each partition counts once, at its leader. The sizes are estimates.".into();
     view.add(Block::Table(table));
 }

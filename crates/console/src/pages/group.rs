@@ -1,6 +1,9 @@
 //! One group of any kind: its members, its offsets, and why it rebalanced.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use odradek_admin_api::Figure;
 
@@ -73,7 +76,10 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             "Members",
             Cell::count(report.as_ref().map(|it| it.members_total)),
         ),
-        ("Lag", Cell::figure(groups::lag(&positions))),
+        (
+            "Lag",
+            Cell::figure(groups::lag(&positions).at_least_if(visit.misses_topics())),
+        ),
         ("Assignor", Cell::optional(assignor)),
         (
             "Coordinator",
@@ -197,7 +203,13 @@ fn offsets(
     ];
     let mut table =
         Table::new("Offsets", &columns).when_empty("The group has no offsets in your topics.");
-    let page = Listing::new(visit, "page")?.page(&mut table, positions);
+    let listing = Listing::new(visit, "page")?;
+    listing.sortable(&mut table, &[("Topic", "name"), ("Lag", "lag")]);
+    let mut positions: Vec<_> = positions.iter().collect();
+    if listing.sort == "lag" {
+        positions.sort_by_key(|it| Reverse(it.lag));
+    }
+    let page = listing.page(&mut table, &positions);
     let rows = page.iter().map(|it| {
         let partition = it.partition.to_string();
         let offset = it.offset.to_string();

@@ -46,10 +46,11 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         positions =
             groups::positions(&visit.admin, &visible_groups(visit, measured), &|_| true).await?;
     }
+    let is_partial = visit.misses_topics();
     let lag = |group: &Group| {
-        positions
-            .get(&group.id)
-            .map_or(Figure::Unknown, |it| groups::lag(it))
+        positions.get(&group.id).map_or(Figure::Unknown, |it| {
+            groups::lag(it).at_least_if(is_partial)
+        })
     };
     if listing.sort == "lag" {
         groups.sort_by_cached_key(|it| Reverse(lag(it).lower_bound()));

@@ -29,6 +29,9 @@ pub(super) const LONG_TRANSACTION_MS: f64 = 60_000.0;
 
 type Sees<'a> = &'a dyn Fn(&str) -> bool;
 
+/// The size of the ISR that `acks=all` needs, for a topic and a number of replicas.
+type IsrNeeded<'a> = &'a dyn Fn(&str, usize) -> usize;
+
 /// The brokers whose replicas are not in sync.
 pub(super) fn behind(partition: &Partition) -> impl Iterator<Item = &i32> {
     partition
@@ -37,20 +40,39 @@ pub(super) fn behind(partition: &Partition) -> impl Iterator<Item = &i32> {
         .filter(|id| !partition.isr_nodes.contains(id))
 }
 
-/// The worst state of some partitions.
-pub(super) fn badge(partitions: &[Partition]) -> Cell {
-    if partitions.iter().any(|it| it.leader_id < 0) {
-        Cell::badge(Tone::Bad, "Offline")
-    } else if partitions.iter().any(|it| behind(it).next().is_some()) {
-        Cell::badge(Tone::Warning, "Under-replicated")
+fn trouble(topic: &str, partition: &Partition, needed: IsrNeeded<'_>) -> Option<Trouble> {
+    if partition.leader_id < 0 {
+        return Some(Trouble::Offline);
+    }
+    behind(partition).next()?;
+    let is_short = partition.isr_nodes.len() < needed(topic, partition.replica_nodes.len());
+    Some(if is_short {
+        Trouble::UnderMinIsr
     } else {
+        Trouble::UnderReplicated
+    })
+}
+
+/// The worst state of some partitions of a topic.
+pub(super) fn badge(topic: &str, partitions: &[Partition], needed: IsrNeeded<'_>) -> Cell {
+    let troubles: Vec<_> = partitions
+        .iter()
+        .filter_map(|it| trouble(topic, it, needed))
+        .collect();
+    if troubles.contains(&Trouble::Offline) {
+        Cell::badge(Tone::Bad, "Offline")
+    } else if troubles.contains(&Trouble::UnderMinIsr) {
+        Cell::badge(Tone::Bad, "Refuses writes").notes(["below min.insync.replicas"])
+    } else if troubles.is_empty() {
         Cell::badge(Tone::Good, "In sync")
+    } else {
+        Cell::badge(Tone::Warning, "Under-replicated")
     }
 }
 
 /// The worst state of a topic. Lost records are worse than a missing replica.
-pub(super) fn topic_badge(partitions: &[Partition], has_loss: bool) -> Cell {
-    let badge = badge(partitions);
+pub(super) fn topic_badge(topic: &Topic, has_loss: bool, needed: IsrNeeded<'_>) -> Cell {
+    let badge = badge(&topic.name, &topic.partitions, needed);
     if has_loss {
         Cell::badge(Tone::Bad, "Loss reported").notes([badge.text.to_lowercase()])
     } else {
@@ -77,26 +99,24 @@ pub(super) fn from_metadata(
     topics: &[Topic],
     controller: Option<i32>,
     losses: Vec<LossReport>,
+    needed: IsrNeeded<'_>,
 ) -> ClusterStatus {
     let mut partitions = PartitionCounts::default();
     let mut troubled_partitions = Vec::new();
     for (topic, it) in topics.iter().flat_map(Topic::named_partitions) {
-        let (count, trouble, reason) = if it.leader_id < 0 {
-            (
-                &mut partitions.offline,
-                Trouble::Offline,
-                format!("its replicas are on broker {}", list(&it.replica_nodes)),
-            )
-        } else if behind(it).next().is_some() {
-            (
-                &mut partitions.under_replicated,
-                Trouble::UnderReplicated,
-                format!("not in sync on broker {}", list(behind(it))),
-            )
-        } else {
+        let Some(trouble) = trouble(topic, it, needed) else {
             continue;
         };
-        *count += 1;
+        let reason = if trouble == Trouble::Offline {
+            format!("its replicas are on broker {}", list(&it.replica_nodes))
+        } else {
+            format!("not in sync on broker {}", list(behind(it)))
+        };
+        *match trouble {
+            Trouble::Offline => &mut partitions.offline,
+            Trouble::UnderMinIsr => &mut partitions.under_min_isr,
+            _ => &mut partitions.under_replicated,
+        } += 1;
         troubled_partitions.push(TroubledPartition {
             topic: topic.to_owned(),
             partition: it.partition_index,
@@ -315,9 +335,13 @@ mod tests {
             records: 5,
             ..LossReport::default()
         };
-        let cluster = from_metadata(&topics, Some(1), vec![loss]);
+        let cluster = from_metadata(&topics, Some(1), vec![loss], &|_, _| 2);
         let findings = of_cluster(&cluster, &|topic| topic == "open");
         assert_eq!(findings[0].title, "1 partition is offline");
+        assert_eq!(
+            findings[1].title,
+            "1 partition is below min.insync.replicas"
+        );
         assert_eq!(findings[1].details[1], "open-0: not in sync on broker 2");
         assert_eq!(findings[2].title, "Lost: at least 5 acknowledged records");
         assert!(!format!("{findings:?}").contains("secret"));

@@ -135,7 +135,7 @@ fn topics(visit: &Visit<'_>, listing: &Listing<'_>, mirrors: &[MirrorStatus]) ->
     let shown = listing.page(&mut table, &topics);
     table.rows(shown.iter().map(|(mirror, it)| {
         let link = visit.link(&it.name, "/topic", &[("topic", &it.name)]);
-        let link = link.filter(|_| visit.broker.has_topic(&it.name));
+        let link = link.filter(|_| visit.broker.topic(&it.name).is_some());
         vec![
             link.map_or_else(|| Cell::text(&it.name), |link| Cell::links([link])),
             Cell::text(mirror),

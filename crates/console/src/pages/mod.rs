@@ -10,7 +10,7 @@
 //! **Invariant:** a page that lacks a part, because of a right or a broker, shows the other parts.
 
 mod access;
-mod balance;
+pub(crate) mod balance;
 mod brokers;
 mod bucket;
 mod bucket_health;

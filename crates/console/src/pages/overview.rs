@@ -35,7 +35,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         let controller = controller.filter(|_| !visit.broker.lacks_quorum());
         let mut losses = visit.broker.loss_reports();
         losses.retain(|it| visit.sees_topic(&it.topic));
-        health::from_metadata(&topics, controller, losses)
+        let needed = |topic: &str, replicas| visit.broker.isr_needed(topic, replicas);
+        health::from_metadata(&topics, controller, losses, &needed)
     };
     let mut findings: Vec<_> = down.iter().map(|it| broker_down(visit, it.id)).collect();
     findings.extend(health::of_cluster(&cluster, &|topic| {
@@ -78,12 +79,14 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         is_live: true,
         ..View::new("Overview")
     };
-    view.add(Block::Summary(verdict(&findings)));
+    view.add(Block::Summary(verdict(&findings, visit.sees_cluster())));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
+    // Kafka's protocol names any broker as the controller.
+    let controller = controller_name(&cluster).filter(|_| visit.sees_cluster());
     let mut facts = vec![
         ("Brokers up", Cell::text(brokers_up)),
-        ("Controller", Cell::optional(controller_name(&cluster))),
+        ("Controller", Cell::optional(controller)),
         ("Topics", Cell::count(Some(topics.len()))),
         ("Partitions", Cell::count(Some(partitions.len()))),
     ];
@@ -117,10 +120,15 @@ fn controller_name(cluster: &ClusterStatus) -> Option<String> {
 }
 
 /// `findings` has the worst one first.
-fn verdict(findings: &[Finding]) -> Finding {
+fn verdict(findings: &[Finding], sees_cluster: bool) -> Finding {
     let Some(worst) = findings.first() else {
-        let detail = "All brokers are up, and all replicas are in sync.";
-        return Finding::new(Tone::Good, "The cluster is healthy").detail(detail);
+        let [title, whose] = if sees_cluster {
+            ["The cluster is healthy", "all"]
+        } else {
+            ["Your topics are healthy", "their"]
+        };
+        let detail = format!("All brokers are up, and {whose} replicas are in sync.");
+        return Finding::new(Tone::Good, title).detail(detail);
     };
     let verb = if findings.len() == 1 { "needs" } else { "need" };
     Finding::new(

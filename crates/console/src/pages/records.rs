@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use http::StatusCode;
+use odradek_client::uuid_text;
 
 use super::topic::heading;
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
         format::FORMATS,
         found::{self, Found, Limits},
         pace::Searches,
-        query::{Cursor, MATCHES, Query, STARTS, Start},
+        query::{Cursor, ENDS, MATCHES, Query, STARTS, Start},
         scan::Scan,
     },
     show::{
@@ -29,34 +30,54 @@ use crate::{
 pub(super) async fn show(visit: &Visit<'_>, searches: &Rc<Searches>) -> Result<Reply, Problem> {
     let topic = visit.params.required("topic")?;
     let mut view = heading(visit, topic, "records");
-    let formats = FORMATS.map(|(value, (_, label))| (value, label));
-    let fields = vec![
-        Field::line("q", "Key, value or header contains"),
-        Field::choice("match", "Match", MATCHES),
-        Field::choice("from", "Show", STARTS),
-        Field::line("at", "Offset or time (UTC)"),
-        Field::line("partition", "Partition").hint("All"),
-        Field::choice("key_format", "Key format", formats),
-        Field::choice("value_format", "Value format", formats),
-    ];
-    view.filter = Some(visit.form("Search", fields).hidden("topic", topic));
+    view.filter = Some(visit.form("Search", fields()).hidden("topic", topic));
     match step(visit, topic, searches).await {
         Ok(records) => {
             if records.mode != "tail" {
-                let url = visit
-                    .params
-                    .without(&["cursor", "total"])
-                    .url("/records/export");
-                view.actions.insert(0, Link::new("Export", url));
+                let export = exported(&visit.params);
+                let query = Query::parse(&export)?;
+                let selection = match query.cursor {
+                    Some(_) => "the records of this link".to_owned(),
+                    None => query.selection(),
+                };
+                view.add(Block::Note(format!(
+                    "This list and its export have {selection}."
+                )));
+                view.actions
+                    .insert(0, Link::new("Export", export.url("/records/export")));
             }
             view.add(Block::Records(records));
             Ok(Reply::page(view))
         }
         Err(problem) if problem.status == StatusCode::NOT_FOUND => Err(problem),
         Err(problem) => {
+            let problem = problem.in_form(&fields());
             view.add(Block::Findings(vec![problem.finding()]));
             Ok(Reply::Page(problem.status, Box::new(view)))
         }
+    }
+}
+
+fn fields() -> Vec<Field> {
+    let formats = FORMATS.map(|(value, (_, label))| (value, label));
+    vec![
+        Field::line("q", "Key, value or header contains"),
+        Field::choice("match", "Match", MATCHES),
+        Field::choice("from", "Show", STARTS),
+        Field::line("at", "Offset or time (UTC)"),
+        Field::choice("to", "Up to", ENDS),
+        Field::line("until", "End offset or time (UTC)"),
+        Field::line("partition", "Partition").hint("All"),
+        Field::choice("key_format", "Key format", formats),
+        Field::choice("value_format", "Value format", formats),
+    ]
+}
+
+/// The query of a page without its progress. Only the cursor of a further step has a total.
+fn exported(params: &Params) -> Params {
+    match params.optional("total") {
+        Some(_) => params.without(&["cursor", "total", "topic_id"]),
+        None => params.clone(),
     }
 }
 
@@ -98,11 +119,16 @@ async fn step(visit: &Visit<'_>, topic: &str, searches: &Rc<Searches>) -> Result
     let found = scan.step().await?;
     let left = scan.cursor.offsets();
 
-    let next = |cursor: &Cursor| visit.params.clone().with("cursor", cursor.encode());
+    let of_topic = visit
+        .params
+        .clone()
+        .with("topic_id", uuid_text(scan.topic_id()));
+    let next = |cursor: &Cursor| of_topic.clone().with("cursor", cursor.encode());
     let (progress, percent, next) = if mode == "tail" {
         if 0 < left {
-            let warning = "Records came too fast, so this list has gaps. “Newest” shows them all.";
-            scan.reader.warn(warning.to_owned());
+            let skipped = plural(left, "offset");
+            let gap = format!("Records came too fast: {skipped} left out. “Newest” shows them.");
+            scan.gaps.insert(gap);
         }
         let progress = "Waiting for new records.".to_owned();
         (progress, None, Some(next(&before)))
@@ -119,6 +145,7 @@ async fn step(visit: &Visit<'_>, topic: &str, searches: &Rc<Searches>) -> Result
     let undecoded = scan.reader.decoder.failure.as_ref().map(Failure::warning);
     Ok(Records {
         rows: found.iter().map(|it| row(visit, topic, it)).collect(),
+        gaps: scan.gaps.into_iter().collect(),
         mode,
         progress,
         percent,
@@ -134,10 +161,10 @@ fn row(visit: &Visit<'_>, topic: &str, record: &Found) -> Row {
             Shown::read(&it.bytes, it.size, &it.reading)
         })
     };
-    let only = Cursor([(record.partition, record.offset..record.offset + 1)].into());
-    let mut only = Params::of(&[("topic", topic)])
+    let mut only = Params::of(&[("topic", topic), ("from", "offset"), ("to", "offset")])
         .with("partition", record.partition.to_string())
-        .with("cursor", only.encode());
+        .with("at", record.offset.to_string())
+        .with("until", (record.offset + 1).to_string());
     for name in ["key_format", "value_format"] {
         if let Some(format) = visit.params.optional(name) {
             only = only.with(name, format);

@@ -97,7 +97,8 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
     );
     let troubled = cluster.map_or_default(|it| it.troubled_partitions);
     let mut findings = Vec::from_iter(health::of_topic_losses(visit.broker.loss_reports(), name));
-    let state = health::topic_badge(&topic.partitions, !findings.is_empty());
+    let needed = |topic: &str, replicas| visit.broker.isr_needed(topic, replicas);
+    let state = health::topic_badge(topic, !findings.is_empty(), &needed);
     findings.extend(transactions::holding_back(visit, topic, &ends).await);
     view.add(Block::Findings(findings));
     // A part of an upper limit would say nothing.
@@ -134,7 +135,8 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
                 .filter(|it| it.topic == name && it.partition == index);
             let mut row = vec![
                 Cell::text(index),
-                health::badge(slice::from_ref(it)).notes(trouble.flat_map(health::reasons)),
+                health::badge(name, slice::from_ref(it), &needed)
+                    .notes(trouble.flat_map(health::reasons)),
                 Cell::optional((0 <= it.leader_id).then(|| format!("Broker {}", it.leader_id))),
                 Cell::text(list(&it.replica_nodes)),
                 Cell::text(list(&it.isr_nodes)),

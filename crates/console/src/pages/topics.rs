@@ -100,7 +100,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     let reports = visit.broker.loss_reports();
     let rows = page.iter().map(|topic| {
         let has_loss = reports.iter().any(|it| it.topic == topic.name);
-        figures.row(topic, has_loss)
+        let needed = |topic: &str, replicas| visit.broker.isr_needed(topic, replicas);
+        figures.row(topic, health::topic_badge(topic, has_loss, &needed))
     });
     view.add(Block::Table(table.rows(rows)));
     let note = "Records counts offsets, so it includes compacted records and transaction markers. \
@@ -128,13 +129,13 @@ impl TopicFigures {
         self.lags.get(&topic.name).copied().unwrap_or_default()
     }
 
-    fn row(&self, topic: &Topic, has_loss: bool) -> Vec<Cell> {
+    fn row(&self, topic: &Topic, state: Cell) -> Vec<Cell> {
         let name = &topic.name;
         let partitions = &topic.partitions;
         let configs = self.configs.get(name);
         vec![
             Cell::link(name, topic_url(name)).notes(topic.is_internal.then_some("internal")),
-            health::topic_badge(partitions, has_loss),
+            state,
             Cell::count(Some(partitions.len())),
             Cell::count(partitions.first().map(|it| it.replica_nodes.len())),
             Cell::optional(configs.and_then(|it| it.get(POLICY))),
@@ -175,7 +176,11 @@ async fn highest_lags(
     view.add(missing_groups(visit, &listed));
     let visible = visible_groups(visit, &listed.groups);
     let positions = groups::positions(&visit.admin, &visible, &|it| names.contains(it)).await?;
-    let lacks_groups = is_incomplete(visit, &listed) || positions.len() < visible.len();
+    // The brokers list all groups only for a person who may describe the cluster.
+    let lists_all =
+        visit.sees_cluster() || visit.may(Operation::Describe, ResourceType::Group, "*");
+    let lacks_groups =
+        !lists_all || is_incomplete(visit, &listed) || positions.len() < listed.groups.len();
     let mut lags = HashMap::<_, Figure>::new();
     for of_topic in positions
         .values()

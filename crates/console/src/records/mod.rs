@@ -3,6 +3,7 @@
 //! - [`export`]: all records of a query, as JSON lines
 //! - [`lookup`]: one record by its offset, and the partitions of a key
 //! - [`scan`]: one step of a query; merges the partitions by time
+//! - `ranges`: the offsets that a step may read, and its gaps
 //! - [`lane`]: reads one partition, forwards or backwards
 //! - [`outcomes`]: how transactions have ended; [`source`]: the requests to partitions
 //! - [`query`]: the parameters of a query, and its cursor; pure
@@ -23,6 +24,7 @@ pub(crate) mod lookup;
 pub(crate) mod outcomes;
 pub(crate) mod pace;
 pub(crate) mod query;
+mod ranges;
 pub(crate) mod scan;
 pub(crate) mod source;
 mod spelling;

@@ -2,8 +2,13 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use odradek_client::{Uuid, parse_uuid};
+
 use super::{decode::Formats, filter::Filter};
-use crate::web::{params::Params, problem::Problem};
+use crate::{
+    show::units::time,
+    web::{params::Params, problem::Problem},
+};
 
 /// The values and labels of the parameter `from`.
 pub(crate) const STARTS: [(&str, &str); 5] = [
@@ -12,6 +17,13 @@ pub(crate) const STARTS: [(&str, &str); 5] = [
     ("offset", "From an offset"),
     ("time", "From a time"),
     ("tail", "Live tail"),
+];
+
+/// The values and labels of the parameter `to`.
+pub(crate) const ENDS: [(&str, &str); 3] = [
+    ("end", "The end"),
+    ("offset", "Before an offset"),
+    ("time", "Before a time"),
 ];
 
 /// The values and labels of the parameter `match`.
@@ -25,10 +37,14 @@ pub(crate) const MATCHES: [(&str, &str); 3] = [
 pub(crate) struct Query {
     pub(crate) partition: Option<i32>,
     pub(crate) start: Start,
+    /// `None` for the end of each partition.
+    pub(crate) end: Option<End>,
     pub(crate) filter: Option<Filter>,
     pub(crate) formats: Formats,
     /// `None` in the first step.
     pub(crate) cursor: Option<Cursor>,
+    /// The topic to which the offsets of the cursor belong.
+    pub(crate) topic_id: Option<Uuid>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +55,13 @@ pub(crate) enum Start {
     Time(i64),
     /// The newest records after the ranges of the cursor.
     Tail,
+}
+
+/// The first place that a query leaves out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    Offset(i64),
+    Time(i64),
 }
 
 /// The offsets that a query has not read yet, by partition.
@@ -55,10 +78,27 @@ impl Query {
             "tail" => Start::Tail,
             _ => Start::Newest,
         };
+        let end = match params.choice("to", &ENDS)?.0 {
+            "offset" => Some(End::Offset(params.required_number("until")?)),
+            "time" => Some(End::Time(params.time("until")?)),
+            _ => None,
+        };
+        match (start, end) {
+            (Start::Tail, Some(_)) => return Err(Problem::invalid("A live tail has no end.")),
+            (Start::Offset(start), Some(End::Offset(end)))
+            | (Start::Time(start), Some(End::Time(end)))
+                if end <= start =>
+            {
+                return Err(Problem::invalid("The end must be after the start."));
+            }
+            _ => {}
+        }
         let (kind, _) = params.choice("match", &MATCHES)?;
         Ok(Self {
             partition: params.number("partition")?,
             start,
+            end,
+            topic_id: parse_uuid(params.text("topic_id")),
             formats: Formats::parse(params)?,
             filter: params
                 .optional("q")
@@ -66,6 +106,30 @@ impl Query {
                 .transpose()?,
             cursor: params.optional("cursor").map(Cursor::parse).transpose()?,
         })
+    }
+
+    /// The records that the query selects, in words. It shows how each time was read.
+    pub(crate) fn selection(&self) -> String {
+        let partitions = self.partition.map_or_else(
+            || "all partitions".to_owned(),
+            |it| format!("partition {it}"),
+        );
+        let start = match self.start {
+            Start::Newest | Start::Oldest | Start::Tail => "the start".to_owned(),
+            Start::Offset(offset) => format!("offset {offset}"),
+            Start::Time(ms) => format!("{} UTC", time(ms)),
+        };
+        let end = match self.end {
+            None => "the end".to_owned(),
+            Some(End::Offset(offset)) => format!("before offset {offset}"),
+            Some(End::Time(ms)) => format!("before {} UTC", time(ms)),
+        };
+        let which = if self.filter.is_some() {
+            "the matching"
+        } else {
+            "all"
+        };
+        format!("{which} records of {partitions}, from {start} to {end}")
     }
 
     pub(crate) const fn is_backwards(&self) -> bool {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use odradek_client::{Admin, TopicPartition};
+use odradek_client::{Admin, TopicPartition, Uuid};
 use odradek_protocol::{
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData},
     primitives::Records,
@@ -23,16 +23,16 @@ use super::{
     lane::{Lane, Reader},
     outcomes::Outcomes,
     pace::{Pace, Searches},
-    query::{Cursor, Query, Start},
+    query::{Cursor, Query},
+    ranges::{Ranges, no_leader},
     source::{Fetched, Source},
 };
 use crate::{
     kafka::{
         ask, check,
-        topics::{self, Figures, OffsetSpec, Topic},
+        topics::{self, OffsetSpec, Topic},
         within_limit,
     },
-    show::text::list,
     web::problem::Problem,
 };
 
@@ -54,6 +54,8 @@ const BUCKET_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct Scan<S = Leaders> {
     pub(crate) reader: Reader<S>,
     pub(crate) cursor: Cursor,
+    /// Why a live tail does not continue where its previous step has ended.
+    pub(crate) gaps: BTreeSet<String>,
     is_backwards: bool,
 }
 
@@ -83,7 +85,11 @@ impl Scan {
                 "The topic has over {PARTITIONS_MAX} partitions. Choose one."
             )));
         }
-        let (cursor, warnings) = ranges(admin, &topic, &query).await?;
+        let Ranges {
+            cursor,
+            warnings,
+            gaps,
+        } = Ranges::find(admin, &topic, &query).await?;
         let source = Leaders {
             admin: admin.clone(),
             topic,
@@ -100,68 +106,14 @@ impl Scan {
         Ok(Self {
             reader,
             cursor,
+            gaps,
             is_backwards: query.is_backwards(),
         })
     }
-}
 
-/// The offsets to read, and warnings about the records that are missing.
-async fn ranges(
-    admin: &Admin,
-    topic: &Topic,
-    query: &Query,
-) -> Result<(Cursor, BTreeSet<String>), Problem> {
-    let offsets = |place| topics::offsets(admin, [topic], place);
-    let (starts, ends) = tokio::join!(offsets(OffsetSpec::Start), offsets(OffsetSpec::End));
-    let by_time = match (query.start, &query.cursor) {
-        (Start::Time(ms), None) => offsets(OffsetSpec::Time(ms)).await,
-        _ => Figures::default(),
-    };
-    let mut cursor = Cursor::default();
-    let mut silent = Vec::new();
-    let mut warnings = BTreeSet::new();
-    for index in topic.partitions.iter().map(|it| it.partition_index) {
-        let earlier = query.cursor.as_ref().and_then(|it| it.0.get(&index));
-        let mut range = || {
-            let (start, end) = (
-                starts.get(&topic.name, index)?,
-                ends.get(&topic.name, index)?,
-            );
-            let wanted = match (query.start, earlier) {
-                (Start::Tail, None) if query.cursor.is_some() => start..end,
-                (Start::Tail, _) => earlier.map_or(end, |it| it.end)..end,
-                (_, Some(earlier)) => earlier.clone(),
-                _ if query.cursor.is_some() => end..end,
-                (Start::Newest | Start::Oldest, None) => start..end,
-                (Start::Offset(offset), None) => offset..end,
-                (Start::Time(_), None) => match by_time.get(&topic.name, index)? {
-                    ..0 => end..end,
-                    offset => offset..end,
-                },
-            };
-            if earlier.is_some() && wanted.start < start {
-                warnings.insert("Some of the records have been deleted meanwhile.".to_owned());
-            }
-            let end = wanted.end.min(end);
-            Some(wanted.start.max(start).min(end)..end)
-        };
-        match range() {
-            Some(range) => cursor.0.extend([(index, range)]),
-            None if earlier.is_some() => return Err(no_leader(index)),
-            None => silent.push(index),
-        }
+    pub(crate) const fn topic_id(&self) -> Uuid {
+        self.reader.source.topic.id
     }
-    if !silent.is_empty() {
-        let who = match query.start {
-            Start::Time(_) => "their leader or the bucket does not answer",
-            _ => "no leader answers",
-        };
-        let silent = list(silent);
-        warnings.insert(format!(
-            "These partitions are left out, as {who}: {silent}."
-        ));
-    }
-    Ok((cursor, warnings))
 }
 
 impl<S: Source> Scan<S> {
@@ -333,12 +285,6 @@ impl Leaders {
             return Ok(data);
         }
     }
-}
-
-fn no_leader(partition: i32) -> Problem {
-    Problem::unavailable(format!(
-        "The leader of partition {partition} does not answer."
-    ))
 }
 
 #[cfg(test)]

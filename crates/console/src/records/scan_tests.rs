@@ -53,6 +53,7 @@ async fn run(logs: &[Vec<RecordBatch>], text: &str, is_backwards: bool) -> (Vec<
     let mut scan = Scan {
         reader,
         cursor: Cursor((0..).zip(ranges).collect()),
+        gaps: BTreeSet::new(),
         is_backwards,
     };
     let mut times = Vec::new();

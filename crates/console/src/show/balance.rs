@@ -1,5 +1,7 @@
 //! The preview of a rebalance: each broker before and after, and the amount to copy.
 
+use std::collections::BTreeMap;
+
 use odradek_placement::{
     load::{Change, Usage},
     moves::Move,
@@ -33,7 +35,8 @@ pub(crate) fn summary(moves: &[Move<'_>]) -> String {
     }
 }
 
-pub(crate) fn brokers(changes: &[Change]) -> Table {
+/// `leading` has the number of partitions that each broker leads now.
+pub(crate) fn brokers(changes: &[Change], leading: &BTreeMap<i32, usize>) -> Table {
     let row = |change: &Change| {
         let cell = |show: fn(Usage) -> Option<String>| match [change.before, change.after].map(show)
         {
@@ -43,6 +46,7 @@ pub(crate) fn brokers(changes: &[Change]) -> Table {
         vec![
             Cell::text(change.id),
             cell(|it| Some(count(it.replicas))),
+            Cell::count(leading.get(&change.id)),
             cell(|it| Some(count(it.leaders))),
             cell(|it| Some(bytes(it.bytes? as f64))),
             cell(|it| Some(format!("{} %", it.disk_percent?))),
@@ -53,6 +57,7 @@ pub(crate) fn brokers(changes: &[Change]) -> Table {
         "Broker",
         "#Replicas",
         "#Leaders",
+        "#Preferred leaders",
         "#Data",
         "#Disk",
         "#Traffic per second",

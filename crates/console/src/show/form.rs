@@ -13,6 +13,8 @@ pub(crate) struct Form {
     pub(crate) confirms: bool,
     /// Whether that change cannot be undone.
     pub(crate) is_dangerous: bool,
+    /// Whether a second button returns to the fields that have led here.
+    pub(crate) has_back: bool,
     pub(crate) cancel: Option<Link>,
 }
 

@@ -16,6 +16,8 @@ const PREVIEW_CHARACTERS: usize = 160;
 #[derive(Debug)]
 pub(crate) struct Records {
     pub(crate) rows: Vec<Row>,
+    /// The marks between the rows of a live tail and its older rows.
+    pub(crate) gaps: Vec<String>,
     /// `browse`, `search` or `tail`. The script decides by it when to load the next step.
     pub(crate) mode: &'static str,
     pub(crate) progress: String,

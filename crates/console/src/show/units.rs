@@ -74,17 +74,21 @@ pub(crate) fn time(ms: i64) -> String {
     }
 }
 
-/// Reads a date, with or without time and zone, or milliseconds since 1970.
+/// Reads a date, with or without time and zone, or seconds or milliseconds since 1970. A number
+/// means seconds if these give a year from 1973 to 5138.
 pub(crate) fn parse_time(text: &str) -> Option<i64> {
+    let text = text.to_ascii_uppercase();
+    let text = text.strip_suffix("UTC").unwrap_or(&text).trim_end();
     let in_utc = || {
         TimeZone::UTC
             .to_timestamp(text.parse::<DateTime>().ok()?)
             .ok()
     };
-    let time = match text.parse() {
-        Ok(ms) => Timestamp::from_millisecond(ms).ok(),
-        Err(_) => text.parse().ok().or_else(in_utc),
+    let number = || match text.parse().ok()? {
+        seconds @ 100_000_000..100_000_000_000 => Timestamp::from_second(seconds).ok(),
+        ms => Timestamp::from_millisecond(ms).ok(),
     };
+    let time = text.parse().ok().or_else(in_utc).or_else(number);
     time.map(Timestamp::as_millisecond).filter(|ms| 0 <= *ms)
 }
 
@@ -113,6 +117,15 @@ mod tests {
             "86400000",
         ] {
             assert_eq!(parse_time(text), Some(ms), "{text}");
+        }
+        for text in [
+            "1799107200",
+            "1799107200000",
+            "20270105",
+            "2027-01-05 00:00 UTC",
+        ] {
+            let read = parse_time(text).map(time);
+            assert_eq!(read.as_deref(), Some("2027-01-05 00:00:00.000"), "{text}");
         }
         assert_eq!(["-1", "soon", ""].map(parse_time), [None; 3]);
         assert_eq!(time(i64::MAX), i64::MAX.to_string());

@@ -104,7 +104,7 @@ impl View {
         }
         let title = format!("Broker {broker} reaches no metadata quorum");
         let effect = "Leaders, ISRs and the states of brokers are stale, and may be out of date. \
-            No leader can be elected, and nothing can be changed.";
+            No leader can be elected, and this console refuses all changes.";
         let advice = "Start a majority of the controllers, or repair the network to them.";
         let warning = Finding::new(Tone::Bad, title).detail(effect).detail(advice);
         self.blocks.insert(0, Block::Findings(vec![warning]));

@@ -59,7 +59,8 @@ impl Params {
             .lines()
             .filter(|line| !line.trim().is_empty());
         let pairs: Option<_> = lines.map(|line| line.split_once('=')).collect();
-        pairs.ok_or_else(|| Problem::invalid(format!("Write each line of “{name}” as key=value.")))
+        let usage = |name: &str| format!("Write each line of {name} as key=value.");
+        pairs.ok_or_else(|| Problem::of_parameter(name, usage))
     }
 
     pub(crate) fn optional(&self, name: &str) -> Option<&str> {
@@ -86,9 +87,9 @@ impl Params {
         };
         match text.parse() {
             Ok(number) if !text.starts_with('-') => Ok(Some(number)),
-            _ => Err(Problem::invalid(format!(
-                "“{text}” is not a valid number for “{name}”."
-            ))),
+            _ => Err(Problem::of_parameter(name, |name| {
+                format!("“{text}” is not a valid number for {name}.")
+            })),
         }
     }
 
@@ -98,7 +99,8 @@ impl Params {
 
     /// A time, in milliseconds since 1970.
     pub(crate) fn time(&self, name: &str) -> Result<i64, Problem> {
-        let usage = "Write the time as 2026-01-31 14:00 (UTC), or in milliseconds since 1970.";
+        let usage =
+            "Write the time as 2026-01-31 14:00 (UTC), or in seconds or milliseconds since 1970.";
         units::parse_time(trim(self.text(name))).ok_or_else(|| Problem::invalid(usage))
     }
 
@@ -114,7 +116,7 @@ impl Params {
             .find(|it| given.is_empty() || it.0.eq_ignore_ascii_case(given));
         found.copied().ok_or_else(|| {
             let names = list(options.iter().map(|it| it.0));
-            Problem::invalid(format!("“{name}” must be one of: {names}."))
+            Problem::of_parameter(name, |name| format!("{name} must be one of: {names}."))
         })
     }
 
@@ -171,7 +173,7 @@ fn is_unedited(sent: &str, original: &str) -> bool {
 }
 
 fn missing(name: &str) -> Problem {
-    Problem::invalid(format!("“{name}” needs a value."))
+    Problem::of_parameter(name, |name| format!("{name} needs a value."))
 }
 
 #[cfg(test)]

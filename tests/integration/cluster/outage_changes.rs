@@ -1,0 +1,208 @@
+//! Each change of the console and of the tools, while two of three brokers are down.
+//!
+//! The brokers then return. A change that was reported as failed must not have taken effect.
+
+use std::thread;
+
+use odradek_client::ChangeOutcome;
+use odradek_console::routes::{ROUTES, Target};
+use odradek_harness::wait;
+
+use super::Cluster;
+use crate::{
+    cli::said,
+    console::{confirmations::preview, visitor::Visitor},
+};
+
+const ACL: &str = "principal=User:NAME&permission=allow&operation=read&type=topic&name=NAME";
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const ACLS: &str = "acls --list --topic NAME";
+const DESCRIBE_BEHIND: &str = "topics --describe --under-replicated-partitions";
+const END: &str = "get-offsets --topic NAME";
+const GROUP: &str = "consumer-groups --describe --group NAME";
+const USER: &str = "configs --describe --user NAME";
+
+/// A path with its fields, or a tool without any; then a tool whose output shows the effect. `NAME`
+/// is a topic, a group and a user that only this change has.
+#[rustfmt::skip]
+const CHANGES: &[(&str, &str, &str)] = &[
+    ("/brokers/duty", "broker=1&action=cordon", "configs --describe --broker 1"),
+    ("/topics/create", "topic=NAME-new&replicas=1", "topics --list --topic NAME-new"),
+    ("/topic/config", "topic=NAME&key=retention.ms&value=-1", "configs --describe --topic NAME"),
+    ("/topic/partitions", "topic=NAME&total=2", END),
+    ("/topic/delete", "topic=NAME", "topics --list --topic NAME"),
+    ("/topic/purge", "topic=NAME", "get-offsets --time earliest --topic NAME"),
+    ("/records/produce", "topic=NAME&value=b", END),
+    ("/records/resend", "topic=NAME&partition=0&offset=0", END),
+    ("/group/reset", "group=NAME&to=latest", GROUP),
+    ("/group/offsets/delete", "group=NAME&topic=NAME", GROUP),
+    ("/group/delete", "group=NAME", GROUP),
+    ("/access/acls/add", ACL, ACLS),
+    ("/access/acls/delete", ACL_TO_DELETE, ACLS),
+    ("/access/users/set", "user=NAME&mechanism=SCRAM-SHA-256", USER),
+    ("/access/users/delete", "user=NAME&mechanism=SCRAM-SHA-512", USER),
+    ("/access/quotas/set", "user=NAME&key=producer_byte_rate&value=9000", USER),
+    ("topics --create --topic NAME-new --replica-assignment 1", "", "topics --list --topic NAME-new"),
+    ("topics --delete --topic NAME", "", "topics --list --topic NAME"),
+    ("configs --alter --user NAME --add-config producer_byte_rate=9000", "", USER),
+    ("acls --add --allow-principal User:NAME --operation Read --topic NAME", "", ACLS),
+    ("consumer-groups --group NAME --topic NAME --reset-offsets --to-latest --execute", "", GROUP),
+    ("consumer-groups --group NAME --topic NAME --delete-offsets", "", GROUP),
+    ("consumer-groups --group NAME --delete", "", GROUP),
+];
+
+const ACL_TO_DELETE: &str =
+    "principal=User:x&permission=allow&operation=write&type=topic&name=NAME";
+
+/// These need a bucket, dead letters or an uneven cluster. They send the requests of the others.
+const LEFT_OUT: [&str; 3] = ["/topics/restore", "/topic/redrive", "/brokers/rebalance"];
+
+struct Change {
+    action: String,
+    /// The fields of the confirmation. Empty for a tool.
+    confirmed: String,
+    probe: String,
+    before: String,
+}
+
+fn start() -> Cluster {
+    let shared = [
+        ("authorizer.class.name", AUTHORIZER),
+        ("super.users", "User:ANONYMOUS"),
+        ("offsets.topic.num.partitions", "3"),
+    ];
+    let settings = [1, 2, 3].map(|node| shared.map(|(key, value)| (node, key, value)));
+    let console = [(1, "console.listener", "127.0.0.1:0")];
+    Cluster::start_with(&[settings.as_flattened(), &console].concat())
+}
+
+fn prepare(cluster: &Cluster, visitor: &mut Visitor, index: usize) -> Change {
+    let (action, fields, probe) = CHANGES[index];
+    let named = |text: &str| text.replace("NAME", &format!("n{index}"));
+    for (arguments, input) in [
+        (
+            "topics --create --topic NAME --replica-assignment 1:2:3",
+            "",
+        ),
+        ("console-producer --topic NAME", "a\n"),
+        (
+            "consumer-groups --group NAME --topic NAME --reset-offsets --to-earliest --execute",
+            "",
+        ),
+        (
+            "acls --add --allow-principal User:x --operation Write --topic NAME",
+            "",
+        ),
+        (
+            "configs --alter --user NAME --add-config SCRAM-SHA-512=[password=old]",
+            "",
+        ),
+    ] {
+        let (code, output, error) = said(cluster.broker(1), &named(arguments), input);
+        assert_eq!(code, 0, "{arguments}: {output}{error}");
+    }
+    let confirmed = match fields {
+        "" => String::new(),
+        fields => preview(visitor, action, &named(fields)) + "&password=new",
+    };
+    Change {
+        action: named(action),
+        confirmed,
+        probe: named(probe),
+        before: said(cluster.broker(1), &named(probe), "").1,
+    }
+}
+
+impl Change {
+    /// Returns what the person was told.
+    fn ask(&self, cluster: &Cluster, visitor: &Visitor, options: &str) -> ChangeOutcome {
+        let (is_done, told) = if self.confirmed.is_empty() {
+            let told = said(cluster.broker(1), &format!("{} {options}", self.action), "");
+            (told.0 == 0 && !told.1.contains("rror"), told.2)
+        } else {
+            let page = visitor.clone().post(&self.action, &self.confirmed);
+            (page.status == 303, page.body)
+        };
+        match (is_done, told.contains(" is unknown")) {
+            (_, true) => ChangeOutcome::Unknown,
+            (true, _) => ChangeOutcome::Done,
+            (false, _) => ChangeOutcome::NotDone,
+        }
+    }
+}
+
+/// Asks for all changes at once, and checks them when the cluster is whole again.
+fn outcomes(is_outage_known: bool) -> Vec<(String, ChangeOutcome)> {
+    let mut cluster = start();
+    let mut visitor = Visitor::anonymous(cluster.broker(1));
+    let changes = (0..CHANGES.len()).map(|index| prepare(&cluster, &mut visitor, index));
+    let changes: Vec<_> = changes.collect();
+    let config = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &config,
+        "default.api.timeout.ms=4000\nrequest.timeout.ms=2000\n",
+    )
+    .unwrap();
+    let options = format!("--command-config {}", config.path().display());
+
+    cluster.broker_mut(2).kill();
+    cluster.broker_mut(3).kill();
+    wait::until("the quorum is missed", || {
+        (!is_outage_known || visitor.get("/topics").body.contains("no metadata quorum"))
+            .then_some(())
+    });
+    let told: Vec<_> = thread::scope(|scope| {
+        let asking = changes
+            .iter()
+            .map(|it| scope.spawn(|| it.ask(&cluster, &visitor, &options)));
+        let asking: Vec<_> = asking.collect();
+        asking.into_iter().map(|it| it.join().unwrap()).collect()
+    });
+    cluster.broker_mut(2).launch_again();
+    cluster.broker_mut(3).start_again();
+    cluster.broker_mut(2).wait_until_ready();
+    wait::until("all replicas are in sync", || {
+        let (code, output, _) = said(cluster.broker(1), DESCRIBE_BEHIND, "");
+        (code == 0 && output.is_empty()).then_some(())
+    });
+    for (change, told) in changes.iter().zip(&told) {
+        let has_effect = || said(cluster.broker(1), &change.probe, "").1 != change.before;
+        match told {
+            ChangeOutcome::Done => wait::until(&change.action, || has_effect().then_some(())),
+            ChangeOutcome::NotDone => assert!(!has_effect(), "{} took effect", change.action),
+            ChangeOutcome::Unknown => {}
+        }
+    }
+    changes.into_iter().map(|it| it.action).zip(told).collect()
+}
+
+#[test]
+fn each_change_of_the_console_has_a_case() {
+    for route in ROUTES
+        .iter()
+        .filter(|it| matches!(it.target, Target::Change(_)))
+    {
+        let has_case = CHANGES.iter().any(|it| it.0 == route.path);
+        assert!(has_case || LEFT_OUT.contains(&route.path), "{}", route.path);
+    }
+}
+
+#[test]
+fn a_change_at_the_start_of_an_outage_is_never_called_failed_if_it_takes_effect() {
+    let told = outcomes(false);
+    assert!(
+        told.iter().any(|it| it.1 == ChangeOutcome::Unknown),
+        "{told:?}"
+    );
+}
+
+#[test]
+fn a_change_that_is_known_to_be_impossible_is_refused() {
+    for (action, told) in outcomes(true) {
+        let needs_no_quorum = action.starts_with("consumer-groups");
+        assert!(
+            needs_no_quorum || told == ChangeOutcome::NotDone,
+            "{action}"
+        );
+    }
+}
