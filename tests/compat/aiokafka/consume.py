@@ -37,3 +37,15 @@ async def seek(run):
         message = (await take(consumer, 1))[0]
         assert message.offset == offset, f"offset {message.offset} instead of {offset}"
         expect_content(message, sent[offset])
+
+
+@case
+async def table(run):
+    """Not a case: prints a compacted topic, as ../README.md describes."""
+    consumer = await run.consumer(auto_offset_reset="earliest", max_partition_fetch_bytes=1024)
+    consumer.subscribe([run.prefix])
+    marks = 0
+    while marks < 64:
+        for message in await take(consumer, 1):
+            print(message.key.decode(), len(message.value or b""))
+            marks += message.key.startswith(b"end-")

@@ -104,6 +104,7 @@ settle() { eventually "$1" partition_counts; }
 signal() { pkill "-$1" -P "$2" java || kill "-$1" "$2"; }
 
 case $case in
+  table) cannot "the console consumer is Java's client, and prints no sizes" ;;
   produce-*) round_trip --compression-codec "${case#produce-}" --command-property acks=all ;;
   acks-0) round_trip --command-property acks=0 ;;
   acks-1) round_trip --command-property acks=1 ;;

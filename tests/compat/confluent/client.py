@@ -646,6 +646,17 @@ def error_unknown_group():
     )
 
 
+def table():
+    """Not a case: prints a compacted topic, as ../README.md describes."""
+    reader = consumer(**{"group.id": "table-confluent", "max.partition.fetch.bytes": 1024})
+    reader.subscribe([TOPIC])
+    marks = 0
+    while marks < 64:
+        (message,) = read(reader, 1)
+        print(message.key().decode(), len(message.value() or b""), flush=True)
+        marks += message.key().startswith(b"end-")
+
+
 def main():
     if CASE.startswith("produce-"):
         round_trip(acks="all", **{"compression.type": CASE.removeprefix("produce-")})

@@ -1,6 +1,11 @@
 package main
 
-import "github.com/twmb/franz-go/pkg/kgo"
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 func consumeFromBeginning(r *Run) {
 	topic := r.topic("beginning", 3)
@@ -36,5 +41,18 @@ func seek(r *Run) {
 		got := r.poll(consumer, 1)
 		expect(got[0].Offset == offset, "offset %d instead of %d", got[0].Offset, offset)
 		expectContent(got[0], sent[offset])
+	}
+}
+
+// table is not a case: it prints a compacted topic, as ../README.md describes.
+func table(r *Run) {
+	consumer := r.client(kgo.ConsumeTopics(r.prefix), kgo.FetchMaxPartitionBytes(1024))
+	for marks := 0; marks < 64; {
+		for _, record := range r.poll(consumer, 1) {
+			fmt.Printf("%s %d\n", record.Key, len(record.Value))
+			if bytes.HasPrefix(record.Key, []byte("end-")) {
+				marks++
+			}
+		}
 	}
 }

@@ -45,6 +45,7 @@ var cases = map[string]func(*Run){
 	"reset-earliest":      resetEarliest,
 	"reset-latest":        resetLatest,
 	memberProcess:         runMemberProcess,
+	"table":               table,
 
 	"transaction-abort":   transactionAbort,
 	"transaction-offsets": transactionOffsets,

@@ -137,6 +137,7 @@ final class Client {
             case "error-unknown-group" -> Administration::unknownGroup;
             // Not a case: the other member of group-member-death.
             case "member" -> Groups::member;
+            case "table" -> Records::table;
             // Nor these: members of the group of different clients.
             case "mixed-range" -> () -> Groups.mixed("RangeAssignor");
             case "mixed-roundrobin" -> () -> Groups.mixed("RoundRobinAssignor");

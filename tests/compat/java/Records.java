@@ -19,6 +19,20 @@ final class Records {
 
     private Records() {}
 
+    /** Not a case: prints a compacted topic, as ../README.md describes. */
+    static void table() {
+        var reader =
+            Client.consumer(Map.of("group.id", "table-java", "max.partition.fetch.bytes", 1024));
+        reader.subscribe(List.of(Client.topic));
+        for (int marks = 0; marks < 64; ) {
+            for (var record : reader.poll(Client.SHORT)) {
+                String key = new String(record.key());
+                System.out.println(key + " " + Math.max(0, record.serializedValueSize()));
+                marks += key.startsWith("end-") ? 1 : 0;
+            }
+        }
+    }
+
     /** Keys, headers, timestamps and values come back as they were sent. */
     static void roundTrip(Map<String, ?> settings) throws Exception {
         Client.create(3);

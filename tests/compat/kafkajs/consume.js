@@ -50,7 +50,18 @@ async function seek(run) {
   }
 }
 
+// Not a case: prints a compacted topic, as ../README.md describes.
+async function table(run) {
+  const options = { maxBytesPerPartition: 1024 }
+  const { messages, run: start } = await run.consumer(run.ownGroup(), run.prefix, options)
+  await start()
+  const marks = () => messages.filter(({ key }) => key.toString().startsWith('end-')).length
+  await until('the end of the topic', () => marks() >= 64)
+  for (const { key, value } of messages) console.log(`${key} ${value?.length ?? 0}`)
+}
+
 module.exports = {
+  table,
   'consume-from-beginning': fromBeginning,
   'consume-from-timestamp': fromTimestamp,
   seek,

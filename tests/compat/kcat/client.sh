@@ -97,6 +97,7 @@ member() {
 }
 
 case $case in
+  table) run -C -t "$topic" -e -f '%k %S\n' -X max.partition.fetch.bytes=1024 ;;
   produce-*)
     round_trip -z "${case#produce-}" -H kind=test -X acks=all
     same "kind=test" "$(retry run -C -t "$topic" -o beginning -c 1 -f '%h')" "the header"

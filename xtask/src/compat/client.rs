@@ -38,6 +38,9 @@ pub(super) struct Manifest {
     /// `SSL` if the client has TLS, and its SASL mechanisms.
     #[serde(default)]
     pub(super) security: Vec<String>,
+    /// Whether the program has no cases, and so no column in the matrix.
+    #[serde(default)]
+    reads_only_tables: bool,
     /// Another folder of `tests/compat`, whose files are built with those of the client.
     shared: Option<String>,
     /// Programs that must be on the PATH, or `kafka-tools`.
@@ -75,8 +78,15 @@ pub(super) enum Build {
     Skipped(String),
 }
 
-/// The clients with these ids, sorted. All clients if `ids` is empty.
+/// The clients of the matrix with these ids, sorted. All of them if `ids` is empty.
 pub(super) fn find(ids: &[String]) -> anyhow::Result<Vec<Client>> {
+    let mut clients = find_readers(ids)?;
+    clients.retain(|it| !it.manifest.reads_only_tables);
+    Ok(clients)
+}
+
+/// Like [`find`], with the programs that only read compacted topics.
+pub(super) fn find_readers(ids: &[String]) -> anyhow::Result<Vec<Client>> {
     let folder = workspace::root().join("tests/compat");
     let mut clients = Vec::new();
     for entry in fs::read_dir(&folder)? {

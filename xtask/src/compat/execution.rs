@@ -22,9 +22,9 @@ use super::{
 };
 
 /// The time limit for a program that hangs. Other programs give up earlier by themselves.
-const CASE_LIMIT: Duration = Duration::from_mins(3);
+pub(super) const CASE_LIMIT: Duration = Duration::from_mins(3);
 /// A program exits with this code if its client cannot do the case.
-const CANNOT: i32 = 77;
+pub(super) const CANNOT: i32 = 77;
 
 /// The result of a case.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,6 +14,7 @@
 //! - [`security`]: the cases over TLS and SASL.
 //! - [`oauth`]: tokens from a real OAuth server, and the ACLs of their groups.
 //! - [`racks`]: Java's producer keeps records without keys in its rack.
+//! - [`tables`]: every client reads a compacted topic.
 //! - [`report`]: the results of this run.
 //! - [`matrix`]: the stored results, and their page.
 //!
@@ -33,6 +34,7 @@ mod racks;
 mod report;
 mod script;
 mod security;
+mod tables;
 
 use std::{
     collections::BTreeMap,
@@ -50,7 +52,6 @@ use odradek_harness::{
 };
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::matrix::page;
 use self::{
     cases::Case,
     client::{Build, Client},
@@ -58,6 +59,7 @@ use self::{
     report::{Column, MixedResults, Results},
     script::{Ground, compare::Comparison},
 };
+pub(crate) use self::{matrix::page, tables::Readers};
 use crate::{peer::Peer, relay::Store, s3, workspace};
 
 const STOP_LIMIT: Duration = Duration::from_mins(2);
@@ -123,6 +125,8 @@ enum Part {
     Oauth,
     /// Java's producer with `partitioner.rack.aware`. Runs only if it is named.
     Racks,
+    /// Every client reads a compacted topic after leader changes. Runs only if it is named.
+    Tables,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -200,6 +204,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             "`racks` takes only --port"
         );
         return racks::run(arguments.port);
+    }
+    if arguments.part == Some(Part::Tables) {
+        return tables::run(&arguments.clients, arguments.port);
     }
     if arguments.part == Some(Part::Oauth) {
         ensure!(

@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use anyhow::Context;
 use odradek_harness::server::Program;
 
-use super::plan::Plan;
-use crate::{load::Load, other_commit, peer::Peer, s3, tools::Tools, upgrade, workspace};
+use super::plan::{Feature, Plan};
+use crate::{
+    compat::Readers, load::Load, other_commit, peer::Peer, s3, tools::Tools, upgrade, workspace,
+};
 
 pub(super) struct Programs {
     pub(super) broker: Program,
@@ -19,6 +21,8 @@ pub(super) struct Programs {
     /// The flags that give the witness its clients in other languages.
     pub(super) client_flags: Vec<String>,
     pub(super) crowd: Option<PathBuf>,
+    /// The clients that read the compacted topic at the end.
+    pub(super) readers: Option<Readers>,
     /// The S3 server.
     pub(super) weed: Option<PathBuf>,
 }
@@ -58,6 +62,11 @@ impl Programs {
             load: Load(build("odradek-load")?),
             client_flags,
             crowd: crowd.transpose()?,
+            readers: plan
+                .features
+                .contains(&Feature::Compaction)
+                .then(|| Readers::build(&[]))
+                .transpose()?,
             weed: plan.has_store().then(s3::weed).transpose()?,
         })
     }

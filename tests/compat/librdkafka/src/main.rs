@@ -102,6 +102,7 @@ async fn run() -> anyhow::Result<()> {
         "error-unknown-group" => administration::unknown_group(&client).await,
         // Not a case: the other member of group-member-death.
         "member" => groups::member(&client),
+        "table" => records::table(&client),
         // Not cases either: members of the group of different clients.
         "mixed-range" => groups::mixed(&client, "range"),
         "mixed-roundrobin" => groups::mixed(&client, "roundrobin"),

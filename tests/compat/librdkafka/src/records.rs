@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::ensure;
 use rdkafka::{
     Message, Offset,
-    consumer::Consumer,
+    consumer::{BaseConsumer, Consumer},
     message::{Header, Headers, OwnedHeaders},
     producer::FutureRecord,
 };
@@ -98,5 +98,24 @@ pub(crate) async fn large_message(client: &Client) -> anyhow::Result<()> {
         found.first().map(value) == Some(sent),
         "it came back different"
     );
+    Ok(())
+}
+
+/// Not a case: prints a compacted topic, as `tests/compat/README.md` describes.
+pub(crate) fn table(client: &Client) -> anyhow::Result<()> {
+    let settings = [
+        ("group.id", "table-librdkafka"),
+        ("max.partition.fetch.bytes", "1024"),
+    ];
+    let reader: BaseConsumer = client.consumer_config(&settings).create()?;
+    reader.subscribe(&[&client.name])?;
+    let mut marks = 0;
+    while marks < 64 {
+        for record in client.read(&reader, 1)? {
+            let key = String::from_utf8_lossy(record.key().unwrap_or_default());
+            println!("{key} {}", record.payload().map_or(0, <[u8]>::len));
+            marks += usize::from(key.starts_with("end-"));
+        }
+    }
     Ok(())
 }

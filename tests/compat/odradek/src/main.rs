@@ -101,6 +101,7 @@ async fn run() -> anyhow::Result<()> {
         "error-unknown-group" => administration::unknown_group(&client).await,
         // Not a case: the other member of group-member-death.
         "member" => groups::member(&client).await,
+        "table" => records::table(&client).await,
         // Not cases either: members of the group of different clients, and their producer.
         "mixed-range" => mixed::member(&client, "range").await,
         "mixed-roundrobin" => mixed::member(&client, "roundrobin").await,

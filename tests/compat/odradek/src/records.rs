@@ -96,3 +96,21 @@ pub(crate) async fn large_message(client: &Client) -> anyhow::Result<()> {
     );
     Ok(())
 }
+
+/// Not a case: prints a compacted topic, as `tests/compat/README.md` describes.
+pub(crate) async fn table(client: &Client) -> anyhow::Result<()> {
+    let settings = [
+        ("group.id", "table-odradek"),
+        ("max.partition.fetch.bytes", "1024"),
+    ];
+    let mut reader = client.subscriber(&settings)?;
+    let mut marks = 0;
+    while marks < 64 {
+        for record in client.read(&mut reader, 1).await? {
+            let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
+            println!("{key} {}", record.value.as_ref().map_or(0, Bytes::len));
+            marks += usize::from(key.starts_with("end-"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,38 @@
+// Prints a compacted topic with kafka-go, as ../README.md describes.
+//
+//	usage: compat BOOTSTRAP TOPIC table
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/segmentio/kafka-go"
+)
+
+func main() {
+	reader := kafka.NewReader(kafka.ReaderConfig{
+		Brokers:  strings.Split(os.Args[1], ","),
+		Topic:    os.Args[2],
+		GroupID:  "table-kafka-go",
+		MaxBytes: 1024,
+		MaxWait:  500 * time.Millisecond,
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), 150*time.Second)
+	defer cancel()
+	for marks := 0; marks < 64; {
+		record, err := reader.FetchMessage(ctx)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s %d\n", record.Key, len(record.Value))
+		if bytes.HasPrefix(record.Key, []byte("end-")) {
+			marks++
+		}
+	}
+}
