@@ -157,3 +157,25 @@ async fn an_interrupted_rebalance_can_be_cancelled_or_continued() {
         cluster.wait_for("slow", is_settled).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancel_stops_a_rebalance_that_is_mostly_between_its_steps() {
+    let cluster = Cluster::start();
+    create(&cluster, "empty", 90, 1).await;
+    let grow = "rebalance --topic empty --replication-factor 3 --concurrent-moves 1 --execute";
+    let mut tool = std::process::Command::new(odradek_harness::program::cli());
+    tool.args(grow.split(' '))
+        .args(["--bootstrap-server", &cluster.bootstrap()]);
+    let mut running = tool.stdout(std::process::Stdio::null()).spawn().unwrap();
+    let commas = || {
+        ok(&cluster, "topics --describe --topic empty")
+            .matches(',')
+            .count()
+    };
+    let before = commas();
+    odradek_harness::wait::until("a move", || (before < commas()).then_some(()));
+    assert!(ok(&cluster, "rebalance --cancel").contains("was cancelled"));
+    assert!(!running.wait().unwrap().success());
+    let partitions = cluster.topic("empty").await.partitions;
+    assert!(partitions.values().any(|it| it.replicas.len() == 1));
+}

@@ -127,3 +127,29 @@ fn a_broker_with_a_revoked_certificate_refuses_clients_until_it_has_a_new_one() 
     authority.write("fourth.pem", &renewed);
     wait_for_status(200);
 }
+
+#[test]
+fn the_console_warns_of_the_account_with_which_a_broker_logs_in_to_others() {
+    let cluster = Cluster::start();
+    let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INSIDE:SASL_PLAINTEXT";
+    let jaas = "org.apache.kafka.common.security.scram.ScramLoginModule required \
+                username=\"broker\" password=\"secret\";";
+    let setup = cluster.plan.setup(4).set("process.roles", "broker");
+    let fourth = setup
+        .listener("INSIDE", port::unused())
+        .set("listener.security.protocol.map", protocols)
+        .set("inter.broker.listener.name", "INSIDE")
+        .set("sasl.enabled.mechanisms", "SCRAM-SHA-512")
+        .set("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512")
+        .set("listener.name.inside.scram-sha-512.sasl.jaas.config", jaas)
+        .set("console.listener", "127.0.0.1:0")
+        .set("console.kafka.listener", "PLAINTEXT")
+        .start_on(|folder| cluster.plan.format(4, "", folder, &[]));
+    let mut visitor = crate::console::visitor::Visitor::anonymous(&fourth);
+    for path in ["/access/users/set", "/access/users/delete"] {
+        for user in ["broker", "bob"] {
+            let page = visitor.post(path, &format!("user={user}")).expect(200).body;
+            assert_eq!(page.contains("log in to each other"), user == "broker");
+        }
+    }
+}

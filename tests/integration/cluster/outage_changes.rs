@@ -26,7 +26,6 @@ const USER: &str = "configs --describe --user NAME";
 /// is a topic, a group and a user that only this change has.
 #[rustfmt::skip]
 const CHANGES: &[(&str, &str, &str)] = &[
-    ("/brokers/duty", "broker=1&action=cordon", "configs --describe --broker 1"),
     ("/topics/create", "topic=NAME-new&replicas=1", "topics --list --topic NAME-new"),
     ("/topic/config", "topic=NAME&key=retention.ms&value=-1", "configs --describe --topic NAME"),
     ("/topic/partitions", "topic=NAME&total=2", END),
@@ -49,6 +48,8 @@ const CHANGES: &[(&str, &str, &str)] = &[
     ("consumer-groups --group NAME --topic NAME --reset-offsets --to-latest --execute", "", GROUP),
     ("consumer-groups --group NAME --topic NAME --delete-offsets", "", GROUP),
     ("consumer-groups --group NAME --delete", "", GROUP),
+    // The last one, because it keeps new partitions from broker 1.
+    ("/brokers/duty", "broker=1&action=cordon", "configs --describe --broker 1"),
 ];
 
 const ACL_TO_DELETE: &str =
@@ -56,6 +57,14 @@ const ACL_TO_DELETE: &str =
 
 /// These need a bucket, dead letters or an uneven cluster. They send the requests of the others.
 const LEFT_OUT: [&str; 3] = ["/topics/restore", "/topic/redrive", "/brokers/rebalance"];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Outage {
+    None,
+    /// The last broker has not missed the quorum yet.
+    Fresh,
+    Known,
+}
 
 struct Change {
     action: String,
@@ -132,7 +141,7 @@ impl Change {
 }
 
 /// Asks for all changes at once, and checks them when the cluster is whole again.
-fn outcomes(is_outage_known: bool) -> Vec<(String, ChangeOutcome)> {
+fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
     let mut cluster = start();
     let mut visitor = Visitor::anonymous(cluster.broker(1));
     let changes = (0..CHANGES.len()).map(|index| prepare(&cluster, &mut visitor, index));
@@ -145,22 +154,26 @@ fn outcomes(is_outage_known: bool) -> Vec<(String, ChangeOutcome)> {
     .unwrap();
     let options = format!("--command-config {}", config.path().display());
 
-    cluster.broker_mut(2).kill();
-    cluster.broker_mut(3).kill();
+    let down: &[_] = if outage == Outage::None { &[] } else { &[2, 3] };
+    down.iter().for_each(|it| cluster.broker_mut(*it).kill());
     wait::until("the quorum is missed", || {
-        (!is_outage_known || visitor.get("/topics").body.contains("no metadata quorum"))
+        (outage != Outage::Known || visitor.get("/topics").body.contains("no metadata quorum"))
             .then_some(())
     });
+    let ask = |it: &Change| it.ask(&cluster, &visitor, &options);
     let told: Vec<_> = thread::scope(|scope| {
-        let asking = changes
-            .iter()
-            .map(|it| scope.spawn(|| it.ask(&cluster, &visitor, &options)));
-        let asking: Vec<_> = asking.collect();
-        asking.into_iter().map(|it| it.join().unwrap()).collect()
+        let asking = changes.iter().map(|it| scope.spawn(|| ask(it)));
+        let end = |it: thread::ScopedJoinHandle<'_, _>| it.join().unwrap();
+        match outage {
+            Outage::None => asking.map(end).collect(),
+            // All are asked for before the first one times out.
+            _ => Vec::from_iter(asking).into_iter().map(end).collect(),
+        }
     });
-    cluster.broker_mut(2).launch_again();
-    cluster.broker_mut(3).start_again();
-    cluster.broker_mut(2).wait_until_ready();
+    down.iter()
+        .for_each(|it| cluster.broker_mut(*it).launch_again());
+    down.iter()
+        .for_each(|it| cluster.broker_mut(*it).wait_until_ready());
     wait::until("all replicas are in sync", || {
         let (code, output, _) = said(cluster.broker(1), DESCRIBE_BEHIND, "");
         (code == 0 && output.is_empty()).then_some(())
@@ -188,8 +201,15 @@ fn each_change_of_the_console_has_a_case() {
 }
 
 #[test]
+fn without_an_outage_each_change_is_done_and_shows_its_effect() {
+    for (action, told) in outcomes(Outage::None) {
+        assert_eq!(told, ChangeOutcome::Done, "{action}");
+    }
+}
+
+#[test]
 fn a_change_at_the_start_of_an_outage_is_never_called_failed_if_it_takes_effect() {
-    let told = outcomes(false);
+    let told = outcomes(Outage::Fresh);
     assert!(
         told.iter().any(|it| it.1 == ChangeOutcome::Unknown),
         "{told:?}"
@@ -198,7 +218,7 @@ fn a_change_at_the_start_of_an_outage_is_never_called_failed_if_it_takes_effect(
 
 #[test]
 fn a_change_that_is_known_to_be_impossible_is_refused() {
-    for (action, told) in outcomes(true) {
+    for (action, told) in outcomes(Outage::Known) {
         let needs_no_quorum = action.starts_with("consumer-groups");
         assert!(
             needs_no_quorum || told == ChangeOutcome::NotDone,

@@ -3,12 +3,15 @@
 use std::{
     io::{Read as _, Write as _},
     net::TcpStream,
+    time::Duration,
 };
 
 use odradek_client::{ScramHash, admin::users::ScramAlteration};
+use odradek_client::{ShareConsumer, share::config::ShareConsumerConfig};
 use odradek_harness::{
     broker::{Broker, Setup},
-    port, wait,
+    port,
+    wait::{self, PATIENCE},
 };
 use odradek_protocol::{
     ErrorCode,
@@ -390,4 +393,32 @@ async fn a_consumer_with_a_position_is_told_that_its_login_is_refused() {
     consumer.seek("t", 0, 0).unwrap();
     let polled = consumer.poll(odradek_harness::wait::PATIENCE).await;
     assert!(polled.is_err_and(|it| !it.retriable()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_share_consumer_keeps_its_records_across_the_end_of_its_login() {
+    let port = port::unused();
+    let lifetime = Duration::from_secs(1);
+    let broker = broker(port, &[("connections.max.reauth.ms", "1000")]);
+    for (arguments, input) in [
+        ("topics --create --topic jobs", ""),
+        ("console-producer --topic jobs", "job\n"),
+        (
+            "share-groups --group q --topic jobs --reset-offsets --to-earliest --execute",
+            "",
+        ),
+    ] {
+        assert_eq!(said(&broker, arguments, input).0, 0);
+    }
+    let login = super::properties(&login(port, "PLAIN", "alice", "wonderland"));
+    let client = odradek_client::ClientConfig::from_properties(login).unwrap();
+    let mut worker = ShareConsumer::new(ShareConsumerConfig::new(client, "q"));
+    worker.subscribe(&["jobs".to_owned()]);
+    assert_eq!(worker.poll(PATIENCE).await.unwrap().len(), 1);
+    tokio::time::sleep(lifetime).await;
+    let results = worker.commit().await;
+    assert!(
+        results.values().all(Result::is_ok) && results.len() == 1,
+        "{results:?}"
+    );
 }

@@ -173,14 +173,27 @@ async fn carry_out(
     Ok(outcome)
 }
 
-/// Cancels reassignments until none has begun for [`QUIET`]. A running `--execute` has no move
-/// between two of its steps, and stops only when it finds one of its moves cancelled.
+/// Cancels reassignments until no partition has moved for [`QUIET`]. A running `--execute` has no
+/// move between two of its steps, and stops only when it finds one of its moves cancelled.
 async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     let mut topics = BTreeSet::new();
     let mut outcome = Outcome::Done;
     let began = Instant::now();
     let mut quiet_since = began;
-    while matches!(outcome, Outcome::Done) && quiet_since.elapsed() < QUIET {
+    let mut placed = replicas(admin).await?;
+    while matches!(outcome, Outcome::Done) {
+        // A small move may begin and end between two looks.
+        if QUIET < quiet_since.elapsed() {
+            let now = replicas(admin).await?;
+            if placed
+                .iter()
+                .all(|(at, was)| now.get(at).is_none_or(|it| it == was))
+            {
+                break;
+            }
+            placed = now;
+            quiet_since = Instant::now();
+        }
         if CANCEL_TIME_MAX < began.elapsed() {
             output::error("new moves keep beginning: stop the program that starts them.");
             return Ok(Outcome::Failed);
@@ -209,6 +222,21 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     }
     clear_throttles(admin, topics).await?;
     Ok(outcome)
+}
+
+/// The replicas of each partition.
+async fn replicas(admin: &Admin) -> Result<ByPartition<Vec<i32>>, Failure> {
+    let topics = admin.list_topics().await?.into_values();
+    let each = topics.flat_map(|topic| {
+        let partitions = topic.partitions.into_values();
+        partitions.map(move |it| {
+            (
+                TopicPartition::new(topic.name.clone(), it.index),
+                it.replicas,
+            )
+        })
+    });
+    Ok(each.collect())
 }
 
 /// Removes the throttles of these topics, and those that an interrupted run has left.

@@ -25,11 +25,12 @@ mod restore;
 mod topics;
 mod users;
 
-use std::rc::Rc;
+use std::{rc::Rc, time::Duration};
 
 use futures_util::FutureExt;
 use http::StatusCode;
 use odradek_client::{parse_uuid, uuid_text};
+use tokio::time::timeout;
 
 pub(crate) use self::receipts::Receipts;
 use self::{plan::Plan, receipts::Receipt};
@@ -55,6 +56,9 @@ const USER_OPERATOR: &str = "If a KafkaUser manages this user, change that resou
 
 /// The size limit of the encoded values of a form. They may contain a record.
 pub(crate) const VALUES_BYTES_MAX: usize = 1 << 20;
+
+/// Less than the time limit of a request, so that the page can say what is known.
+const ACTION_TIME_MAX: Duration = Duration::from_secs(22);
 
 /// The parameters of a confirmation with its own id, and with that of the topic of its preview.
 const RECEIPT: &str = "receipt";
@@ -188,7 +192,11 @@ async fn carry_out(
     let detail = (!plan.pinned.is_empty()).then_some(plan.pinned.as_str());
     tracing::info!(?principal, peer = %visit.peer, ?change, detail, "console change");
     *receipt = Receipt::Unknown;
-    match plan.action.await {
+    let late = || Err(Problem::doubtful("There was no answer in time."));
+    match timeout(ACTION_TIME_MAX, plan.action)
+        .await
+        .unwrap_or_else(|_| late())
+    {
         Ok(notice) => {
             let url = plan.next_url.unwrap_or_else(|| back.url.clone());
             *receipt = Receipt::Done {

@@ -158,6 +158,28 @@ fn each_changed_byte_costs_no_record_or_is_reported() {
 }
 
 #[test]
+fn a_hole_in_unflushed_batches_is_no_loss_if_the_journal_has_it() {
+    let (process, mut log) = Process::with_entries();
+    let path = Path::new("/data/t-0/00000000000000000000.log");
+    let batch_bytes = process.disk.stat(path).unwrap().len / 4;
+    for offset in 4..6 {
+        log.append_group(&[request(batch(offset, 1, 10))], from_client());
+    }
+    let written = read_file(&process.disk, path).unwrap();
+    // The last two batches were never acknowledged.
+    for (damaged, is_repaired) in [(1, true), (3, true), (4, false)] {
+        let next = process.after_power_loss();
+        write_file_atomically(&next.disk, path, &written).unwrap();
+        next.disk
+            .corrupt(path, damaged * batch_bytes + 30, 4)
+            .unwrap();
+        let (log, recovery) = next.open("t-0");
+        assert_filled(log.view(), 0, 4);
+        assert_eq!(recovery.has_cut_records, !is_repaired, "batch {damaged}");
+    }
+}
+
+#[test]
 fn a_journal_that_is_missing_or_cut_short_is_reported_at_each_start() {
     let path = Path::new(JOURNAL);
     for len in [None, Some(0), Some(FRAMES_START), Some(4 * FRAMES_START)] {

@@ -214,3 +214,19 @@ pub(crate) fn refused(error: &WriteError) -> Option<Obstacle> {
     let message = format!("cannot {}: {}. {remedy}", error.action, status.message);
     refusals::is_final(status).then(|| Obstacle::permanent("WriteRefused", message))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_that_refuses_a_service_does_not_cost_it_its_node_port() {
+        let policy = json!({ "message": "ValidatingAdmissionPolicy denied the nodePort" });
+        let taken = json!({ "reason": "FieldValueInvalid", "field": "spec.ports[0].nodePort" });
+        for (cause, expected) in [(policy, false), (taken, true)] {
+            let status = json!({ "code": 422, "details": { "causes": [cause] } });
+            let status = serde_json::from_value(status).expect("a valid Status");
+            assert_eq!(refuses_node_port(&status), expected);
+        }
+    }
+}
