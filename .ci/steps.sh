@@ -186,7 +186,6 @@ step_clients() {
   cargo xtask compat --broker odradek --cases "$(IFS=,; echo "${cases[*]}")"
   cargo xtask compat groups --broker odradek \
     --cases group-join-leave,transaction-offsets,share-dead-letters,share-read-committed
-  cargo xtask compat tables
   cargo xtask compat oauth
   cargo xtask security --only audit
 }

@@ -51,7 +51,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [mutants, upgrade --rate 500]
+        command: [mutants, upgrade --rate 500, compat tables]
     env:
       CARGO_PROFILE_DEV_DEBUG: "0"
     steps:
