@@ -1,4 +1,3 @@
-{{- include "operator.defaults" . -}}
 {{- $name := include "operator.name" . }}
 {{- $account := include "operator.serviceAccount" . }}
 {{- $own := .Release.Namespace }}

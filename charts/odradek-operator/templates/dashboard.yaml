@@ -1,4 +1,3 @@
-{{- include "operator.defaults" . -}}
 {{- if .Values.dashboard.enabled }}
 apiVersion: v1
 kind: ConfigMap

@@ -1,4 +1,3 @@
-{{- include "operator.defaults" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

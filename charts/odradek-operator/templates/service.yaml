@@ -1,4 +1,3 @@
-{{- include "operator.defaults" . -}}
 {{- if .Values.service.enabled }}
 apiVersion: v1
 kind: Service

@@ -50,9 +50,6 @@ pub struct Membership {
     /// Whether the process must restart as a controller before it can vote.
     #[serde(default)]
     pub is_broker_only: bool,
-    /// Whether the process lacks the role `broker`. `None` if its image has no such nodes.
-    #[serde(default)]
-    pub is_controller_only: Option<bool>,
     /// The cluster that the folder belongs to; `None` for a new folder.
     #[serde(flatten)]
     pub quorum: Option<Quorum>,
@@ -366,9 +363,6 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         bootstrap: &str,
         topic: &str,
     ) -> impl Future<Output = Result<Option<usize>, Error>> + Send;
-
-    /// Whether a broker can replicate through a bucket, once its features are finalized.
-    fn supports_relay(&self, bootstrap: &str) -> impl Future<Output = Result<bool, Error>> + Send;
 
     /// Raises features to these levels. The controller refuses unless every broker supports them.
     fn finalize(

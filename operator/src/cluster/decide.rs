@@ -28,9 +28,7 @@ pub(super) fn decide(gathered: &Gathered, survey: Survey, new_token: &str) -> De
     plan.writes
         .extend(claim_metadata::writes(&cluster, observed));
     plan.obstacles.extend(survey.held_brokers);
-    let (mut plan, awaited) = gathered.security.restrict(&cluster, observed, plan);
-    plan.obstacles.extend(survey.held_pools);
-    plan.obstacles.extend(survey.held_relay);
+    let (plan, awaited) = gathered.security.restrict(&cluster, observed, plan);
     Decision {
         cluster,
         plan,

@@ -17,7 +17,6 @@ use super::{
         checks, copies, disruption_budget, ephemeral, firewall, late_revocation, maintenance,
         members,
         placement::{self, Placement},
-        relay_support,
     },
     tls::security::Security,
 };
@@ -30,10 +29,6 @@ pub(super) struct Survey {
     pub(super) placement: Placement,
     /// Why brokers beyond the specification keep their pods.
     pub(super) held_brokers: Option<Obstacle>,
-    /// Why the controller pools get no pods yet.
-    pub(super) held_pools: Option<Obstacle>,
-    /// Why the brokers do not get `spec.relayBucket` yet.
-    pub(super) held_relay: Option<Obstacle>,
     /// The mistake in a Secret of the bucket.
     pub(super) bad_secret: Option<Obstacle>,
 }
@@ -45,15 +40,6 @@ pub(super) async fn survey<B: Brokers>(
     observed: &Observed,
     security: &Security,
 ) -> Result<Result<Survey, Obstacle>, ReconcileError> {
-    let (reduced, held_pools) = quorum::support::hold_back(context, resource, observed)
-        .await
-        .unzip();
-    let resource = reduced.as_ref().unwrap_or(resource);
-    let held_relay = relay_support::obstacle(&context.brokers, resource, observed).await;
-    let without_relay = held_relay
-        .is_some()
-        .then(|| relay_support::without_relay(resource));
-    let resource = without_relay.as_deref().unwrap_or(resource);
     let mut cluster = match check(context, resource, observed, security) {
         Ok(cluster) => cluster,
         Err(mistake) => return Ok(Err(mistake)),
@@ -82,8 +68,6 @@ pub(super) async fn survey<B: Brokers>(
         cluster,
         placement,
         held_brokers,
-        held_pools,
-        held_relay,
         bad_secret,
     }))
 }
@@ -97,11 +81,11 @@ fn check<B>(
 ) -> Result<ValidCluster, Obstacle> {
     let mut cluster = validate(resource, &context.environment)?;
     security.check()?;
-    checks::image(&cluster, observed, security.transition.roll_to.stage)?;
+    checks::image(&cluster, observed)?;
     ephemeral::check(&cluster, observed)?;
     checks::retained_volumes(&cluster, observed)?;
     checks::late_restore(&cluster, observed)?;
-    cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
+    cluster.blocked_hosts = copies::blocked_hosts(&cluster.names, resource, observed)?;
     cluster.transition = security.transition.clone();
     cluster
         .startup

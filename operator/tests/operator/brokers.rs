@@ -92,10 +92,6 @@ pub(crate) struct MemoryBrokers {
     pub(crate) moves_hang: Arc<Mutex<bool>>,
     /// The unregistered brokers, each with the UID that its pod had then.
     unregistered: Arc<Mutex<BTreeMap<usize, Value>>>,
-    /// Whether the controller refuses to unregister a running broker, as an earlier version does.
-    pub(crate) has_old_controller: Arc<Mutex<bool>>,
-    /// Whether their image is too old for the relay.
-    pub(crate) lack_relay: Arc<Mutex<bool>>,
     /// The ids that an unregistration has cordoned.
     pub(crate) cordoned: Arc<Mutex<BTreeSet<usize>>>,
     /// The orders that brokers follow.
@@ -154,9 +150,9 @@ impl MemoryBrokers {
             accounts account_changes existing load told have_new_disks leaderless lost_records
             readiness silent delay
             silent_address controller behind known voters second_is_broker_only moves_hang
-            unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
+            unregistered cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors lack_relay disks relays config_warnings passwords refuse_acls voter_lags
+            nodes mirrors disks relays config_warnings passwords refuse_acls voter_lags
         }
     }
 
@@ -603,10 +599,6 @@ impl Brokers for MemoryBrokers {
         Ok(partitions.map(|(_, it)| it.replicas.len()).min())
     }
 
-    async fn supports_relay(&self, _: &str) -> Result<bool, Error> {
-        Ok(!*self.lack_relay.lock())
-    }
-
     async fn finalize(&self, _: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
         self.count_write()?;
         self.newer_features
@@ -624,9 +616,6 @@ impl Brokers for MemoryBrokers {
         let duty = self.duty("", broker).await.map_err(|_| Error::NoBroker)?;
         let duty = duty.ok_or_else(|| refused(ErrorCode::BrokerIdNotRegistered))?;
         assert!(duty.has_nothing(), "broker {broker} still has replicas");
-        if *self.has_old_controller.lock() {
-            return Err(refused(ErrorCode::InvalidRequest));
-        }
         self.count_write()?;
         assert_eq!(self.orders.lock().remove(&broker), Some(Order::Remove));
         let node = self.server.configured_nodes().remove(&broker);

@@ -314,37 +314,6 @@ async fn one_controller_with_an_empty_volume_votes_again_as_a_new_member_but_two
 }
 
 #[tokio::test]
-async fn an_old_image_or_metadata_version_holds_the_pool_back_but_not_the_upgrade() {
-    let world = about_to_move().await;
-    world.brokers.nodes.lock().have_old_image = true;
-    step(&world).await;
-    world.assert_progress("Ready Stalled ImageTooOld", "set spec.image");
-    let writes = world.server.take_writes();
-    assert!(
-        writes
-            .iter()
-            .all(|it| it.contains("/status") || it.contains("/events")),
-        "{writes:?}"
-    );
-
-    world.brokers.nodes.lock().have_old_image = false;
-    world
-        .brokers
-        .newer_features
-        .lock()
-        .insert("metadata.version".to_owned(), 30);
-    world.change(json!({ "image": "odradek:new", "upgrade": { "finalize": false } }));
-    world.change(json!({ "rollout": { "skipPreflight": true } }));
-    assert_eq!(settle(&world).await.len(), 3);
-    world.assert_progress("Ready Stalled FinalizeHeld", "spec.upgrade.finalize");
-    assert_eq!(count_pods(&world), 3);
-
-    world.change(json!({ "upgrade": { "finalize": true, "finalizeAfterSeconds": 0 } }));
-    assert!(settle(&world).await.is_empty());
-    assert_ready_with(&world, &[100, 101, 102]);
-}
-
-#[tokio::test]
 async fn new_controllers_have_lost_no_volume_while_no_broker_reports_the_voters() {
     let world = about_to_move().await;
     step(&world).await;

@@ -102,15 +102,6 @@ async fn a_copy_gets_no_bucket_that_a_person_has_not_named() {
 }
 
 #[tokio::test]
-async fn pods_of_an_earlier_operator_are_tied_to_their_namespace_without_a_restart() {
-    let world = legacy().await;
-    assert!(world.settle().await.is_empty());
-    let bound = world.broker_property("admin.listener").unwrap();
-    assert_eq!(bound, "demo-broker-1.demo-brokers.default.svc:9644");
-    assert_is_held(&restore(&world, "prod")).await;
-}
-
-#[tokio::test]
 async fn a_copy_from_a_backup_of_an_earlier_operator_is_stopped() {
     let copy = restore(&legacy().await, "prod");
     copy.settle().await;
@@ -119,21 +110,6 @@ async fn a_copy_from_a_backup_of_an_earlier_operator_is_stopped() {
         assert!(copy.server.get(&World::claim(id)).is_some());
     }
     assert_is_held(&copy).await;
-}
-
-#[tokio::test]
-async fn a_cluster_that_has_moved_under_an_earlier_operator_keeps_running() {
-    let world = legacy().await;
-    let moved = restore(&world, "old");
-    for claim in (0..3).map(World::claim) {
-        let annotations = &moved.server.get(&claim).unwrap()["metadata"]["annotations"];
-        world.server.patch(
-            &claim,
-            json!({ "metadata": { "annotations": annotations } }),
-        );
-    }
-    assert!(world.settle().await.is_empty());
-    assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 
 #[tokio::test]

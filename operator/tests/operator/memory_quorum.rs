@@ -16,8 +16,6 @@ use super::{api_server::ApiServer, brokers::MemoryBrokers};
 
 #[derive(Clone, Default)]
 pub(crate) struct Nodes {
-    /// Whether the image is from before controller-only nodes.
-    pub(crate) have_old_image: bool,
     has_pools: bool,
     by_id: BTreeMap<usize, Node>,
 }
@@ -111,7 +109,6 @@ impl MemoryBrokers {
             directory_id: format!("{digits:A>21}A"),
             is_broker_only: roles == Some("broker")
                 || *self.second_is_broker_only.lock() && address.contains(".1:"),
-            is_controller_only: (!nodes.have_old_image).then_some(roles == Some("controller")),
             quorum: self.known.lock().get(address).cloned().or(of_volume),
         }
     }

@@ -66,25 +66,6 @@ async fn both_buckets_share_a_store_and_a_new_url_restarts_the_brokers() {
 }
 
 #[tokio::test]
-async fn an_older_image_gets_the_relay_bucket_only_after_its_upgrade() {
-    let world = World::new(json!({})).await;
-    world.put_keys("right");
-    *world.brokers.lack_relay.lock() = true;
-    world.change(json!({ "relayBucket": relay() }));
-    assert!(world.settle().await.is_empty());
-    world.assert_progress("Ready Stalled ImageTooOld", "set spec.image");
-    assert_eq!(world.broker_property("tier.relay.url"), None);
-
-    *world.brokers.lack_relay.lock() = false;
-    world.change(json!({ "image": "odradek:newer" }));
-    world.reconcile().await;
-    assert_eq!(world.broker_property("tier.relay.url"), None);
-    world.settle().await;
-    assert_eq!(world.broker_property("tier.relay.url").unwrap(), URL);
-    assert_eq!(world.reason("Ready"), "AllBrokersReady");
-}
-
-#[tokio::test]
 async fn the_condition_of_the_relay_bucket_is_true_only_after_it_has_worked() {
     const CONDITION: &str = "RelayBucketUsable";
     let world = World::new(json!({})).await;

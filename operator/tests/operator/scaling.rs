@@ -521,19 +521,6 @@ async fn a_broker_is_unregistered_before_its_stateful_set_shrinks() {
 }
 
 #[tokio::test]
-async fn a_broker_is_removed_although_an_old_controller_does_not_unregister_it() {
-    let (server, brokers) = begin().await;
-    *brokers.has_old_controller.lock() = true;
-    for replicas in [5, 3] {
-        scale(&server, &brokers, replicas);
-        settle(&server, &brokers).await;
-    }
-    assert_eq!(ready(&server), (json!("True"), json!("AllBrokersReady")));
-    assert_eq!(server.wanted_pods(), 3);
-    assert!(!brokers.is_unregistered(3));
-}
-
-#[tokio::test]
 async fn an_unregistered_broker_restarts_if_the_specification_is_reverted() {
     for writes in 0..15 {
         if interrupted_removal(writes + 1)

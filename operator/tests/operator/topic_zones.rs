@@ -55,7 +55,6 @@ async fn real_brokers_accept_the_fields() {
         format!("tier.relay.url=file://{}\n", folder.display())
     }
     let (_processes, brokers) = RealBrokers::start_in(&RACKS, relay).await;
-    assert!(brokers.supports_relay(HOST).await.unwrap());
     let mut world = World::with(ApiServer::default(), brokers);
     Box::pin(set_change_and_remove(&mut world)).await;
 }

@@ -261,53 +261,24 @@ async fn more_brokers_do_not_change_min_in_sync_replicas() {
     );
 }
 
-/// A cluster with the annotations that the operator of tests/upgrade-from writes.
-async fn cluster_of_first_operator() -> World {
-    let world = World::new(json!({ "replicas": 1 })).await;
-    let startup = json!({
-        "chosen": { "image": "odradek:0", "replicationFactor": 1 },
-        "specified": {
-            "config": {}, "image": null, "pod": {}, "resources": {},
-            "topicDefaults": {
-                "minInSyncReplicas": null, "partitions": 1, "replicationFactor": null,
-            },
-        },
-    });
-    let without = |name: &str| json!({ "metadata": { "annotations": { name: null } } });
-    let set = json!({
-        "metadata": { "annotations": { STARTUP: startup.to_string() } },
-        "spec": { "template": without(STARTUP) },
-    });
-    let path = "/apis/apps/v1/namespaces/default/statefulsets/demo-broker";
-    world.server.patch(path, set);
-    world.server.patch(&World::pod(0), without(STARTUP));
-    world.server.patch(&World::claim(0), without(QUORUM));
-    world
-}
-
 #[tokio::test]
-async fn a_cluster_of_the_first_operator_restarts_only_for_another_image_and_can_go_back() {
-    let world = cluster_of_first_operator().await;
-    let has_new_keys = || {
-        let path = "/api/v1/namespaces/default/configmaps/demo-brokers";
-        let files = world.server.get(path).expect("the cluster was created");
-        files.to_string().contains("admin.bootstrap")
-    };
-    // The old broker answers no question on its admin port.
-    *world.brokers.silent.lock() = true;
-    for (replicas, reason) in [(3, "InvalidSpecification"), (1, "AllBrokersReady")] {
-        world.change(json!({ "replicas": replicas }));
+async fn the_image_of_the_first_operator_is_refused_and_a_later_one_restarts_no_broker() {
+    for (first, reason) in [
+        ("odradek:0", "AllBrokersReady"),
+        ("odradek:1", "ImageTooOld"),
+    ] {
+        let world = World::new(json!({ "replicas": 1, "image": "odradek:1" })).await;
+        let pod = world.server.get(&World::pod(0)).expect("the pod exists");
+        let text = pod["metadata"]["annotations"][STARTUP].as_str();
+        let mut startup: Value = serde_json::from_str(text.expect("it is noted")).expect("JSON");
+        startup["chosen"]["standaloneImage"] = first.into();
+        let noted = json!({ "metadata": { "annotations": { STARTUP: startup.to_string() } } });
+        let set = "/apis/apps/v1/namespaces/default/statefulsets/demo-broker";
+        world
+            .server
+            .patch(set, json!({ "spec": { "template": noted } }));
+        world.server.patch(&World::pod(0), noted);
         assert!(world.settle().await.is_empty());
         assert_eq!(world.reason("Ready"), reason);
     }
-    assert!(!has_new_keys());
-    for image in ["odradek:1", "odradek:0", "odradek:1"] {
-        world.change(json!({ "image": image }));
-        assert_eq!(world.settle().await, ["demo-broker-0"]);
-        assert_eq!(has_new_keys(), image == "odradek:1");
-        *world.brokers.silent.lock() = image == "odradek:0";
-    }
-    world.change(json!({ "replicas": 3 }));
-    assert!(world.settle().await.is_empty());
-    assert_eq!(world.server.wanted_pods(), 3);
 }

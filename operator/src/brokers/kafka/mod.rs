@@ -417,13 +417,6 @@ impl Brokers for KafkaBrokers {
         Ok(partitions.map(|it| it.replicas.len()).min())
     }
 
-    async fn supports_relay(&self, bootstrap: &str) -> Result<bool, Error> {
-        const RELAY_LEVEL: i16 = 31;
-        let features = self.admin(bootstrap)?.describe_features().await?.features;
-        let version = features.get("metadata.version");
-        Ok(version.is_some_and(|it| RELAY_LEVEL <= it.supported_max))
-    }
-
     async fn finalize(&self, bootstrap: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
         let admin = self.admin(bootstrap)?;
         admin

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::{
     field_keys, listener_keys,
@@ -130,7 +129,8 @@ pub struct Chosen {
     /// Whether the default of `min.insync.replicas` was specified earlier, or has changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_min_in_sync: bool,
-    /// The image with which the first operator created this cluster, if it did.
+    /// The image with which the first operator created this cluster, if it did. It is part of the
+    /// revision, so dropping it would restart the brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standalone_image: Option<String>,
     /// The ids of the pods, if their namespace assigns them. A change restarts no broker.
@@ -228,18 +228,7 @@ impl Startup {
         }
     }
 
-    /// The settings in the annotation of a StatefulSet itself. The first operator kept them there,
-    /// and its pods have no copy.
-    pub(crate) fn of_first_operator(set: &Value) -> Option<Self> {
-        let text = set["metadata"]["annotations"][STARTUP].as_str()?;
-        let mut startup: Self = serde_json::from_str(text).ok()?;
-        startup.chosen.standalone_image = Some(startup.image().to_owned());
-        // The first operator created only clusters of one broker.
-        (startup.chosen.replication_factor == 1).then_some(startup)
-    }
-
-    /// Whether the image is that of the first operator. Its broker cannot be joined by others, has
-    /// no TLS, and answers no question of the operator on its admin port.
+    /// Whether the image is that of the first operator, which this one cannot run.
     pub fn is_standalone(&self) -> bool {
         self.chosen.standalone_image.as_deref() == Some(self.image())
     }

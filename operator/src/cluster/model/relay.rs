@@ -10,7 +10,7 @@ use crate::crd::{
 };
 
 /// The broker config that lets consumers read from followers.
-pub(crate) const SELECTOR: &str = "replica.selector.class";
+const SELECTOR: &str = "replica.selector.class";
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 /// The entry for [`SELECTOR`], if it is wanted and `spec.config` has none.

@@ -1,7 +1,7 @@
 //! Finds mistakes in a specification that the API server's rules cannot find. Pure. The result is a
 //! [`ValidCluster`] for the other stages, or a message that says what to change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::Affinity;
 use kube::{Resource, ResourceExt};
@@ -11,7 +11,6 @@ use super::{
     additions::Additions,
     field_keys,
     firewall::Firewall,
-    isolation::Isolation,
     listener_checks,
     names::Names,
     network::Network,
@@ -78,8 +77,9 @@ pub struct ValidCluster {
     pub transition: Transition,
     /// When a restart may begin that nobody has asked for.
     pub windows: Windows,
-    /// Keeps copies of the cluster apart.
-    pub isolation: Isolation,
+    /// In an adopted copy: the hosts of the original, which the metadata on the volumes names. They
+    /// are no part of a pod's revision.
+    pub blocked_hosts: BTreeSet<String>,
     /// How far the restore from a backup has come.
     pub restore_stage: RestoreStage,
     /// How many brokers Kubernetes may evict at once.
@@ -178,7 +178,7 @@ pub fn validate(
         startup,
         restore_stage: RestoreStage::of(cluster),
         windows: Windows::parse(&spec.maintenance_time_windows).map_err(invalid)?,
-        isolation: Isolation::default(),
+        blocked_hosts: BTreeSet::new(),
         evictions: 1,
         warnings: [warnings, listener_checks::check(spec).map_err(invalid)?].concat(),
         names,

@@ -68,13 +68,13 @@ impl Location {
 }
 
 /// The headless Service in the brokers' configs.
-pub(crate) fn configured_service<'a>(names: &Names, observed: &'a Observed) -> Option<&'a str> {
+fn configured_service<'a>(names: &Names, observed: &'a Observed) -> Option<&'a str> {
     // The listeners for brokers come last. Client listeners may have any host.
     advertised(names, observed).filter_map(service_of).last()
 }
 
 /// The values of a key in the configs of all brokers.
-pub(crate) fn configured<'a>(
+fn configured<'a>(
     names: &Names,
     observed: &'a Observed,
     key: &'a str,

@@ -24,7 +24,7 @@ use crate::{
         id_range::{ID_RANGE, ZONES},
         metadata::Texts,
         names::{CLUSTER, Names, SET},
-        pod_revision::{Ids, Startup},
+        pod_revision::Ids,
         pools::Pools,
         roster::Roster,
         task::{INCIDENT, Incident, TASK, Task},
@@ -308,10 +308,7 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     observed.foreign_pods = foreign;
     let ephemeral: Vec<_> = brokers.iter().filter_map(ephemeral_claim).collect();
     for pod in brokers {
-        let mut pod = BrokerPod::new(pod).map_err(kube::Error::SerdeError)?;
-        if pod.startup.is_none() {
-            pod.startup = observed.sets.values().find_map(Startup::of_first_operator);
-        }
+        let pod = BrokerPod::new(pod).map_err(kube::Error::SerdeError)?;
         observed.pods.push(pod);
     }
     observed

@@ -219,11 +219,6 @@ impl BrokerPod {
         !self.ready && self.running_since.is_some_and(is_recent)
     }
 
-    /// Whether it runs the image of the first operator ([`Startup::is_standalone`]).
-    pub fn is_standalone(&self) -> bool {
-        self.startup.as_ref().is_some_and(Startup::is_standalone)
-    }
-
     /// Reads a pod.
     pub fn new(pod: DynamicObject) -> Result<Self, serde_json::Error> {
         let name = pod.name_any();

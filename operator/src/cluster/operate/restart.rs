@@ -295,12 +295,6 @@ impl<'a, B: Brokers> Restart<'a, B> {
         asked: &BrokerPod,
         leaving: &Broker<'_>,
     ) -> Objections {
-        if asked.is_standalone() {
-            return Objections {
-                awaited: None,
-                never_safe: vec!["all partitions".to_owned()],
-            };
-        }
         let address = admin_address(asked).unwrap_or_default();
         let name = &leaving.name;
         let brokers = &self.context.brokers;

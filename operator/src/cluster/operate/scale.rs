@@ -190,19 +190,9 @@ async fn unregister<B: Brokers>(
     id: usize,
 ) -> Result<(), Error> {
     let bootstrap = cluster.names.bootstrap_host();
-    let Err(error) = context.brokers.unregister(&bootstrap, id).await else {
-        return Ok(());
-    };
-    match error.code() {
-        Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
-        // The controller of an earlier version unregisters only stopped brokers.
-        Some(ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion) => {
-            tracing::info!(broker = id, %error,
-                "the broker cannot be unregistered, and is stopped anyway"
-            );
-            Ok(())
-        }
-        _ => Err(error),
+    match context.brokers.unregister(&bootstrap, id).await {
+        Err(error) if error.code() == Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
+        result => result,
     }
 }
 

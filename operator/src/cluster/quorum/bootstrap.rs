@@ -74,7 +74,7 @@ impl<B: Brokers> Bootstrap<'_, B> {
         let layout = self.observed.layout().unwrap_or_default();
         let mut waiting = None;
         let mut obstacles = Vec::new();
-        let starting = self.observed.pods.iter().filter(|pod| !pod.is_standalone());
+        let starting = self.observed.pods.iter();
         for pod in starting.filter(|pod| !pod.ready && !pod.terminating && !pod.is_on_silent_node())
         {
             let newcomer = pod.running_since.zip(admin_address(pod));

@@ -136,7 +136,6 @@ async fn decide<B: Brokers>(
         // A terminating pod may belong to an earlier cluster of this name.
         let is_member = |pod: &&BrokerPod| pod.name == name && !pod.terminating;
         let pod = observed.pods.iter().find(is_member);
-        let pod = pod.filter(|pod| !pod.is_standalone());
         // Without a claim, the decision for this broker could not be stored.
         let pod = pod.filter(|pod| observed.claims.iter().any(|claim| claim.pod == pod.name));
         let running = pod.and_then(|pod| Some((pod, pod.running_since?, admin_address(pod)?)));

@@ -6,7 +6,6 @@
 //! - `record`: reads the present voters, and stores them
 //! - `reset`: starts an ephemeral cluster anew after the loss of its quorum
 //! - `roles`: finds the brokers that must restart for another role
-//! - `support`: holds controller pools back until the cluster can work with them
 
 pub(crate) mod bootstrap;
 pub mod initial_voters;
@@ -14,7 +13,6 @@ pub(crate) mod membership;
 mod record;
 mod reset;
 pub(crate) mod roles;
-pub(crate) mod support;
 
 pub(crate) use self::record::survey;
 use self::{bootstrap::Bootstrap, initial_voters::QuorumState};

@@ -12,7 +12,6 @@ use crate::{
     brokers::Brokers,
     cluster::{
         model::{
-            network::TlsStage,
             obstacle::Obstacle,
             pod_revision::Startup,
             pool_checks,
@@ -23,21 +22,14 @@ use crate::{
     kubernetes::manifest::Kind,
 };
 
-/// Refuses more brokers and TLS while the image of the first operator runs or is specified.
-pub(crate) fn image(
-    cluster: &ValidCluster,
-    observed: &Observed,
-    tls: TlsStage,
-) -> Result<(), Obstacle> {
-    let is_standalone = plan::startup(cluster, observed).is_standalone()
-        || observed.pods.iter().any(BrokerPod::is_standalone);
-    let brokers = cluster.roster.nodes().len().max(observed.replicas());
-    if is_standalone && (1 < brokers || !cluster.roster.layout().is_plain() || tls != TlsStage::Off)
-    {
-        return Err(invalid(
-            "the first image of this cluster supports only one broker, without TLS: set \
-             spec.image to a newer image, and make the other changes when it runs",
-        ));
+/// Refuses a cluster whose broker would not start with the config that this operator writes.
+pub(crate) fn image(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
+    let running = observed.pods.iter().filter_map(|it| it.startup.as_ref());
+    let next = plan::startup(cluster, observed);
+    if running.chain([&next]).any(Startup::is_standalone) {
+        let message = "the first image of this cluster has no quorum: return to the operator of \
+                       commit c5e893fb, and let it roll out a newer spec.image";
+        return Err(Obstacle::permanent("ImageTooOld", message));
     }
     Ok(())
 }
@@ -64,7 +56,7 @@ pub(crate) fn retained_volumes(
 /// same, but only after the status has the cluster id.
 pub(crate) fn late_restore(cluster: &ValidCluster, observed: &Observed) -> Result<(), Obstacle> {
     let has_started_without = revision::earlier(observed)
-        .is_some_and(|it| it.restore().is_none() && revision::has_served(&it, observed));
+        .is_some_and(|it| it.restore().is_none() && revision::has_served(observed));
     if cluster.startup.restore().is_some() && has_started_without {
         return Err(invalid(
             "spec.restore cannot be added to a cluster that has started: remove the field. For a \

@@ -4,6 +4,8 @@
 //! copied StatefulSets and pods before it notes the new location on the PVCs. Until then no
 //! other stage runs, and pods that cannot start stay, because Velero restores files through them.
 
+use std::collections::BTreeSet;
+
 use kube::{
     Client, ResourceExt,
     api::{DeleteParams, Patch, PropagationPolicy},
@@ -16,13 +18,9 @@ use super::{
 };
 use crate::{
     cluster::{
-        model::{
-            isolation::{Isolation, NAMESPACE},
-            names::Names,
-            obstacle::Obstacle,
-        },
+        model::{isolation::NAMESPACE, names::Names, obstacle::Obstacle},
         observe::{
-            location::{LOCATION, Location, configured, configured_service},
+            location::{LOCATION, Location},
             objects::{Observed, api},
             pods::BrokerPod,
         },
@@ -53,12 +51,6 @@ fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step
         let mut noted = observed.claims.iter().filter_map(Location::noted);
         return Step::Proceed(noted.any(|it| it == location).then_some(location));
     }
-    // An earlier operator let volumes move to another namespace. Such a cluster keeps running.
-    let has_moved = configured_service(names, observed) == Some(&here)
-        && observed.pods.iter().any(|it| it.ready && is_legacy(it));
-    if has_moved {
-        return Step::Proceed(Some(Location::new(&here)));
-    }
     if is_confirmed(names, cluster) {
         return Step::Adopt(location.adopted(names, observed));
     }
@@ -71,22 +63,14 @@ fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step
     );
     let obstacle = Obstacle::permanent("CopiedCluster", message);
     let can_start = |pod: &BrokerPod| {
-        let pinned = format!("{}.{}:", pod.name, location.service);
-        let mut admin = configured(names, observed, "admin.listener");
-        let is_pinned = admin.any(|it| it.starts_with(&pinned));
-        pod.annotations
-            .get(NAMESPACE)
-            .map_or(!is_pinned, |it| it == names.namespace())
+        let pinned = pod.annotations.get(NAMESPACE);
+        pinned.is_none_or(|it| it == names.namespace())
     };
     if observed.pods.iter().any(can_start) {
         Step::Stop(obstacle)
     } else {
         Step::Hold(obstacle)
     }
-}
-
-fn is_legacy(pod: &BrokerPod) -> bool {
-    !pod.annotations.contains_key(NAMESPACE)
 }
 
 fn is_confirmed(names: &Names, cluster: &KafkaCluster) -> bool {
@@ -110,22 +94,18 @@ fn remedy(names: &Names, cluster: &KafkaCluster) -> String {
     )
 }
 
-/// The isolation of a cluster that may run. Refuses an unconfirmed bucket in an adopted copy.
-pub(crate) fn isolation(
+/// The hosts that a copy must not reach. Refuses an unconfirmed bucket in an adopted copy.
+pub(crate) fn blocked_hosts(
     names: &Names,
     cluster: &KafkaCluster,
     observed: &Observed,
-) -> Result<Isolation, Obstacle> {
+) -> Result<BTreeSet<String>, Obstacle> {
     let blocked_hosts = Location::of(names, observed).former_hosts;
     if !blocked_hosts.is_empty() && cluster.spec.bucket.is_some() && !is_confirmed(names, cluster) {
         let message = format!("this cluster is a copy. {}", remedy(names, cluster));
         return Err(Obstacle::permanent("CopiedCluster", message));
     }
-    let legacy = observed.pods.iter().filter(|it| is_legacy(it));
-    Ok(Isolation {
-        blocked_hosts,
-        legacy_pods: legacy.map(|it| it.name.clone()).collect(),
-    })
+    Ok(blocked_hosts)
 }
 
 /// Takes the next step for a copy. Returns why the other stages must not run.

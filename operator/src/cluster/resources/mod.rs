@@ -10,7 +10,6 @@
 //! - `late_revocation`: lets running brokers get CRLs with a roll that happens anyway
 //! - `vintage`: whether the cluster is older than the present defaults
 //! - `firewall`: how much its NetworkPolicy may close and open
-//! - `relay_support`: keeps the relay's bucket away from older images
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
 //! - `restore`: the settings of a restore, and the pods that lack them
 //! - [`build`]: the objects that the specification asks for
@@ -49,7 +48,6 @@ pub(crate) mod ownership;
 pub mod placement;
 pub mod plan;
 pub(crate) mod recreate;
-pub(crate) mod relay_support;
 pub(crate) mod relocation;
 pub(crate) mod restore;
 pub(crate) mod retention;

@@ -16,10 +16,9 @@ use super::{
 use crate::{
     cluster::{
         model::{
-            obstacle::Obstacle, pod_revision::STARTUP, roster::Roster, transition::gate::Gate,
-            validate::ValidCluster,
+            obstacle::Obstacle, roster::Roster, transition::gate::Gate, validate::ValidCluster,
         },
-        observe::objects::{Observed, annotation},
+        observe::objects::Observed,
     },
     crd::warnings::Warning,
     kubernetes::{
@@ -234,10 +233,6 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
     if manifest.kind == Kind::StatefulSet {
         keep_immutable_fields(&mut manifest.document, existing);
         ephemeral::keep_volume(&mut manifest.document, existing);
-        // This annotation is the only description of a pod of the first operator.
-        if let Some(startup) = annotation(existing, STARTUP) {
-            manifest.document["metadata"]["annotations"][STARTUP] = startup.into();
-        }
     }
     if manifest.kind == Kind::Service {
         plan.obstacles

@@ -49,7 +49,7 @@ pub fn startup(cluster: &ValidCluster, observed: &Observed) -> Startup {
             || cluster.roster.nodes().iter().any(|it| it.pool == *name)
     });
     let mut startup = wanted.after(earlier, &proven_image);
-    let has_served = has_served(&startup, observed);
+    let has_served = has_served(observed);
     // A cluster that has run with the image's ids has a permission for them, and keeps them.
     if !has_served || startup.chosen.ids.is_some() {
         startup.chosen.ids = observed.assigned_ids.or(startup.chosen.ids);
@@ -99,9 +99,9 @@ pub(super) fn of_pods<'a>(pods: impl IntoIterator<Item = &'a BrokerPod>) -> Opti
     Some(all.into_iter().fold(first, Startup::with_pools_of))
 }
 
-/// Whether the cluster may have records. One of the first operator has no quorum.
-pub(super) fn has_served(startup: &Startup, observed: &Observed) -> bool {
-    observed.quorum().is_some() || 0 < observed.ready() || startup.chosen.standalone_image.is_some()
+/// Whether the cluster may have records.
+pub(super) fn has_served(observed: &Observed) -> bool {
+    observed.quorum().is_some() || 0 < observed.ready()
 }
 
 /// The settings of a StatefulSet's template, or those that wait for their canary.
@@ -132,10 +132,7 @@ pub(super) fn note_pools(wanted: &mut Value, existing: Option<&Value>, startup: 
 
 /// The settings with which a StatefulSet starts its next pod.
 pub(crate) fn next_pod_startup(set: &Value) -> Option<Startup> {
-    match annotation(set.pointer("/spec/template")?, STARTUP) {
-        Some(startup) => serde_json::from_str(startup).ok(),
-        None => Startup::of_first_operator(set),
-    }
+    serde_json::from_str(annotation(set.pointer("/spec/template")?, STARTUP)?).ok()
 }
 
 /// The image that brokers last served with. During an upgrade it is the old one.

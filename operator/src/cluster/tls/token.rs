@@ -1,6 +1,6 @@
 //! Plans the repair of a running cluster's admin token. No I/O.
 //!
-//! A deleted token returns from the operator's memory, because older brokers read it only once.
+//! A deleted token returns from the operator's memory, because tools have it.
 
 use odradek_client::Secret;
 use serde_json::json;
@@ -36,12 +36,10 @@ pub(super) fn plan(
     let last = input.remembered.and_then(|it| it.token.as_ref());
     let token = stored.as_ref().or(last).cloned();
     let token = token.unwrap_or_else(|| new_token().into());
-    let is_in_use = input.observed.pods.iter().any(|it| !it.is_standalone());
+    let is_in_use = !input.observed.pods.is_empty();
     if is_in_use && last.or(stored.as_ref()) != Some(&token) {
         let note = format!(
-            "the Secret {name} has a new admin token, and tools with the old one are locked out. \
-             If a broker of an older image keeps answering 401, restore the Secret, or delete the \
-             pods one by one"
+            "the Secret {name} has a new admin token, and tools with the old one are locked out"
         );
         findings
             .events

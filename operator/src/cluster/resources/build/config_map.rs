@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::{
-    bucket, isolation, listeners, schema_registry,
+    bucket, listeners, schema_registry,
     secret::{ADMIN_TOKEN, SECRETS},
 };
 use crate::{
     cluster::model::{
-        names::{ADMIN_PORT, CLIENT_PORT, CONSOLE_PORT},
+        names::{ADMIN_PORT, CONSOLE_PORT},
         pod_revision::Startup,
         pools::Roles,
-        relay::SELECTOR,
         validate::ValidCluster,
     },
     kubernetes::manifest::{Kind, Manifest},
@@ -63,7 +62,9 @@ pub(crate) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest 
     for node in roster.nodes() {
         let is_voter = voters.contains(node.id);
         // A voter that finds only itself in the list would not look for later voters.
-        let has_list = !is_voter || !is_plain && listed != [node];
+        // The voters of a copy have all moved, and accept each other only at the listed addresses.
+        let is_copy = !cluster.blocked_hosts.is_empty();
+        let has_list = !is_voter || is_copy || !is_plain && listed != [node];
         let place = BrokerIdentity {
             pod: &node.pod,
             id: node.id,
@@ -75,8 +76,7 @@ pub(crate) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest 
             },
             controllers: has_list.then_some(&controllers),
         };
-        let overrides = isolation::settings(cluster, &node.pod, &controllers);
-        let text = properties_with(cluster, startup, place, overrides);
+        let text = properties(cluster, startup, place);
         files.insert(format!("{}.properties", node.pod), text);
     }
     let map = ConfigMap {
@@ -89,15 +89,6 @@ pub(crate) fn config_map(cluster: &ValidCluster, startup: &Startup) -> Manifest 
 
 /// The configuration of one broker.
 pub fn properties(cluster: &ValidCluster, startup: &Startup, place: BrokerIdentity<'_>) -> String {
-    properties_with(cluster, startup, place, Vec::new())
-}
-
-fn properties_with(
-    cluster: &ValidCluster,
-    startup: &Startup,
-    place: BrokerIdentity<'_>,
-    overrides: Vec<(&'static str, String)>,
-) -> String {
     let names = &cluster.names;
     let network = startup.network();
     let any_controller = format!("{}:{}", names.any_broker(), network.controller_port());
@@ -135,7 +126,6 @@ fn properties_with(
         settings.extend(schema_registry::settings(startup));
     }
     settings.extend(bucket::settings(startup));
-    settings.extend(overrides);
     for (key, value) in startup.config() {
         settings.insert(key, value.to_string());
     }
@@ -143,9 +133,6 @@ fn properties_with(
     let protection = listeners::protection(network);
     for (key, value) in addresses.iter().chain(&protection) {
         settings.insert(key, value.clone());
-    }
-    if startup.is_standalone() {
-        make_standalone(&mut settings, &names.host(place.pod));
     }
     let lines = settings
         .iter()
@@ -189,19 +176,6 @@ fn add_console(settings: &mut BTreeMap<&str, String>, startup: &Startup) {
             ("console.anonymous", public.anonymous.to_string()),
         ]);
     }
-}
-
-/// Writes the first operator's settings, because its broker refuses newer keys.
-fn make_standalone(settings: &mut BTreeMap<&str, String>, host: &str) {
-    settings.retain(|key, _| !key.starts_with("console.") && !key.starts_with("tier."));
-    settings.remove(SELECTOR);
-    settings.remove("admin.bootstrap");
-    settings.remove("admin.token.file");
-    settings.remove("controller.quorum.bootstrap.servers");
-    let listener = |host| format!("PLAINTEXT://{host}:{CLIENT_PORT}");
-    settings.insert("listeners", listener("0.0.0.0"));
-    settings.insert("advertised.listeners", listener(host));
-    settings.insert("admin.listener", format!("0.0.0.0:{ADMIN_PORT}"));
 }
 
 /// Escapes characters that would end a key or a value, or continue the line.

@@ -162,7 +162,7 @@ fn container(startup: &Startup, additions: &Additions, mounts: Vec<VolumeMount>)
         mount_path: "/var/lib/odradek".to_owned(),
         ..VolumeMount::default()
     };
-    let mut args = isolation::arguments(startup, &startup.file_name("$(POD_NAME)"));
+    let mut args = isolation::arguments(&startup.file_name("$(POD_NAME)"));
     args.extend(["--log-format", "json"].map(str::to_owned));
     Container {
         name: BROKER_CONTAINER.to_owned(),
