@@ -2,12 +2,12 @@
 //! downgrade before the new features are in use.
 //!
 //! 1. Each broker is stopped by SIGTERM and started with the new program, one after the other.
-//! 2. The same with the old program, and twice with the new one.
+//! 2. The same with the old program, and again with the new one.
 //! 3. The cluster raises each feature to its highest level.
 //! 4. Each broker restarts once more, now with metadata that only the new program can read.
 //!
-//! No client may see an error, and no record and no committed offset may be lost. The new kinds of
-//! groups must be refused before step 3, and work after it. Data and logs stay in `target/upgrade`.
+//! No client may see an error, and no record and no committed offset may be lost. Data and logs stay
+//! in `target/upgrade`.
 
 mod groups;
 
@@ -29,17 +29,9 @@ use crate::{
     workspace,
 };
 
-/// The files that name the older commits from which an upgrade has to work, and the last release.
-const FROM: [&str; 3] = [
-    "tests/upgrade-from",
-    "tests/released/earlier-commits",
-    "tests/released/commit",
-];
-
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The older commit, as a git revision. Without it, the commits in tests/upgrade-from and
-    /// tests/released are upgraded, one after the other.
+    /// The older commit, as a git revision. The default is the last release.
     #[arg(long, value_name = "COMMIT")]
     from: Option<String>,
     /// An already built broker of the older version, instead of a commit.
@@ -57,14 +49,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(program) = &arguments.from_program {
         return upgrade_from(&program.display().to_string(), program.clone(), arguments);
     }
-    let commits = match &arguments.from {
-        Some(from) => vec![from.clone()],
-        None => listed_commits()?,
-    };
-    for from in commits {
-        upgrade_from(&from, other_commit::debug_broker(&from)?, arguments)?;
-    }
-    Ok(())
+    let from = arguments.from.clone().map_or_else(last_release, Ok)?;
+    upgrade_from(&from, other_commit::debug_broker(&from)?, arguments)
 }
 
 /// `from` is the name of the older broker `old`, for messages.
@@ -94,17 +80,6 @@ fn upgrade_from(from: &str, old: PathBuf, arguments: &Arguments) -> anyhow::Resu
     Ok(())
 }
 
-/// The commits in the files of [`FROM`]. Comment lines are skipped.
-fn listed_commits() -> anyhow::Result<Vec<String>> {
-    let mut commits = Vec::new();
-    for file in FROM {
-        let text = workspace::read(file)?;
-        let lines = text.lines().filter(|line| !line.starts_with('#'));
-        commits.extend(lines.map(str::to_owned));
-    }
-    Ok(commits)
-}
-
 struct Upgrade {
     groups: Groups,
     cluster: Cluster,
@@ -124,11 +99,7 @@ impl Upgrade {
         self.roll("to this commit", new, witness)?;
         self.roll("back", old, witness)?;
         self.roll("to this commit again", new, witness)?;
-        // The first controllers did not record the features of a broker that registered with them.
-        self.roll("to register with a new controller", new, witness)?;
-        let levels = higher_levels(tools, &self.cluster)?;
-        self.groups.check_refused(&levels)?;
-        finalise(tools, &self.cluster, &levels)?;
+        raise_features(tools, &self.cluster)?;
         self.roll("with all features", new, witness)?;
         self.groups.conclude()
     }
@@ -164,7 +135,9 @@ pub(crate) fn raise_features(tools: &Path, cluster: &Cluster) -> anyhow::Result<
 
 /// The commit of the last release.
 pub(crate) fn last_release() -> anyhow::Result<String> {
-    listed_commits()?.pop().context("no commit is listed")
+    let text = workspace::read("tests/released/commit")?;
+    let commit = text.lines().find(|line| !line.starts_with('#'));
+    commit.map(str::to_owned).context("no commit is listed")
 }
 
 fn features(tools: &Path, cluster: &Cluster, verb: &str) -> Command {

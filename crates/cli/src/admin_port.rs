@@ -15,7 +15,7 @@ use odradek_client::{
     properties::ConfigError,
 };
 use odradek_connection::http::{HttpError, Server};
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 
 use crate::connection::ConnectionOptions;
 
@@ -311,22 +311,12 @@ fn reached_at(listener: &str, broker: &Address) -> Option<Address> {
     Some(address)
 }
 
-/// The cluster id in a response. A broker of an earlier version has it only in `/v1/broker`: in the
-/// document, or as the realm if the port wants the token.
+/// The cluster id in a response. A port that wants the token names it as the realm.
 fn cluster_id_in(response: &Response<Bytes>) -> Option<String> {
-    #[derive(Deserialize)]
-    struct Identity {
-        cluster_id: String,
-    }
-    if let Some(id) = response.headers().get(CLUSTER_ID_HEADER) {
-        return id.to_str().ok().map(str::to_owned);
-    }
-    if let Some(challenge) = response.headers().get(header::WWW_AUTHENTICATE) {
-        let realm = challenge.to_str().ok()?.strip_prefix("Bearer realm=")?;
-        return Some(realm.trim_matches('"').to_owned());
-    }
-    let identity: Identity = serde_json::from_slice(response.body()).ok()?;
-    Some(identity.cluster_id)
+    let value = |name: &str| response.headers().get(name)?.to_str().ok();
+    let realm = || value("www-authenticate")?.strip_prefix("Bearer realm=");
+    let id = value(CLUSTER_ID_HEADER).or_else(realm)?;
+    Some(id.trim_matches('"').to_owned())
 }
 
 fn text(body: &Bytes) -> String {

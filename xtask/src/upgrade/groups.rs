@@ -1,4 +1,4 @@
-//! Groups during an upgrade: their offsets must stay, and new protocols must wait for their levels.
+//! Groups during an upgrade: their offsets must stay, and all protocols must work afterwards.
 //!
 //! One classic group reads all the time. Its next commit would hide a lost offset. So each stage
 //! also leaves a group without members, whose offsets must never change.
@@ -101,25 +101,6 @@ impl Groups {
             ensure!(Instant::now() < deadline, "{RUNNING} commits nothing");
             sleep(Duration::from_millis(200));
         }
-    }
-
-    /// Checks that a protocol does not work if its feature is among the `pending` ones.
-    pub(super) fn check_refused(&self, pending: &BTreeMap<String, String>) -> anyhow::Result<()> {
-        for (feature, protocol) in [
-            ("group.version", Protocol::Consumer),
-            ("share.version", Protocol::Share),
-        ] {
-            if pending.contains_key(feature) {
-                let output = self.clients.brief_consumer("early", protocol).output()?;
-                let error = String::from_utf8_lossy(&output.stderr);
-                let is_refused = output.stdout.is_empty() && error.contains(feature);
-                ensure!(
-                    is_refused,
-                    "a client was not told to wait for {feature}: {error}"
-                );
-            }
-        }
-        Ok(())
     }
 
     /// Checks the records of the running group, and that the new protocols work.

@@ -142,15 +142,13 @@ async fn follow(child: &mut Child, mut log: BufReader<File>) -> io::Result<Start
     Ok(Start::Slow)
 }
 
-/// Brokers that were started from one folder share the log. An older broker does not name its pid.
+/// Brokers that were started from one folder share the log.
 fn is_ready_line_of(line: &str, pid: u32) -> bool {
     let named = line.rsplit_once(", pid ").map(|(_, rest)| {
         let mut numbers = rest.split(|it: char| !it.is_ascii_digit());
         numbers.next().and_then(|it| it.parse().ok())
     });
-    line.contains("ready after ")
-        && line.contains(" ms: ")
-        && named.is_none_or(|it| it == Some(pid))
+    line.contains("ready after ") && line.contains(" ms: ") && named.flatten() == Some(pid)
 }
 
 fn unwritable(started: &StartedBrokers, error: &io::Error) -> String {

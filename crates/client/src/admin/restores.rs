@@ -124,7 +124,7 @@ impl Admin {
     }
 
     /// Like [`restore_topic`](Self::restore_topic), with the records of all restore points from the
-    /// time of `source` up to `until_ms`. Needs `metadata.version` 31.
+    /// time of `source` up to `until_ms`.
     pub async fn restore_topic_until(
         &self,
         source: &RestoreSource,
@@ -204,17 +204,7 @@ impl Admin {
         let mut groups = BTreeMap::<_, ByPartition<_>>::new();
         while 0 <= query.cursor {
             let what = "read the offsets of groups from the backup";
-            let page = match self.ask_backup(what, query.clone()).await {
-                // An older broker knows only the kind that leaves groups out.
-                Err(error)
-                    if query.kind != wire::GROUP_OFFSETS
-                        && error.code() == Some(ErrorCode::InvalidRequest) =>
-                {
-                    query.kind = wire::GROUP_OFFSETS;
-                    continue;
-                }
-                page => page?,
-            };
+            let page = self.ask_backup(what, query.clone()).await?;
             for found in page.offsets {
                 let topic = Arc::clone(&topic);
                 let partition = found.partition;
