@@ -6,9 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use odradek_metadata::{
-    MetadataImage, decide::controllers::check_level, features, records::ControllerRecord,
-};
+use odradek_metadata::{MetadataImage, features, records::ControllerRecord};
 use odradek_protocol::{BrokerId, ErrorCode};
 use odradek_quorum::{Member, Quorum, ReplicaKey};
 use tokio::time::{Instant, sleep, timeout};
@@ -92,8 +90,6 @@ impl OwnRegistration {
         if !is_in_touch || metadata.catch_up().await.is_err() {
             return Ok(());
         }
-        // A leader of an earlier version would register this node as a broker.
-        check_level(&metadata.image())?;
         metadata
             .announce_controller(&self.cluster_id, self.record.clone())
             .await

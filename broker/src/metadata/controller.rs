@@ -13,6 +13,7 @@ use odradek_config::schema::Schema;
 use odradek_metadata::{
     MetadataImage,
     decide::{
+        Refusal,
         election::ElectionRules,
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
@@ -23,7 +24,7 @@ use odradek_metadata::{
     },
     records,
 };
-use odradek_protocol::BrokerId;
+use odradek_protocol::{BrokerId, ErrorCode};
 use odradek_quorum::{ProposeError, Quorum};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -107,15 +108,18 @@ impl Controller {
                 answer(Err(ChangeError::Unannounced(replaced)));
                 continue;
             }
+            let level = image.metadata_version();
+            if image.cluster_id.is_some() && !records.iter().all(|it| it.is_known_at(level)) {
+                let message = format!("This change needs a metadata.version above {level}.");
+                answer(Err(
+                    Refusal::new(ErrorCode::UnsupportedVersion, message).into()
+                ));
+                continue;
+            }
             answers.push(answer);
             if records.is_empty() {
                 continue;
             }
-            let level = image.metadata_version();
-            debug_assert!(
-                image.cluster_id.is_none() || records.iter().all(|it| it.is_known_at(level)),
-                "some broker cannot read {records:?}"
-            );
             payloads.push(records::encode_batch(&records));
             unclean.extend(leaderless::unclean_elections(&image, &records));
             short.extend(falling_short(&image, &records, self.rules));

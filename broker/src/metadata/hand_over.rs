@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use odradek_connection::Address;
-use odradek_metadata::{BrokerImage, MetadataImage, features::ZONES, records::Record};
+use odradek_metadata::{BrokerImage, MetadataImage, records::Record};
 use odradek_protocol::{BrokerId, messages::peer_hello::HAND_OVER};
 use tokio::time::timeout;
 
@@ -85,7 +85,5 @@ pub(super) fn replaced_leaders(image: &MetadataImage, records: &[Record]) -> Lea
             .filter(|_| next.leader != id.0 && is_planned)?;
         broker.is_active().then_some(id)
     });
-    replaced
-        .filter(|_| ZONES <= image.metadata_version())
-        .collect()
+    replaced.collect()
 }

@@ -2,6 +2,7 @@
 //! controller for changes.
 
 pub(crate) mod joining;
+mod raising;
 
 use std::{
     ops::Range,

@@ -36,6 +36,7 @@ use odradek_protocol::{
             IncrementalAlterConfigsResponse,
         },
         peer_hello,
+        update_features::{FeatureUpdateKey, UpdateFeaturesRequest},
     },
     request::Request,
 };
@@ -262,6 +263,28 @@ impl RemoteController {
         Err(Refusal::new(
             code,
             message.unwrap_or_else(|| code.to_string()),
+        ))
+    }
+
+    /// Raises the level of a feature.
+    pub(super) async fn upgrade(&self, feature: &str, level: i16) -> Result<(), Refusal> {
+        let request = UpdateFeaturesRequest {
+            feature_updates: vec![FeatureUpdateKey {
+                feature: feature.to_owned(),
+                max_version_level: level,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let answer = self
+            .ask(&request, REQUEST_TIMEOUT, |it| it.error_code, |_| true)
+            .await?;
+        if !answer.error_code.is_error() {
+            return Ok(());
+        }
+        Err(Refusal::new(
+            answer.error_code,
+            answer.error_message.unwrap_or_default(),
         ))
     }
 

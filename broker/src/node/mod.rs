@@ -512,6 +512,8 @@ async fn open_logs(
         .await
         .map_err(StartError::state("register with the cluster"))?;
     epoch_file::note(dir, epoch).map_err(StartError::system(REMEMBER))?;
+    let raised = services.metadata.raise_level().await;
+    raised.map_err(StartError::state("upgrade the metadata"))?;
     let incarnation = Incarnation {
         node_id: me.node_id,
         id: me.incarnation_id,

@@ -100,6 +100,13 @@ impl Node {
             Err(error) if !error.is_no_space() => return Err(error.into()),
             _ => {}
         }
+        let metadata = services.metadata.clone();
+        // The quorum may need the vote of this node, so it runs at any level.
+        tracker.spawn(stop.clone().run_until_cancelled_owned(async move {
+            while let Err(error) = metadata.raise_level().await {
+                tracing::warn!("{error}");
+            }
+        }));
         self.start_upkeep();
         let Tasks { tracker, stop } = &self.presence;
         tracker.spawn(stop.clone().run_until_cancelled_owned(registration.keep()));

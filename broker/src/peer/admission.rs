@@ -5,18 +5,13 @@
 //! `add-controller`, or from the removal of a voter. The node asks with an AddRaftVoter request
 //! about itself. A voter of a static quorum sends the same request with a time limit for catching
 //! up, and so asks for a vote.
-//!
-//! **Invariant:** the request goes only to a cluster at the level `features::RECOVERY`. An earlier
-//! controller would give the node a vote.
 
 use std::{future, sync::Arc, time::Duration};
 
 use odradek_config::Config;
 use odradek_connection::{Address, CallError};
-use odradek_metadata::features::{METADATA_VERSION, RECOVERY};
 use odradek_protocol::messages::{
     add_raft_voter::{AddRaftVoterRequest, Listener},
-    api_versions::ApiVersionsRequest,
     describe_quorum::{DescribeQuorumRequest, METADATA_TOPIC, PartitionRequest, TopicRequest},
     peer_hello,
 };
@@ -50,8 +45,6 @@ enum NotAdmitted {
     Call(#[from] CallError),
     #[error("the controller knows no leader of the metadata quorum")]
     NoLeader,
-    #[error("the metadata.version of the cluster is too low for observers")]
-    Level,
     #[error("{0}")]
     Refused(String),
 }
@@ -173,15 +166,6 @@ async fn ask(
     };
     let leader = leader_known_to(&dial(address).await?).await?;
     let leader = dial(&leader).await?.connection;
-    let versions = ApiVersionsRequest {
-        client_software_name: "odradek".to_owned(),
-        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
-        ..Default::default()
-    };
-    let mut levels = leader.call(&versions).await?.finalized_features.into_iter();
-    if !levels.any(|it| it.name == METADATA_VERSION && RECOVERY <= it.max_version_level) {
-        return Err(NotAdmitted::Level);
-    }
     let answer = leader.call(request).await?;
     if answer.error_code.is_error() {
         let reason = answer.error_message.unwrap_or_default();

@@ -8,7 +8,6 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use odradek_metadata::features::ZONES;
 use odradek_replication::relay::Bypass;
 use odradek_tier::relay::{FOLDER, key};
 use tokio::time::{Instant, sleep, timeout};
@@ -67,7 +66,7 @@ pub(super) async fn sweep(transfers: &Transfers) {
         if is_used || !garbage.lock().is_empty() {
             sweeps_left = SWEEPS_AFTER_USE;
         }
-        if sweeps_left == 0 || relay.metadata.image().metadata_version() < ZONES {
+        if sweeps_left == 0 {
             continue;
         }
         let listing = with_timeout(REQUEST_TIMEOUT, transfers.store.list(FOLDER));

@@ -12,7 +12,6 @@ use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use odradek_metadata::features::ZONES;
 use odradek_protocol::{
     BrokerId, Records,
     messages::{
@@ -114,10 +113,6 @@ impl Downloader {
 
 impl RelayEndpoint for Downloader {
     fn rack_for_fetch(&self, leader: BrokerId) -> Result<String, Bypass> {
-        let image = self.relay.metadata.image();
-        if image.metadata_version() < ZONES {
-            return Err(Bypass::MetadataVersion);
-        }
         self.relay.store()?;
         if let Some(state) = self.leaders.lock().get_mut(&leader)
             && (mem::take(&mut state.has_failed)

@@ -62,10 +62,6 @@ const fn describe(reason: Bypass) -> (&'static str, Option<&'static str>) {
             Some("this broker has no bucket: set tier.relay.url"),
         ),
         Bypass::NoRack => ("no_rack", Some("this broker has no rack: set broker.rack")),
-        Bypass::MetadataVersion => (
-            "metadata_version",
-            Some("metadata.version is below 31: finish the upgrade"),
-        ),
     }
 }
 
@@ -201,9 +197,6 @@ impl Report {
 
     pub(super) fn count_downloaded(&self, bytes: usize) {
         self.relayed.get_or_create(&DOWNLOAD).inc_by(bytes as u64);
-        if let Some(symptoms) = self.symptoms.lock().get_mut(&Bypass::MetadataVersion) {
-            symptoms.went_directly = None;
-        }
     }
 
     pub(super) fn count_objects(&self, count: usize) {

@@ -22,7 +22,7 @@ use std::{
 use odradek_disk::exists;
 use odradek_protocol::TopicPartition;
 use odradek_storage::{
-    checkpoint::{Checkpoint, CheckpointError, Checksum, Offsets, read_offsets, write_offsets},
+    checkpoint::{Checkpoint, CheckpointError, Offsets, read_offsets, write_offsets},
     log_dir::{LogDir, LogDirError},
 };
 use parking_lot::{Mutex, RwLock};
@@ -73,7 +73,7 @@ fn has(log_dir: &LogDir, name: &str) -> bool {
 fn replace(log_dir: &LogDir, checkpoint: Checkpoint, offsets: &Offsets) -> Result<(), LogDirError> {
     if checkpoint == Checkpoint::LogStart && (!offsets.is_empty() || has(log_dir, LOG_START_COPY)) {
         let path = log_dir.path().join(LOG_START_COPY);
-        write_offsets(&**log_dir.disk(), &path, offsets, Checksum::With)?;
+        write_offsets(&**log_dir.disk(), &path, offsets)?;
     }
     log_dir.write_checkpoint(checkpoint, offsets)
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use odradek_metadata::{MetadataImage, features::DURABILITY};
 use odradek_storage::{log::LogContext, log_dir::LogDir};
 
 use crate::machine::random::Random;
@@ -18,14 +17,4 @@ pub(crate) struct Logs {
     pub(crate) fetchers_max: usize,
     /// Makes the names of renamed directories unique.
     pub(crate) random: Random,
-}
-
-impl Logs {
-    /// Uses the file formats that every build which may run in this cluster can read.
-    pub(super) fn choose_formats(&self, image: &MetadataImage) {
-        if DURABILITY <= image.metadata_version() {
-            self.dir.health().use_checksums();
-            self.context.journal.enable();
-        }
-    }
 }

@@ -5,7 +5,6 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use odradek_metadata::{
     MetadataImage, PartitionImage,
-    features::DURABILITY,
     loss::{Cause, Loss, LossChange, Step},
 };
 use odradek_replication::ReplicaState;
@@ -43,16 +42,11 @@ pub(crate) async fn report_losses(replicas: Arc<Replicas>, metadata: MetadataHan
         let mut verdicts = Vec::new();
         waiting.retain(|key| look(&replicas, &image, *key, &mut verdicts));
         found.extend(replicas.services.found_losses.take());
-        if DURABILITY <= image.metadata_version() {
-            let settled = send(&metadata, &verdicts).await;
-            for change in &verdicts[..settled] {
-                is_reported(&replicas, change);
-            }
-            found.drain(..send(&metadata, &found).await);
-        } else {
-            found.clear();
-            waiting.clear();
+        let settled = send(&metadata, &verdicts).await;
+        for change in &verdicts[..settled] {
+            is_reported(&replicas, change);
         }
+        found.drain(..send(&metadata, &found).await);
         known = image;
         tokio::select! {
             biased; // The simulation must be repeatable.

@@ -143,12 +143,7 @@ impl Manager {
             self.watch_logs(&shutdown),
             shutdown.run_until_cancelled(self.applier.flush_recovered()),
             strays::run(&self.replicas, latest.clone(), &shutdown),
-            background::run(
-                &self.replicas,
-                &*endpoints.controller,
-                latest.clone(),
-                &shutdown
-            ),
+            background::run(&self.replicas, &*endpoints.controller, &shutdown),
             replication::run(&self.replicas, &endpoints, &latest, &shutdown),
         );
     }
@@ -347,7 +342,7 @@ struct Tidied {
 /// Blocks.
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
-    replicas.logs.choose_formats(image);
+    replicas.logs.context.journal.enable();
     let looked_incomplete = !missing_logs(dir)?.is_empty();
     inventory::restore_topic_ids(dir, image)?;
     let mut stored = checkpoints::read(dir)?;

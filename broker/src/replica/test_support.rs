@@ -471,7 +471,7 @@ pub(crate) fn cut_from(follower: &Arc<Partition>, offset: i64) {
 }
 
 impl Replicas {
-    /// The images of tests have a `metadata.version` without the journal.
+    /// A test broker skips the step of a start that does this.
     pub(crate) fn enable_journal(&self) {
         self.logs.context.journal.enable();
     }

@@ -52,7 +52,6 @@ pub(super) enum Reason {
     Behind(Cause),
     ConfigMismatch,
 
-    FeatureLevel,
     FirstBackup,
     NoBackup,
     NoCreateOnly,
@@ -74,7 +73,6 @@ impl Reason {
             Self::BadCredentials => "BadCredentials",
             Self::Behind(cause) => cause.reason(),
             Self::ConfigMismatch => "ConfigMismatch",
-            Self::FeatureLevel => "FeatureLevel",
             Self::FirstBackup => "FirstBackup",
             Self::NoBackup => "NoBackup",
             Self::NoCreateOnly => "NoCreateOnly",

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use odradek_metadata::{MetadataImage, Phase, features::TIERING};
+use odradek_metadata::{MetadataImage, Phase};
 use odradek_replication::ReplicaState;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -30,9 +30,7 @@ impl Tier {
     fn is_restore_due(&self, image: &MetadataImage) -> bool {
         match image.tier.phase() {
             Some(Phase::Restoring) => true,
-            None | Some(Phase::Claiming) => {
-                TIERING <= image.metadata_version() && self.wants_restore()
-            }
+            None | Some(Phase::Claiming) => self.wants_restore(),
             Some(_) => false,
         }
     }
@@ -48,9 +46,7 @@ impl Tier {
     pub(crate) async fn wait_until_open(&self, report_wait: impl Fn(&'static str)) {
         let mut images = self.metadata.watch();
         if !self.is_restoring() {
-            let is_begun =
-                |it: &MetadataImage| it.tier.bucket().is_some() || it.metadata_version() < TIERING;
-            let begun = images.wait_for(|it| self.bucket.is_none() || is_begun(it));
+            let begun = images.wait_for(|it| self.bucket.is_none() || it.tier.bucket().is_some());
             let _ = timeout(CLAIM_BEGINS_WITHIN, begun).await;
             return self.wait_for_own_prefix(report_wait).await;
         }

@@ -6,7 +6,7 @@ use odradek_admin_api::bucket::RestoreReport;
 use odradek_admin_api::bucket::TierProblem;
 use odradek_admin_api::bucket::TierState;
 use odradek_admin_api::bucket::TierStatus;
-use odradek_metadata::{Phase, features::RESTORE_POINTS};
+use odradek_metadata::Phase;
 use odradek_tier::plan::Uploads;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
@@ -108,10 +108,8 @@ impl Tier {
         }
         let shown = |text: &str| self.config.settings.mask().apply(text).into_owned();
         // A backup that was never complete has no age.
-        let has_reports = RESTORE_POINTS <= image.metadata_version();
         let has_backup = claim.is_some_and(|it| {
-            0 <= it.checkpoint_revision
-                && (0 < it.complete_ms && self.knows_time(it) || !has_reports)
+            0 <= it.checkpoint_revision && 0 < it.complete_ms && self.knows_time(it)
         });
         let is_backed_up = self.is_backed_up();
         let restore = claim

@@ -89,7 +89,7 @@ the topic key has no effect either. Its value is still checked as in Kafka, stor
 The broker and the tools warn when you set such a key to another value than its default.
 
 Only Odradek has `replication.path` and `leader.racks`. Mirrors leave both alone, and a restore
-brings both back. A change to these values is refused below `metadata.version` 31, and also:
+brings both back. A change to these values is refused:
 
 - `replication.path=bucket`: on an internal topic, if the active controller has no bucket for it, or
   if the registered brokers have fewer than two racks.

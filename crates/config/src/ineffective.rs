@@ -3,7 +3,7 @@
 //! **Invariant:** such a key prevents the start only if the broker would otherwise lack a
 //! protection that its file asks for.
 
-use odradek_metadata::{MetadataImage, features::METADATA_VERSION};
+use odradek_metadata::MetadataImage;
 use odradek_security::tls::crl;
 
 use crate::{
@@ -251,9 +251,6 @@ impl Config {
             }
             Need::Sasl => listeners.any(|it| it.protocol.uses_sasl()),
             Need::OAuth => listeners.any(|it| it.protocol.uses_sasl() && has_oauth(settings, it)),
-            Need::Level(METADATA_VERSION, level) => {
-                image.is_none_or(|it| level <= it.metadata_version())
-            }
             Need::Level(feature, level) => image.is_none_or(|it| level <= it.level_of(feature)),
         }
     }

@@ -19,10 +19,8 @@
 //! `transaction.version` selects the protocol of transactional clients. From level 2 on, each
 //! transaction has its own epoch, and partitions are added by their leaders (KIP-890).
 //!
-//! `group.version` and `share.version` switch on kinds of groups. An earlier program ignores their
-//! records in `__consumer_offsets`, and would expire the offsets of a live group. Both features can
-//! be switched off again, but their records stay. So both need `metadata.version` 28, which never
-//! goes down and keeps earlier programs out.
+//! `group.version` and `share.version` switch on kinds of groups. Both can be switched off again,
+//! but their records stay in `__consumer_offsets`.
 
 use std::ops::RangeInclusive;
 
@@ -34,9 +32,9 @@ use crate::{
 /// The feature's name.
 pub const METADATA_VERSION: &str = "metadata.version";
 
-/// The levels of [`METADATA_VERSION`] that this program can work with. New clusters begin with the
+/// The levels of [`METADATA_VERSION`] that this program can read. New clusters begin with the
 /// highest one.
-pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=CONFIRMATIONS;
+pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=REQUIRED;
 
 /// The protocol of transactions.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
@@ -62,58 +60,22 @@ pub const KNOWN: [(&str, RangeInclusive<i16>); 4] = [
 /// The first level.
 const FIRST: i16 = 24;
 
-/// The first level at which brokers can be unregistered.
-pub const UNREGISTRATION: i16 = 25;
-
-/// The first level at which partitions can move to other brokers.
-pub const MOVES: i16 = 25;
-
-/// The first level with users, ACLs and quotas.
-pub const SECURITY: i16 = 26;
-
-/// The first level at which the controller compares the logs of replicas before an election.
-pub const RECOVERY: i16 = 27;
-
-/// The first level at which groups have a configuration, and can be of other kinds than classic.
-pub const GROUPS: i16 = 28;
-
-/// The first level at which a cluster can have a bucket.
-pub const TIERING: i16 = 29;
-
 /// The first level at which a topic can be restored, and deletion can be put on hold.
 pub const RESTORE_POINTS: i16 = 30;
-
-/// The first level with controller-only nodes.
-pub const CONTROLLERS: i16 = 30;
-
-/// The first level with mirrors.
-pub const MIRRORS: i16 = 30;
 
 /// The first level at which losses are reported, synced replicas need not wait for absent ones,
 /// and checkpoint files have checksums.
 pub const DURABILITY: i16 = 31;
 
-/// The first level at which every controller obeys topic policies.
-pub const TOPIC_POLICIES: i16 = 31;
-
-/// The first level at which forwarded requests and the owners of dead letters have a user's groups.
-pub const GROUP_ACLS: i16 = 31;
-
-/// The first level at which every node obeys `replication.path` and `leader.racks`.
-pub const ZONES: i16 = 31;
-
-/// The first level at which the metadata has log starts, and markers name their transaction.
-pub const CONFIRMATIONS: i16 = 32;
+/// The lowest level at which a broker serves. It raises a cluster of a lower level when it starts.
+/// So only code that judges stored data asks for a lower one.
+pub const REQUIRED: i16 = 32;
 
 /// The number that the first versions of this program gave to the first level. It is still in their
 /// logs.
 const FIRST_AS_WRITTEN_ONCE: i16 = 1;
 
 impl MetadataImage {
-    pub(crate) fn has_durability_level(&self) -> bool {
-        DURABILITY <= self.metadata_version()
-    }
-
     /// The level of [`METADATA_VERSION`] in use: no record above it is written.
     pub fn metadata_version(&self) -> i16 {
         match self.features.get(METADATA_VERSION) {
@@ -164,14 +126,6 @@ pub(crate) fn supported(features: &[BrokerFeature], feature: &str) -> Option<Ran
         None if feature == METADATA_VERSION => Some(FIRST..=FIRST),
         None if KNOWN.iter().any(|(name, _)| *name == feature) => Some(0..=0),
         None => None,
-    }
-}
-
-/// The lowest level of [`METADATA_VERSION`] at which `feature` may have `level`.
-pub(crate) fn metadata_version_for(feature: &str, level: i16) -> i16 {
-    match (feature, level) {
-        (GROUP_VERSION | SHARE_VERSION, 1..) => GROUPS,
-        _ => FIRST,
     }
 }
 

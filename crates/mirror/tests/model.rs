@@ -11,7 +11,7 @@ use odradek_config::schema::Schema;
 use odradek_metadata::{
     MetadataImage,
     decide::mirror::change_mirrors,
-    features::{DURABILITY, METADATA_VERSION},
+    features::{METADATA_VERSION, REQUIRED},
     mirror::{self, Change, PromotionMode, Settings, TopicState},
     records::{
         FeatureLevelRecord, PartitionRecord, Record, RegisterBrokerRecord, RemoveTopicRecord,
@@ -124,7 +124,7 @@ impl World {
         };
         world.record(FeatureLevelRecord {
             name: METADATA_VERSION.to_owned(),
-            level: DURABILITY,
+            level: REQUIRED,
         });
         world.record(RegisterBrokerRecord {
             directories: vec![Uuid::max()],

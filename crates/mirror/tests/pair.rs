@@ -19,7 +19,7 @@ use odradek_metadata::{
         change_mirrors,
         ownership::{has_role, of_pair, of_topic},
     },
-    features::{DURABILITY, METADATA_VERSION},
+    features::{METADATA_VERSION, REQUIRED},
     mirror::{
         self, Change, Promoted, PromotedTopic, PromotionMode, Settings, TopicState, ownership::Role,
     },
@@ -199,7 +199,7 @@ impl World {
             });
             site.record(FeatureLevelRecord {
                 name: METADATA_VERSION.to_owned(),
-                level: DURABILITY,
+                level: REQUIRED,
             });
             site.record(RegisterBrokerRecord {
                 directories: vec![Uuid::max()],

@@ -57,8 +57,6 @@ pub enum Bypass {
     NoBucket,
     /// The leader or the follower has no `broker.rack`.
     NoRack,
-    /// `metadata.version` is too low: the cluster may have brokers without the relay.
-    MetadataVersion,
 }
 
 /// The timeouts after which records go directly, measured from their append.

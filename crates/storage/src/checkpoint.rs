@@ -83,16 +83,6 @@ impl Checkpoint {
     }
 }
 
-/// Whether a checkpoint file gets a checksum. Builds that know no `metadata.version` above 30
-/// refuse such a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Checksum {
-    /// Kafka's format.
-    Without,
-    /// With one more line.
-    With,
-}
-
 const CHECKSUM_PREFIX: &str = "# crc32c ";
 
 /// Offsets by partition.
@@ -112,11 +102,10 @@ pub fn write_offsets(
     disk: &dyn Disk,
     path: &Path,
     offsets: &Offsets,
-    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let rows = offsets.iter();
     let rows = rows.map(|(at, offset)| format!("{} {} {offset}", at.topic, at.partition));
-    write_table(disk, path, rows, checksum)
+    write_table(disk, path, rows)
 }
 
 /// Reads an offset checkpoint; a missing file is empty.
@@ -136,14 +125,12 @@ pub fn write_epochs(
     disk: &dyn Disk,
     path: &Path,
     entries: &[EpochEntry],
-    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let rows = entries.iter();
     write_table(
         disk,
         path,
         rows.map(|entry| format!("{} {}", entry.epoch, entry.start_offset)),
-        checksum,
     )
 }
 
@@ -286,15 +273,12 @@ fn write_table(
     disk: &dyn Disk,
     path: &Path,
     rows: impl ExactSizeIterator<Item = String>,
-    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let mut text = format!("0\n{}\n", rows.len());
     for row in rows {
         writeln!(text, "{row}").expect("writing to a string cannot fail");
     }
-    if checksum == Checksum::With {
-        text = format!("{text}{}", checksum_line(&text));
-    }
+    text = format!("{text}{}", checksum_line(&text));
     write_text(disk, path, &text)
 }
 

@@ -31,7 +31,7 @@ fn an_offset_checkpoint_is_written_as_kafka_reads_it() {
         "what was there before, and longer than the new",
     );
     let offsets = Offsets::from([(TopicPartition::new("clicks", 3), 12)]);
-    write_offsets(&RealDisk, &path, &offsets, Checksum::Without).unwrap();
+    write_offsets(&RealDisk, &path, &offsets).unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), "0\n1\nclicks 3 12\n");
     assert_eq!(
         fs::read_dir(path.parent().unwrap()).unwrap().count(),
@@ -106,7 +106,7 @@ fn leader_epochs_are_written_as_kafka_reads_them() {
             start_offset: 1_234_567_890_123,
         },
     ];
-    write_epochs(&RealDisk, &path, &entries, Checksum::Without).unwrap();
+    write_epochs(&RealDisk, &path, &entries).unwrap();
     assert_eq!(
         fs::read_to_string(&path).unwrap(),
         "0\n2\n0 0\n7 1234567890123\n"
@@ -195,7 +195,7 @@ fn damaged_meta_properties_are_an_error() {
 fn with_a_checksum_no_flipped_bit_and_no_cut_gives_other_offsets() {
     let (_dir, path) = content("log-start", "");
     let offsets = Offsets::from([(TopicPartition::new("clicks", 3), 1250)]);
-    write_offsets(&RealDisk, &path, &offsets, Checksum::With).unwrap();
+    write_offsets(&RealDisk, &path, &offsets).unwrap();
     let sound = fs::read(&path).unwrap();
     assert_eq!(read_offsets(&RealDisk, &path).unwrap(), offsets);
     let flipped = (0..sound.len() * 8).map(|bit| {

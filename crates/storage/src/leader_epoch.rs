@@ -49,7 +49,7 @@ impl LeaderEpochCache {
     pub fn save(&self, context: &LogContext, partition_dir: &Path) -> Result<(), CheckpointError> {
         let disk = context.disk().as_ref();
         let path = partition_dir.join(FILE_NAME);
-        checkpoint::write_epochs(disk, &path, &self.entries, context.health.checksum())
+        checkpoint::write_epochs(disk, &path, &self.entries)
     }
 
     /// All entries, oldest first.

@@ -35,7 +35,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
@@ -47,7 +47,7 @@ use self::guard::GuardedDisk;
 pub use self::partition_dir::PartitionDir;
 pub(crate) use self::partition_dir::partition_of;
 pub use self::unrecovered::{Unrecovered, UnrecoveredLogs};
-use crate::checkpoint::{self, Checkpoint, CheckpointError, Checksum, DirIdentity, Offsets};
+use crate::checkpoint::{self, Checkpoint, CheckpointError, DirIdentity, Offsets};
 use crate::disk::{self, Disk, EntryKind, FileLock, OpenMode, PageCacheIdentity};
 use crate::error::is_no_space;
 
@@ -198,7 +198,6 @@ pub struct DirHealth {
     /// The tasks that wait in [`DirHealth::failed`].
     waiting: parking_lot::Mutex<Vec<Waker>>,
     spare_bytes: AtomicU64,
-    has_checksums: AtomicBool,
 }
 
 impl Default for DirHealth {
@@ -208,7 +207,6 @@ impl Default for DirHealth {
             offline: OnceLock::new(),
             waiting: parking_lot::Mutex::default(),
             spare_bytes: AtomicU64::new(u64::MAX),
-            has_checksums: AtomicBool::new(false),
         }
     }
 }
@@ -222,19 +220,6 @@ impl DirHealth {
     /// The spare space of the disk, in bytes, as last measured.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Gives each checkpoint file that is written from now on a checksum.
-    pub fn use_checksums(&self) {
-        self.has_checksums.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn checksum(&self) -> Checksum {
-        if self.has_checksums.load(Ordering::Relaxed) {
-            Checksum::With
-        } else {
-            Checksum::Without
-        }
     }
 
     /// Takes the directory offline for good. Only the first reason is kept.
@@ -431,12 +416,7 @@ impl LogDir {
         offsets: &Offsets,
     ) -> Result<(), LogDirError> {
         let path = self.path.join(which.file_name());
-        Ok(checkpoint::write_offsets(
-            &*self.disk,
-            &path,
-            offsets,
-            self.health.checksum(),
-        )?)
+        Ok(checkpoint::write_offsets(&*self.disk, &path, offsets)?)
     }
 }
 

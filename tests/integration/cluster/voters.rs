@@ -149,13 +149,6 @@ async fn the_folder_of_an_old_single_broker_grows_into_a_cluster() {
         new.wait_until_ready();
         new
     });
-    let mut upgrade = Command::new(program::cli());
-    upgrade.args(["features", "--bootstrap-server", &first.bootstrap()]);
-    let upgraded = upgrade
-        .args(["upgrade", "--release-version", "4.0"])
-        .output()
-        .unwrap();
-    assert!(upgraded.status.success(), "{upgraded:?}");
     let grow = "rebalance --topic every-codec --replication-factor 3 --execute";
     let (code, said, problem) = said_by(&first.bootstrap(), grow, "");
     assert_eq!(code, 0, "{said}{problem}");

@@ -2,10 +2,7 @@
 
 use std::fs;
 
-use odradek_harness::{
-    broker::{Broker, Setup},
-    cluster::Plan,
-};
+use odradek_harness::{broker::Broker, cluster::Plan};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -25,7 +22,6 @@ use crate::{
         config::{ALL_BROKERS, BROKER, SET, TOPIC, accepted, alter, changes, set, value},
         wire::Wire,
     },
-    released::golden,
 };
 
 const PATH: &str = "replication.path";
@@ -106,21 +102,6 @@ fn every_api_names_what_the_cluster_lacks() {
     assert_eq!(value(&broker, TOPIC, "zoned", RACKS).0, "a,b");
     set(&broker, BROKER, ALL_BROKERS, DEFAULT_PATH, "bucket");
     assert_eq!(value(&broker, TOPIC, "zoned", PATH).0, "bucket");
-}
-
-#[test]
-fn an_older_metadata_version_takes_only_the_defaults_and_the_file() {
-    let setup = Setup::default().set(DEFAULT_PATH, "bucket");
-    let broker = setup.start_on(golden::restore);
-    expect(&broker, CREATE, "--config replication.path=direct", "");
-    check_refused(&broker, PATH, "bucket", "metadata.version 31");
-    check_refused(&broker, RACKS, "a", "metadata.version 31");
-    for name in [ALL_BROKERS, "1"] {
-        let change = changes(BROKER, name, &[(DEFAULT_PATH, SET, Some("bucket"))]);
-        let (code, message) = alter(&broker, vec![change], false).remove(0);
-        assert_eq!(code, ErrorCode::InvalidRequest);
-        assert!(message.contains("metadata.version 31"), "{message}");
-    }
 }
 
 #[test]

@@ -155,6 +155,10 @@ fn the_clusters_of_released_commits_go_on_with_their_controller_and_bucket() {
         let listener = format!("CONTROLLER://{address}");
         let controller = node("controller", "100").set("listeners", &listener);
         let controller = start("controller", controller);
+        // The broker is still registered with the levels of its older build.
+        if !archive.ends_with("cluster-c5e893f.tar.gz") {
+            controller.wait_for_line("broker 1 supports only levels");
+        }
         let broker = start("data", node("broker", "1"));
         let (_, cluster) = http::get(broker.admin_port(), "/v1/cluster").unwrap();
         let cluster: Value = serde_json::from_str(&cluster).unwrap();

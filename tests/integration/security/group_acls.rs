@@ -27,7 +27,6 @@ use super::{
 use crate::{
     cli::{said, said_by},
     raw::wire::Wire,
-    released::golden,
 };
 
 fn token(user: &str, groups: &[&str]) -> String {
@@ -166,19 +165,14 @@ fn groups_count_for_dead_letters_and_explanations() {
 }
 
 #[test]
-fn a_token_with_groups_is_refused_until_the_upgrade_is_finalized() {
+fn a_token_with_malformed_groups_is_refused_and_counted() {
     let files = Authority::new();
     let port = port::unused();
-    let broker = with_groups(Setup::default(), &files, port).start_on(golden::restore);
+    let broker = with_groups(Setup::default(), &files, port).start();
     assert!(log_in(port, &token("alice", &[])).is_some());
-    assert!(log_in(port, &token("root", &["ops"])).is_some());
-    assert!(log_in(port, &token("alice", &["ops"])).is_none());
-    broker.wait_for_line("groups need metadata.version 31");
     assert!(log_in(port, &token("alice", &[""])).is_none());
     let (_, metrics) = http::get(broker.admin_port(), "/metrics").unwrap();
-    for reason in ["metadata_version", "malformed"] {
-        let labels = format!("listener=\"SASL_PLAINTEXT\",reason=\"{reason}\"");
-        let line = format!("odradek_oauth_group_refusals_total{{{labels}}} 1");
-        assert!(metrics.contains(&line), "{line}");
-    }
+    let labels = "listener=\"SASL_PLAINTEXT\",reason=\"malformed\"";
+    let line = format!("odradek_oauth_group_refusals_total{{{labels}}} 1");
+    assert!(metrics.contains(&line), "{line}");
 }

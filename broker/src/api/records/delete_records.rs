@@ -9,7 +9,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use odradek_metadata::{features::CONFIRMATIONS, log_start::LogStartChange, topic_name};
+use odradek_metadata::{log_start::LogStartChange, topic_name};
 use odradek_protocol::{
     ErrorCode,
     messages::delete_records::{
@@ -134,9 +134,6 @@ async fn delete(
 async fn commit_starts(ctx: &RequestContext, deletions: &[Deletion]) -> Vec<Result<(), ErrorCode>> {
     let metadata = &ctx.services.metadata;
     let tiered = ctx.services.tier.raise_starts(deletions).await;
-    if metadata.image().metadata_version() < CONFIRMATIONS {
-        return tiered;
-    }
     let is_committed = |change: &LogStartChange| {
         let image = metadata.image();
         let topic = image.topic_by_id(change.topic_id);

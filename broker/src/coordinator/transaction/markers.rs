@@ -17,7 +17,6 @@ use std::{
 
 use bytes::Bytes;
 use odradek_coordinator::transaction::{Decision, Refusal, Transaction, TransactionVersion};
-use odradek_metadata::features::{CONFIRMATIONS, RESTORE_POINTS};
 use odradek_protocol::{
     BrokerId, ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -145,11 +144,9 @@ impl Markers {
     /// protocol, a leader that has lost records needs the time of each decision.
     fn participants(&self, transaction: &Transaction) -> Option<Bytes> {
         let image = self.metadata.image();
-        let needs_partitions = transaction.decision() == Some(Outcome::Commit)
-            && image.tier.bucket().is_some()
-            && RESTORE_POINTS <= image.metadata_version();
-        let needs_time = transaction.version == TransactionVersion::Older
-            && CONFIRMATIONS <= image.metadata_version();
+        let needs_partitions =
+            transaction.decision() == Some(Outcome::Commit) && image.tier.bucket().is_some();
+        let needs_time = transaction.version == TransactionVersion::Older;
         let listed = transaction.partitions.iter().filter(|_| needs_partitions);
         let folders = listed.filter_map(|it| {
             let topic = image.topic(&it.topic)?;

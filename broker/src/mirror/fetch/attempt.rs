@@ -11,7 +11,6 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use odradek_metadata::features::DURABILITY;
 use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchPartition, PartitionData},
@@ -206,7 +205,7 @@ impl Attempt {
         // The source topic may have been compacted in the past, even if it is not now.
         if has_gaps && (is_compacted || !is_first_copy(&image, self.copy.key)) {
             self.copy.state.lock().record_gap();
-            if DURABILITY <= image.metadata_version() && is_verified(&image, partition) {
+            if is_verified(&image, partition) {
                 // The gap goes into the metadata before the append, so that the next leader knows
                 // it.
                 context.report.notify_one();

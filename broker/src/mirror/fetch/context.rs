@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_config::Config;
 use odradek_connection::budget::ResponseBudget;
-use odradek_metadata::{MetadataImage, features::DURABILITY};
+use odradek_metadata::MetadataImage;
 use odradek_protocol::ErrorCode;
 use parking_lot::{Mutex, RwLock};
 use tokio::{
@@ -99,7 +99,7 @@ pub(super) fn is_verified(image: &MetadataImage, partition: &Partition) -> bool 
 /// Whether the partition is in its initial sync: it is known never to have caught up.
 pub(super) fn is_first_copy(image: &MetadataImage, (topic_id, index): Key) -> bool {
     let record = image.mirrors.partition(topic_id, index);
-    DURABILITY <= image.metadata_version() && record.is_none_or(|it| !it.is_complete)
+    record.is_none_or(|it| !it.is_complete)
 }
 
 /// The offset at which the partition had caught up without having any record, if it has.

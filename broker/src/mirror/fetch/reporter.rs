@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use odradek_metadata::{
     MetadataImage,
-    features::DURABILITY,
     mirror::{Change, OffsetRange},
 };
 use tokio::time::{sleep, timeout};
@@ -129,7 +128,7 @@ fn progress_changes(
             leader_epoch,
         };
         changes.extend(state.is_verified(at.high_watermark).then_some(verify));
-    } else if state.has_unverified_gap() && DURABILITY <= image.metadata_version() {
+    } else if state.has_unverified_gap() {
         changes.push(Change::PassGap {
             topic_id,
             partition,

@@ -127,7 +127,6 @@ impl Applier {
         let depends = |resource| replicas.config.depends_on(resource);
         let resources = image.configs.changed_since(&before.configs);
         let reconfigured = resources.iter().any(depends);
-        replicas.logs.choose_formats(image);
         *replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
             replicas.live_config.update(&image.configs);

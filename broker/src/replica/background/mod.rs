@@ -26,8 +26,6 @@ mod synced_marks;
 
 use std::sync::Arc;
 
-use odradek_metadata::MetadataImage;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{replicas::Replicas, replication::endpoints::ControllerEndpoint};
@@ -36,13 +34,11 @@ use super::{replicas::Replicas, replication::endpoints::ControllerEndpoint};
 pub(super) async fn run(
     replicas: &Arc<Replicas>,
     controller: &dyn ControllerEndpoint,
-    images: watch::Receiver<Arc<MetadataImage>>,
     shutdown: &CancellationToken,
 ) {
     let retention = retention::Retention {
         replicas,
         controller,
-        images,
     };
     let services = &replicas.services;
     tokio::join!(

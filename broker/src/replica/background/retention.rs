@@ -6,8 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use odradek_metadata::{MetadataImage, features::CONFIRMATIONS};
-use tokio::{sync::watch, time::timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -28,7 +27,6 @@ const STARTS_MAX: usize = 1000;
 pub(super) struct Retention<'a> {
     pub(super) replicas: &'a Replicas,
     pub(super) controller: &'a dyn ControllerEndpoint,
-    pub(super) images: watch::Receiver<Arc<MetadataImage>>,
 }
 
 impl Retention<'_> {
@@ -57,9 +55,6 @@ impl Retention<'_> {
     }
 
     async fn commit(&self, planned: &[(Arc<Partition>, i64)]) {
-        if self.images.borrow().metadata_version() < CONFIRMATIONS {
-            return;
-        }
         let raised = planned.iter();
         let raised = raised.filter(|(it, end)| (it.local_start().0 + 1..i64::MAX).contains(end));
         let starts: Vec<_> = raised

@@ -143,7 +143,7 @@ fn report(replicas: &Replicas, image: &MetadataImage, key: Key) -> Option<Partit
     let broker_epoch = replicas.broker_epoch();
     let (partition, slot) = find(replicas, image, key)?;
     let epoch = partition.leader_epoch;
-    let is_asked = asks_for_log(image, partition, me);
+    let is_asked = asks_for_log(partition, me);
     let (log, is_synced) = match slot? {
         Slot::Online(open) if is_asked || open.state(ReplicaState::disputes) == Some(epoch) => (
             open.log_summary(epoch)?,

@@ -6,8 +6,8 @@
 
 use odradek_admin_api::bucket::DeletionStatus;
 use odradek_admin_api::bucket::HoldStatus;
+use odradek_metadata::MetadataImage;
 use odradek_metadata::decide::tier::{claim::Step, holds};
-use odradek_metadata::{MetadataImage, features::DURABILITY};
 use tokio::time::sleep;
 
 use super::{commit, now_for_expiry};
@@ -51,10 +51,7 @@ async fn compare_configs(tier: &Tier, image: &MetadataImage) {
     let mut mismatch = None;
     if !tier.metadata.is_active_controller() {
         mismatch = tier.config.controller_mismatch(image);
-    } else if let Some(claim) = image
-        .tier
-        .bucket()
-        .filter(|_| DURABILITY <= image.metadata_version())
+    } else if let Some(claim) = image.tier.bucket()
         && let configs = tier.config.controller_configs()
         && claim.controller_configs != configs
     {

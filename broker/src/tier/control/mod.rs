@@ -23,7 +23,6 @@ use std::{sync::Arc, time::Duration};
 use odradek_metadata::{
     MetadataImage, Phase,
     decide::tier::claim::{ClaimChange, Step},
-    features::{METADATA_VERSION, TIERING},
     tier_records::BucketRecord,
 };
 use odradek_tier::owners::{self, Standing};
@@ -116,12 +115,6 @@ async fn step(
     owner_watch: &mut OwnerWatch,
 ) -> Result<(), TierError> {
     let image = tier.metadata.image();
-    if image.metadata_version() < TIERING {
-        let message = format!(
-            "a bucket needs {METADATA_VERSION} {TIERING}. Raise the level with kafka-features.sh"
-        );
-        return Err(TierError::Refused(Reason::FeatureLevel, message));
-    }
     let Some(claim) = image.tier.bucket() else {
         let claim = BucketRecord {
             claim: tier.random.uuid(),

@@ -9,7 +9,6 @@ use std::{sync::Arc, time::Duration};
 use odradek_metadata::{
     MetadataImage,
     decide::tier::{claim::Step, holds},
-    features::RESTORE_POINTS,
 };
 use odradek_tier::{
     bucket::Bucket,
@@ -90,10 +89,7 @@ async fn sweep(tier: &Tier, sweeper: &mut Sweeper, thinner: &mut Thinner) -> Res
         }
         checkpoints.retain(|(name, _)| base <= *name);
     }
-    // A controller of an older version detects a twin only if the checkpoints have no gaps.
-    if RESTORE_POINTS <= image.metadata_version() {
-        let deleted = thinner.thin(&uncached, &claim, &checkpoints).await?;
-        tier.counters.deleted_objects.inc_by(deleted);
-    }
+    let deleted = thinner.thin(&uncached, &claim, &checkpoints).await?;
+    tier.counters.deleted_objects.inc_by(deleted);
     Ok(())
 }

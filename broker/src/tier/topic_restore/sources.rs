@@ -15,7 +15,7 @@ use odradek_metadata::{
         tier::restore::{Cut, TRANSACTIONS_TOPIC},
         topic_restore::Source,
     },
-    features::{DURABILITY, METADATA_VERSION},
+    features::DURABILITY,
 };
 use odradek_protocol::{ErrorCode, messages::topic_restore::TopicSelector};
 use odradek_tier::{
@@ -80,7 +80,7 @@ pub(super) async fn of(
     let mut wants_end = [-1, first.time_ms].contains(&wanted.topic.time_ms);
     let mut sizes = Sizes::new(wanted.is_untiered);
     if let Some(until_ms) = wanted.until_ms {
-        check_range(tier, image, &first, &wanted.topic, until_ms)?;
+        check_range(tier, &first, &wanted.topic, until_ms)?;
         point = if until_ms < tier.clock.now_ms() {
             point_at(tier, until_ms).await?
         } else {
@@ -126,18 +126,13 @@ fn invalid(message: impl Into<String>) -> Refusal {
 
 fn check_range(
     tier: &Tier,
-    image: &MetadataImage,
     first: &Source,
     wanted: &TopicSelector,
     until_ms: i64,
 ) -> Result<(), Refusal> {
     let configs = first.image.configs.of_topic(&first.topic.name);
     let defaults = &tier.replicas.live_config().now().topic_defaults;
-    if image.metadata_version() < DURABILITY {
-        Err(invalid(format!(
-            "A range of time needs {METADATA_VERSION} {DURABILITY}."
-        )))
-    } else if !(0..=until_ms).contains(&wanted.time_ms) {
+    if !(0..=until_ms).contains(&wanted.time_ms) {
         Err(invalid(
             "A range of time needs a start, which is not later than its end.",
         ))

@@ -48,8 +48,6 @@ pub(in crate::tier) struct Freshness {
     pub(super) round: Option<Instant>,
     /// For each partition and leader epoch: the round before its first sample, and its samples.
     pub(super) partitions: BTreeMap<(Folder, i32), (Option<Instant>, Samples)>,
-    /// The revisions of the metadata with which all partitions were complete.
-    pub(super) revisions: Samples,
     /// When the age was first computed, and the age of the newest checkpoint then, in milliseconds.
     pub(super) first: Option<(Instant, i64)>,
 }

@@ -3,8 +3,7 @@
 //! behind.
 //!
 //! The age comes from the [`Completeness`] of the newest checkpoint (metadata snapshot in the
-//! bucket). Below `metadata.version` 30 no broker reports, so the age covers only this broker's
-//! partitions and those that are marked as late.
+//! bucket).
 
 use std::time::Duration;
 
@@ -12,7 +11,6 @@ use odradek_admin_api::bucket::late_after_ms;
 use odradek_metadata::{
     MetadataImage, Phase,
     completeness::{Cause, Completeness},
-    features::RESTORE_POINTS,
 };
 use odradek_protocol::messages::alter_tier::{BrokerReport, PartitionProgress, ProgressReport};
 use odradek_replication::{Purpose, Unserved};
@@ -131,7 +129,7 @@ pub(super) async fn report(tier: &Tier, last: &mut Reported) -> Result<(), TierE
 }
 
 fn takes_reports(image: &MetadataImage) -> bool {
-    RESTORE_POINTS <= image.metadata_version() && image.tier.phase() == Some(Phase::Owner)
+    image.tier.phase() == Some(Phase::Owner)
 }
 
 impl Tier {
@@ -164,18 +162,12 @@ impl Tier {
         }
     }
 
-    /// Returns the ages of this broker's uploads, and of the part of them that a checkpoint has.
+    /// Returns the ages of this broker's uploads, and of the checkpoint that it has found at its start.
     fn update_freshness(&self, image: &MetadataImage) -> [Duration; 2] {
         let freshness = &mut *self.freshness.lock();
         let claim = image.tier.bucket();
         let pointer = |it: Folder| image.tier.pointer(it.topic_id, it.partition);
         let uploaded = freshness.update(|it| pointer(it).map_or(0, |it| it.backup_end()));
-        if let Some(at) = uploaded.filter(|_| image.metadata_version() < RESTORE_POINTS) {
-            freshness.revisions.add(at, image.tier.revision());
-        }
-        if let Some(owner) = claim.filter(|it| it.phase() == Phase::Owner) {
-            freshness.revisions.reach(owner.checkpoint_revision);
-        }
         let (first_at, first_ms) = *freshness.first.get_or_insert_with(|| {
             let written_ms = claim.map(|it| it.checkpoint_ms).filter(|it| 0 < *it);
             (
@@ -183,8 +175,8 @@ impl Tier {
                 written_ms.map_or(0, |it| self.clock.now_ms() - it),
             )
         });
-        [uploaded, freshness.revisions.reached.map(|it| it.0)]
-            .map(|at| at.map_or_else(|| millis(first_ms) + first_at.elapsed(), |it| it.elapsed()))
+        let unchanged = millis(first_ms) + first_at.elapsed();
+        [uploaded.map_or(unchanged, |it| it.elapsed()), unchanged]
     }
 
     /// How far the uploads of the led partitions are behind.

@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use odradek_metadata::features::{
-    DURABILITY, GROUP_ACLS, GROUP_VERSION, METADATA_VERSION, MIRRORS, SHARE_VERSION, TIERING, ZONES,
-};
+use odradek_metadata::features::{GROUP_VERSION, SHARE_VERSION};
 
 use super::{Key, Status};
 
@@ -39,7 +37,7 @@ const AUTHORIZER: Need = Need::Key("authorizer.class.name");
 const BUCKET: Need = Need::Key("tier.url");
 const ANY_BUCKET: Need = Need::Store("");
 const RACK: Need = Need::Key("broker.rack");
-const RELAY: &[Need] = &[ANY_BUCKET, RACK, Need::Level(METADATA_VERSION, ZONES)];
+const RELAY: &[Need] = &[ANY_BUCKET, RACK];
 
 /// The first row that matches a key applies. A name that ends with a dot is a prefix.
 #[rustfmt::skip]
@@ -50,8 +48,7 @@ const ROWS: &[(&[&str], &[Need])] = &[
     (&["ssl.client.auth"], &[Need::ClientAuth]),
     (&["ssl.crl.location", "ssl.principal.mapping.rules"], &[Need::Mtls]),
     (&["ssl."], &[Need::Tls]),
-    (&["sasl.oauthbearer.groups.claim.name"],
-        &[Need::OAuth, AUTHORIZER, Need::Level(METADATA_VERSION, GROUP_ACLS)]),
+    (&["sasl.oauthbearer.groups.claim.name"], &[Need::OAuth, AUTHORIZER]),
     (&["sasl.oauthbearer."], &[Need::OAuth]),
     (&["sasl.", "connections.max.reauth.ms", "connection.failed.authentication.delay.ms"],
         &[Need::Sasl]),
@@ -63,9 +60,8 @@ const ROWS: &[(&[&str], &[Need])] = &[
     (&["client.rack.subnets", "replica.selector.class"], &[RACK]),
     (&["log.cleaner.enable"], &[]),
     (&["log.cleaner."], &[Need::Value("log.cleaner.enable", "true")]),
-    (&["log.journal.bytes"], &[Need::Level(METADATA_VERSION, DURABILITY)]),
-    (&["tier.url"], &[Need::Level(METADATA_VERSION, TIERING)]),
-    (&["tier.relay.url"], &[RACK, Need::Level(METADATA_VERSION, ZONES)]),
+    (&["tier.url"], &[]),
+    (&["tier.relay.url"], &[RACK]),
     (&["default.replication.path", "replication.bucket."], RELAY),
     (&["tier.s3.", "tier.region"], &[Need::Store("s3://")]),
     (&["tier.account"], &[Need::Store("az://")]),
@@ -74,7 +70,6 @@ const ROWS: &[(&[&str], &[Need])] = &[
     (&["tier.restore.force", "tier.restore.brokers"], &[Need::Key("tier.restore.cluster.id")]),
     (&["tier.delete.delay.ms"], &[BUCKET, Need::Value("tier.backup.retention.ms", "-2")]),
     (&["tier.", "log.local.retention.", "log.remote.copy.lag."], &[BUCKET]),
-    (&["mirror."], &[Need::Level(METADATA_VERSION, MIRRORS)]),
     (&["group.consumer."], &[Need::Level(GROUP_VERSION, 1)]),
     (&["group.share."], &[Need::Level(SHARE_VERSION, 1)]),
     (&["errors.deadletterqueue."], &[Need::Level(SHARE_VERSION, 2)]),

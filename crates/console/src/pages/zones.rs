@@ -317,7 +317,6 @@ fn explain(reason: &str) -> (Tone, &'static str) {
         "deletion" => (Warning, "The leader cannot delete its objects."),
         "no_bucket" => (Warning, "A broker lacks tier.relay.url or tier.url."),
         "no_rack" => (Warning, "A broker lacks broker.rack."),
-        "metadata_version" => (Warning, "The metadata.version is too old."),
         _ => (Neutral, "The console of a newer broker has the meaning."),
     }
 }

@@ -13,7 +13,6 @@ use odradek_protocol::{
 use super::Refusal;
 use crate::{
     authorization::address_range,
-    features::SECURITY,
     image::{AccessRule, MetadataImage, ResourcePattern, access_rule_record},
     records::{AccessRuleRecord, Record},
 };
@@ -98,7 +97,6 @@ impl RuleFilter {
 /// Adds rules. Each has its own result. A rule that already exists is not an error.
 pub fn create_rules(image: &MetadataImage, rules: &[Binding]) -> Vec<Result<Vec<Record>, Refusal>> {
     let rules = rules.iter().map(|(pattern, rule)| {
-        check_level(image)?;
         check(pattern, rule)?;
         if image.acls.contains(pattern, rule) {
             return Ok(Vec::new());
@@ -134,16 +132,6 @@ pub fn delete_rules(
         .into()
     });
     (records.collect(), outcome)
-}
-
-/// Whether all brokers can read records about users, ACLs and quotas.
-pub(super) fn check_level(image: &MetadataImage) -> Result<(), Refusal> {
-    if image.metadata_version() < SECURITY {
-        let message = "The metadata.version is too old for users, ACLs and quotas: upgrade it with \
-                       kafka-features.sh once all brokers run this version.";
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
-    }
-    Ok(())
 }
 
 fn is_operation(number: i8) -> bool {

@@ -34,8 +34,6 @@ fn filter(pattern_type: i8, name: Option<&str>) -> RuleFilter {
 
 fn image() -> MetadataImage {
     let mut image = MetadataImage::default();
-    let name = crate::features::METADATA_VERSION.into();
-    image.features.insert(name, SECURITY);
     let rules = [
         binding(LITERAL, "foobar", "User:a"),
         binding(LITERAL, "*", "User:a"),

@@ -14,7 +14,6 @@ use odradek_protocol::ErrorCode;
 
 use super::{Refusal, internal_topics, policy_rules, tier};
 use crate::{
-    features::{GROUPS, METADATA_VERSION},
     image::{ConfigMap, ConfigResource, MetadataImage, ResourceKind, config_record},
     records::Record,
     topic_name,
@@ -137,13 +136,6 @@ fn check_exists(image: &MetadataImage, resource: &ConfigResource) -> Result<(), 
         ResourceKind::Group if name.is_empty() => Err(invalid(
             "The group id is empty. The broker's group.* keys are the defaults for all groups.",
         )),
-        ResourceKind::Group if image.metadata_version() < GROUPS => {
-            let message = format!(
-                "The configuration of a group needs {METADATA_VERSION} {GROUPS}. Raise the level \
-                 with kafka-features.sh."
-            );
-            Err(Refusal::new(ErrorCode::UnsupportedVersion, message))
-        }
         ResourceKind::Broker | ResourceKind::Group => Ok(()),
     }
 }

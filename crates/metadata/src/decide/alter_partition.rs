@@ -25,7 +25,6 @@ use super::{
     leaderless::compares_logs,
 };
 use crate::{
-    features::DURABILITY,
     image::{MetadataImage, PartitionImage, partition_record},
     records::{Record, ReplicaLog},
 };
@@ -158,7 +157,7 @@ fn note_log(
     let broker = image.brokers.get(&sender);
     let broker = broker.filter(|_| partition.replicas.contains(&sender));
     let broker = broker
-        .filter(|_| compares_logs(image, partition))
+        .filter(|_| compares_logs(partition))
         .ok_or(ErrorCode::InvalidRequest)?;
     if partition.leader.is_some() && !broker.is_active() {
         // The sender could not win the election, and would dispute the next leader too.
@@ -170,15 +169,13 @@ fn note_log(
         log: wanted.log.clone(),
         ..ReplicaLog::default()
     };
-    if DURABILITY <= image.metadata_version() {
-        // A broker forgets a high watermark above its log end when it restarts.
-        let mut logs = partition.recovery().logs.iter();
-        let earlier = logs
-            .find(|it| it.broker_id == sender.0)
-            .map_or(0, |it| it.committed_end);
-        report.committed_end = earlier.max(wanted.log.high_watermark);
-        report.is_synced = wanted.leader_recovery_state == SYNCED;
-    }
+    // A broker forgets a high watermark above its log end when it restarts.
+    let mut logs = partition.recovery().logs.iter();
+    let earlier = logs
+        .find(|it| it.broker_id == sender.0)
+        .map_or(0, |it| it.committed_end);
+    report.committed_end = earlier.max(wanted.log.high_watermark);
+    report.is_synced = wanted.leader_recovery_state == SYNCED;
     let event = Event::Reported(&report);
     let next = next_state(partition, event, &Brokers::of(image), rules);
     Ok(next.unwrap_or_else(|| partition.clone()))

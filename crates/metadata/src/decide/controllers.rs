@@ -7,7 +7,7 @@ use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{Refusal, founding::found_cluster, unregistration, update_features::FeatureUpdate};
 use crate::{
-    features::{self, CONTROLLERS, METADATA_VERSION},
+    features,
     image::MetadataImage,
     records::{ControllerRecord, Record, RegisterBrokerRecord},
 };
@@ -28,7 +28,6 @@ pub fn register(
         let is_same = known.is_some_and(|it| it.incarnation_id == controller.incarnation_id);
         return Ok(is_same.then(|| controller.into()).into_iter().collect());
     }
-    check_level(image)?;
     let node = format!("controller {id}");
     let mut records = found_cluster(image, cluster_id, &node, &controller.features)?;
     if image.brokers.contains_key(&id) {
@@ -63,18 +62,6 @@ pub fn unregister(
             Err(Refusal::new(ErrorCode::UnknownControllerId, message))
         }
     }
-}
-
-/// Refuses a cluster that may have nodes which cannot read the registration.
-pub fn check_level(image: &MetadataImage) -> Result<(), Refusal> {
-    if image.cluster_id.is_none() || CONTROLLERS <= image.metadata_version() {
-        return Ok(());
-    }
-    let message = format!(
-        "A controller-only node needs {METADATA_VERSION} {CONTROLLERS}: raise the level with \
-         kafka-features.sh."
-    );
-    Err(Refusal::new(ErrorCode::UnsupportedVersion, message))
 }
 
 /// Removes the registration of a controller that has restarted as this broker.
@@ -199,15 +186,6 @@ mod tests {
         let mut cluster = Cluster::new(3, &[&[1, 2]]);
         let refusal =
             |cluster: &Cluster, id| after(&cluster.image, controller(id)).unwrap_err().message;
-        cluster
-            .image
-            .features
-            .insert(METADATA_VERSION.into(), CONTROLLERS - 1);
-        assert!(refusal(&cluster, 9).contains("kafka-features.sh"));
-        cluster
-            .image
-            .features
-            .insert(METADATA_VERSION.into(), CONTROLLERS);
         assert!(refusal(&cluster, 3).contains("is alive"));
         cluster.fence_all(&[2, 3]);
         assert!(refusal(&cluster, 2).contains("has a replica"));

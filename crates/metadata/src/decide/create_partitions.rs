@@ -122,7 +122,7 @@ pub(super) fn grow(
     };
     let first_epoch = epoch_skip::first_epoch_in(topic);
     // Groups may have offsets in a partition that the metadata has forgotten.
-    let forgotten = (0 < first_epoch.0 && image.has_durability_level()).then(|| Loss {
+    let forgotten = (0 < first_epoch.0).then(|| Loss {
         cause: Cause::UncleanElection,
         leader_epoch: first_epoch.0,
         epoch_start: 0,

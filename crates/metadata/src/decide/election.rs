@@ -240,7 +240,7 @@ fn after_event(
         .filter(|id| reported.contains(id) && brokers.is_active(*id))
         .collect();
     let mut recovery = partition.recovery().clone();
-    if leaderless::compares_logs(brokers.image, partition) {
+    if leaderless::compares_logs(partition) {
         recovery.last_known_elr.extend(lost.filter(was_complete));
         recovery.last_known_elr.retain(|id| Some(*id) != wiped);
     }

@@ -103,7 +103,7 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
             let present = cluster.partition(partition);
             let id = BrokerId(replica);
             let may_report = present.replicas.contains(&id)
-                && leaderless::compares_logs(&cluster.image, present)
+                && leaderless::compares_logs(present)
                 && (present.leader.is_none()
                     || cluster.image.is_active(id) && present.recovery().unverified.contains(&id));
             if may_report {

@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     duty::Duty,
-    features::MOVES,
     image::{ConfigMap, ConfigResource, MetadataImage, config_record, partition_record},
     records::Record,
     topic_name::INTERNAL,
@@ -121,9 +120,6 @@ fn moves_to(
     topics: &[InternalTopic],
     rules: ElectionRules,
 ) -> Vec<Record> {
-    if image.metadata_version() < MOVES {
-        return Vec::new();
-    }
     let others = image.brokers.keys().filter(|id| **id != broker);
     let others = others.filter(|id| !is_waiting(image, **id)).count();
     let mut records = Vec::new();

@@ -9,14 +9,13 @@
 //!
 //! An election that may cost committed records adds a [`Loss`] to the partition.
 //!
-//! A partition with one replica has nothing to compare, and replicas report nothing below
-//! [`RECOVERY`]. Then the last leader takes the place of the most complete log.
+//! A partition with one replica has nothing to compare. Its last leader takes the place of the
+//! most complete log.
 
 use odradek_protocol::{BrokerId, TopicPartition};
 
 use super::log_comparison::{LogComparison, Obstacle};
 use crate::{
-    features::{DURABILITY, RECOVERY},
     image::{MetadataImage, PartitionImage, Recovery},
     loss::{self, Cause, Loss},
     records::Record,
@@ -44,8 +43,8 @@ pub(super) enum Certainty {
 }
 
 /// Whether the replicas of a partition report their logs while it has no leader.
-pub(super) fn compares_logs(image: &MetadataImage, partition: &PartitionImage) -> bool {
-    RECOVERY <= image.metadata_version() && 1 < partition.replicas.len()
+pub(super) fn compares_logs(partition: &PartitionImage) -> bool {
+    1 < partition.replicas.len()
 }
 
 /// Gives `partition`, which has neither a leader nor a replica in sync, a leader if possible. The
@@ -72,13 +71,11 @@ pub(super) fn elect(
         let unverified = others().filter(|id| !comparison.verifies(**id, leader));
         recovery.unverified = unverified.copied().collect();
     }
-    partition.recovery = recovery.boxed().filter(|_| compares_logs(image, partition));
+    partition.recovery = recovery.boxed().filter(|_| compares_logs(partition));
     partition.leader = Some(leader);
     partition.isr = vec![leader];
     partition.elr = elr;
-    partition
-        .losses
-        .extend(loss.filter(|_| DURABILITY <= image.metadata_version()));
+    partition.losses.extend(loss);
     loss::keep_few(&mut partition.losses);
     Some(certainty)
 }
@@ -112,7 +109,7 @@ fn choose(
     enough: usize,
 ) -> Option<(BrokerId, Certainty)> {
     let is_active = |id: &BrokerId| image.is_active(*id);
-    let compares = compares_logs(image, partition);
+    let compares = compares_logs(partition);
     if (!compares || partition.recovery().logs.is_empty())
         && let Some(eligible) = partition.elr.iter().copied().find(is_active)
     {
@@ -189,9 +186,9 @@ pub(super) fn prune(partition: &mut PartitionImage, has_enough: bool) {
 
 /// Whether the election waits for the log of the replica on `broker`. An eligible replica needs no
 /// report to lead, unless another replica has reported.
-pub fn asks_for_log(image: &MetadataImage, partition: &PartitionImage, broker: BrokerId) -> bool {
+pub fn asks_for_log(partition: &PartitionImage, broker: BrokerId) -> bool {
     partition.leader.is_none()
-        && compares_logs(image, partition)
+        && compares_logs(partition)
         && !(partition.elr.contains(&broker) && partition.recovery().logs.is_empty())
 }
 
@@ -200,7 +197,7 @@ pub fn obstacle(image: &MetadataImage, partition: &PartitionImage) -> Option<Obs
     if partition.leader.is_some() {
         return None;
     }
-    if compares_logs(image, partition) {
+    if compares_logs(partition) {
         return LogComparison::of(image, partition).safe_choice().err();
     }
     Some(match (&partition.elr[..], partition.last_known_leader) {
@@ -218,7 +215,7 @@ pub fn is_irreplaceable(
 ) -> bool {
     if partition.isr.is_empty() && partition.elr.is_empty() {
         // After a power loss, another log may turn out to have all committed records.
-        return compares_logs(image, partition)
+        return compares_logs(partition)
             && LogComparison::of(image, partition).was_complete(broker)
             && matches!(
                 obstacle(image, partition),

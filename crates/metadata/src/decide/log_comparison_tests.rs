@@ -1,12 +1,9 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::{
-    decide::{
-        elect_leaders::{Election, change_leader},
-        sample_cluster::{Cluster, log},
-    },
-    features::{METADATA_VERSION, SECURITY},
+use crate::decide::{
+    elect_leaders::{Election, change_leader},
+    sample_cluster::{Cluster, log},
 };
 
 /// Three replicas whose brokers went down together. Broker 1 was the leader.
@@ -332,17 +329,4 @@ fn records_that_were_given_up_do_not_block_the_next_election() {
     reboot(&mut cluster, 2, log(&[(0, 0)], 100, 100));
     assert_eq!(cluster.state(0).0, Some(2));
     assert_eq!(doubts(&cluster), (vec![], vec![1, 3]));
-}
-
-#[test]
-fn an_older_level_elects_the_last_leader_and_writes_no_new_field() {
-    let mut cluster = all_down();
-    let features = &mut cluster.image.features;
-    features.insert(METADATA_VERSION.into(), SECURITY);
-    for broker in [3, 2, 1] {
-        cluster.restart_without_page_cache(broker);
-        cluster.unfence(broker);
-        assert_eq!(cluster.partition(0).recovery, None);
-    }
-    assert_eq!(cluster.state(0), (Some(1), vec![1], vec![]));
 }

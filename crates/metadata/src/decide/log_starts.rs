@@ -4,15 +4,10 @@
 //! elected.
 
 use super::partition_edits::PartitionEdits;
-use crate::{
-    features::CONFIRMATIONS, image::MetadataImage, log_start::LogStartChange, records::Record,
-};
+use crate::{image::MetadataImage, log_start::LogStartChange, records::Record};
 
 /// Applies the changes, except those of earlier leaders and of deleted partitions.
 pub fn raise_log_starts(image: &MetadataImage, changes: &[LogStartChange]) -> Vec<Record> {
-    if image.metadata_version() < CONFIRMATIONS {
-        return Vec::new();
-    }
     let mut edits = PartitionEdits::of(image);
     for change in changes {
         edits.edit(change.topic_id, change.partition, |partition| {
@@ -30,7 +25,6 @@ mod tests {
     use super::*;
     use crate::{
         decide::sample_cluster::{Cluster, TOPIC},
-        features::METADATA_VERSION,
         log_start::LogStart,
     };
 
@@ -57,13 +51,5 @@ mod tests {
         cluster.fence(1);
         assert_eq!(raise(&mut cluster, 70, 0), (60, 0));
         assert_eq!(raise(&mut cluster, 45, 1), (45, 1));
-    }
-
-    #[test]
-    fn an_older_level_gets_no_new_field() {
-        let mut cluster = Cluster::new(1, &[&[1]]);
-        let features = &mut cluster.image.features;
-        features.insert(METADATA_VERSION.into(), CONFIRMATIONS - 1);
-        assert_eq!(raise(&mut cluster, 60, 0), (0, 0));
     }
 }

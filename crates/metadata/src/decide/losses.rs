@@ -4,7 +4,6 @@
 
 use super::partition_edits::PartitionEdits;
 use crate::{
-    features::DURABILITY,
     image::MetadataImage,
     loss::{self, Loss, LossChange, Step},
     records::Record,
@@ -12,9 +11,6 @@ use crate::{
 
 /// Applies the changes, except for deleted partitions.
 pub fn change_losses(image: &MetadataImage, changes: &[LossChange]) -> Vec<Record> {
-    if image.metadata_version() < DURABILITY {
-        return Vec::new();
-    }
     let mut edits = PartitionEdits::of(image);
     for change in changes {
         edits.edit(change.topic_id, change.partition, |partition| {

@@ -4,10 +4,7 @@ use odradek_protocol::ErrorCode;
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::Refusal;
-use crate::{
-    features::{METADATA_VERSION, TOPIC_POLICIES},
-    image::{ConfigMap, ConfigResource, MetadataImage},
-};
+use crate::image::{ConfigMap, ConfigResource, MetadataImage};
 
 /// The longest pattern. Each refusal quotes it, and must fit into a string of the protocol.
 const PATTERN_BYTES_MAX: usize = 4096;
@@ -112,15 +109,9 @@ pub(super) fn check_keys(
     let Some(key) = Rule::ALL.into_iter().map(Rule::key).find(is_new) else {
         return Ok(());
     };
-    let message = if !resource.name.is_empty() {
-        format!("{key} can be set only for all brokers: use --entity-default.")
-    } else if image.metadata_version() < TOPIC_POLICIES {
-        format!(
-            "{key} needs {METADATA_VERSION} {TOPIC_POLICIES}, because an older controller would \
-             ignore it. Raise the level with kafka-features.sh."
-        )
-    } else {
+    if resource.name.is_empty() {
         return Ok(());
-    };
+    }
+    let message = format!("{key} can be set only for all brokers: use --entity-default.");
     Err(Refusal::new(ErrorCode::InvalidRequest, message))
 }

@@ -9,7 +9,6 @@ use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use super::producer_ids::SKIPPED_BY_RESTORE;
 use crate::{
     epoch_skip::EPOCHS_SKIPPED,
-    features::{DURABILITY, RECOVERY},
     image::{MetadataImage, PartitionImage, Recovery, partition_record, registration_record},
     loss::{self, Cause, Loss},
     records::{ControllerRecord, ProducerIdsRecord, Record, RegisterBrokerRecord},
@@ -37,7 +36,7 @@ pub fn recover_quorum(image: &MetadataImage) -> Vec<Record> {
     }
     for topic in image.topics.iter() {
         for (index, partition) in (0..).zip(&topic.partitions) {
-            let next = without_leader(partition, image.metadata_version());
+            let next = without_leader(partition);
             records.push(partition_record(topic.id, index, &next).into());
         }
     }
@@ -58,7 +57,7 @@ pub fn last_complete(partition: &PartitionImage) -> Vec<BrokerId> {
     replicas.filter(was_complete).collect()
 }
 
-fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
+fn without_leader(partition: &PartitionImage) -> PartitionImage {
     let mut next = PartitionImage {
         leader: None,
         last_known_leader: partition.leader.or(partition.last_known_leader),
@@ -69,7 +68,7 @@ fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
         ..partition.clone()
     };
     // Without a comparison, the last eligible replicas are the best that there is.
-    let is_compared = RECOVERY <= level && 1 < partition.replicas.len();
+    let is_compared = 1 < partition.replicas.len();
     if is_compared {
         next.elr.clear();
         // An overruled replica may have rejoined since, so every log counts.
@@ -80,18 +79,16 @@ fn without_leader(partition: &PartitionImage, level: i16) -> PartitionImage {
         .boxed();
     }
     // Not even a synced replica proves anything: it may have left the ISR or the partition since.
-    if DURABILITY <= level {
-        next.losses.push(Loss {
-            cause: if is_compared {
-                Cause::PowerLoss
-            } else {
-                Cause::UncleanElection
-            },
-            leader_epoch: next.leader_epoch.next().0,
-            ..Loss::default()
-        });
-        loss::keep_few(&mut next.losses);
-    }
+    next.losses.push(Loss {
+        cause: if is_compared {
+            Cause::PowerLoss
+        } else {
+            Cause::UncleanElection
+        },
+        leader_epoch: next.leader_epoch.next().0,
+        ..Loss::default()
+    });
+    loss::keep_few(&mut next.losses);
     next
 }
 
@@ -165,10 +162,7 @@ mod tests {
             ..Recovery::default()
         }
         .boxed();
-        assert_eq!(
-            without_leader(&partition, DURABILITY).recovery().overruled,
-            []
-        );
+        assert_eq!(without_leader(&partition).recovery().overruled, []);
     }
 
     #[test]

@@ -17,7 +17,7 @@ use odradek_protocol::{
     quota::{CLIENT_ID, IP, MATCH_ANY, MATCH_DEFAULT, MATCH_NAME, QuotaKind, USER},
 };
 
-use super::{Refusal, acls::check_level};
+use super::Refusal;
 use crate::{
     image::{MetadataImage, QuotaEntity},
     records::Record,
@@ -45,15 +45,12 @@ pub fn alter_quotas(
     let decided = entities
         .iter()
         .zip(alterations)
-        .map(|(entity, alteration)| {
-            check_level(image)?;
-            match entity {
-                Err(error) => Err(invalid(format!("Invalid quota entity: {error}."))),
-                Ok(entity) if times_named.get(entity) != Some(&1) => {
-                    Err(invalid("The entity is named more than once."))
-                }
-                Ok(entity) => alter_entity(image, entity, &alteration.ops),
+        .map(|(entity, alteration)| match entity {
+            Err(error) => Err(invalid(format!("Invalid quota entity: {error}."))),
+            Ok(entity) if times_named.get(entity) != Some(&1) => {
+                Err(invalid("The entity is named more than once."))
             }
+            Ok(entity) => alter_entity(image, entity, &alteration.ops),
         });
     decided.collect()
 }

@@ -3,19 +3,12 @@
 
 use super::*;
 use crate::{
-    features::{METADATA_VERSION, SECURITY},
     image::{ClientQuota, EntryId},
     records::{decode_batch, encode_batch},
 };
 
 const PRODUCE: &str = "producer_byte_rate";
 const CONNECT: &str = "connection_creation_rate";
-
-fn cluster() -> MetadataImage {
-    let mut image = MetadataImage::default();
-    image.features.insert(METADATA_VERSION.into(), SECURITY);
-    image
-}
 
 fn parts(text: &str) -> Vec<EntityData> {
     let parts = text.split_whitespace().map(|part| {
@@ -58,7 +51,7 @@ fn the_most_specific_quota_applies() {
         "client-id=app",
         "client-id",
     ];
-    let mut image = cluster();
+    let mut image = MetadataImage::default();
     for (entity, limit) in in_order.into_iter().zip(1..) {
         set(&mut image, entity, PRODUCE, Some(f64::from(limit)));
     }
@@ -77,7 +70,7 @@ fn the_most_specific_quota_applies() {
 
 #[test]
 fn each_kind_is_looked_up_by_itself_and_no_name_stands_for_the_default() {
-    let mut image = cluster();
+    let mut image = MetadataImage::default();
     set(&mut image, "user=<default>", PRODUCE, Some(1.0));
     set(&mut image, "client-id", "request_percentage", Some(0.5));
     assert_eq!(image.quotas.of_client("<default>", "app").len(), 2);
@@ -86,7 +79,7 @@ fn each_kind_is_looked_up_by_itself_and_no_name_stands_for_the_default() {
 
 #[test]
 fn an_address_has_its_own_quota_or_the_default() {
-    let mut image = cluster();
+    let mut image = MetadataImage::default();
     set(&mut image, "ip=::ffff:10.0.0.1", CONNECT, Some(5.0));
     set(&mut image, "ip", CONNECT, Some(7.0));
     assert_eq!(image.quotas.of_address([10, 0, 0, 1].into()), Some(5.0));
@@ -110,7 +103,11 @@ fn invalid_entities_keys_and_limits_are_refused() {
         ("user", PRODUCE, 1.5),
         ("user", "request_percentage", f64::NAN),
     ] {
-        let decided = alter_quotas(&cluster(), &[alteration(entity, key, Some(limit))]).remove(0);
+        let decided = alter_quotas(
+            &MetadataImage::default(),
+            &[alteration(entity, key, Some(limit))],
+        )
+        .remove(0);
         let code = decided.map_err(|refusal| refusal.code);
         assert_eq!(
             code,
@@ -119,14 +116,18 @@ fn invalid_entities_keys_and_limits_are_refused() {
         );
     }
     let twice = vec![alteration("user", PRODUCE, Some(1.0)); 2];
-    assert!(alter_quotas(&cluster(), &twice).iter().all(Result::is_err));
+    assert!(
+        alter_quotas(&MetadataImage::default(), &twice)
+            .iter()
+            .all(Result::is_err)
+    );
     let too_old = alter_quotas(&MetadataImage::default(), &twice[..1]).remove(0);
     assert_eq!(too_old.unwrap_err().code, ErrorCode::UnsupportedVersion);
 }
 
 #[test]
 fn a_filter_selects_by_name_by_default_or_by_type() {
-    let mut image = cluster();
+    let mut image = MetadataImage::default();
     for entity in ["user", "user=a", "user=a client-id=c", "client-id=c"] {
         set(&mut image, entity, PRODUCE, Some(1.0));
     }
@@ -162,7 +163,7 @@ fn a_filter_selects_by_name_by_default_or_by_type() {
 
 #[test]
 fn a_snapshot_has_the_quotas_in_bytes_that_never_change() {
-    let mut image = cluster();
+    let mut image = MetadataImage::default();
     set(&mut image, "user=a client-id", PRODUCE, Some(2.0));
     let snapshot = encode_batch(&image.to_records());
     let record = b"\x0e\0\x03\x05user\x02a\0\x0aclient-id\0\0\

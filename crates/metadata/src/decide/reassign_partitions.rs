@@ -13,7 +13,6 @@ use super::{
     placement,
 };
 use crate::{
-    features::MOVES,
     image::{MetadataImage, Move, PartitionImage, partition_record},
     records::Record,
 };
@@ -67,11 +66,6 @@ fn reassign(
         let name = &topic.name;
         unknown(format!("Unable to find partition {name}:{index}."))
     })?;
-    if image.metadata_version() < MOVES {
-        let message =
-            format!("Reassignment needs metadata.version {MOVES} or later: upgrade it first.");
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
-    }
     let moving = present.moving.as_deref();
     let from = moving.map_or(&present.replicas, |moving| &moving.from);
     let rules = rules.of_topic(image, &topic.name);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use odradek_protocol::ErrorCode;
 
-use super::{Refusal, acls::check_level};
+use super::Refusal;
 use crate::{
     image::{MetadataImage, ScramCredential},
     records::{Record, RemoveScramCredentialRecord, ScramCredentialRecord, ScramDecoyKeyRecord},
@@ -67,7 +67,6 @@ fn alter(
         mechanism,
         credential,
     } = change;
-    check_level(image)?;
     if user.is_empty() {
         return refuse(
             ErrorCode::UnacceptableCredential,
@@ -150,17 +149,9 @@ mod tests {
             .collect()
     }
 
-    fn image() -> MetadataImage {
-        let mut image = MetadataImage::default();
-        let level = crate::features::SECURITY;
-        let name = crate::features::METADATA_VERSION.into();
-        image.features.insert(name, level);
-        image
-    }
-
     #[test]
     fn a_user_may_have_both_mechanisms_and_each_goes_by_itself() {
-        let mut image = image();
+        let mut image = MetadataImage::default();
         let both = [change("al", 1, Some(4096)), change("al", 2, Some(16384))];
         assert_eq!(
             alter(&mut image, &both),
@@ -177,7 +168,7 @@ mod tests {
 
     #[test]
     fn mistakes_are_told_by_user_and_change_nothing_of_that_user() {
-        let mut image = image();
+        let mut image = MetadataImage::default();
         for (changes, expected) in [
             (
                 vec![change("", 1, Some(4096))],

@@ -23,7 +23,6 @@ use crate::{
         zone_configs,
     },
     epoch_skip::EPOCHS_SKIPPED,
-    features::{METADATA_VERSION, RESTORE_POINTS},
     image::{ConfigMap, MetadataImage, Phase, TopicImage},
     origin::Origin,
     records::Record,
@@ -80,12 +79,6 @@ pub fn check(image: &MetadataImage, request: &NewRestore) -> Result<bool, Refusa
              name. If a client has auto-created it, you can also stop that client and delete it."
         );
         (ErrorCode::TopicAlreadyExists, message)
-    } else if image.metadata_version() < RESTORE_POINTS {
-        let message = format!(
-            "The restore of a topic needs {METADATA_VERSION} {RESTORE_POINTS}. Raise it with \
-             kafka-features.sh."
-        );
-        (ErrorCode::UnsupportedVersion, message)
     } else if image.tier.phase() != Some(Phase::Owner) {
         let message = "The restore of a topic needs a bucket (tier.url) that this cluster owns.";
         (ErrorCode::InvalidConfig, message.to_owned())
@@ -285,7 +278,6 @@ fn origin(image: &MetadataImage, request: &NewRestore, source: &Source, old: &Po
         local_bytes: source
             .local_bytes
             .get(old.partition as usize)
-            .filter(|_| image.has_durability_level())
             .map_or(0, |it| it.cast_signed()),
         first_checkpoint: first.map_or(-1, |it| it.0),
         name: source.topic.name.to_string(),

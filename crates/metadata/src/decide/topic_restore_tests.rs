@@ -10,16 +10,14 @@ use crate::{
         sample_schema::SampleSchema,
         tier::origins::{interrupt, reported},
     },
-    records::FeatureLevelRecord,
     tier_records::BucketRecord,
 };
 
 const NEW: Uuid = Uuid::from_u128(0x4e);
 
 /// The backup of `t` has the offsets 5 to 19.
-fn cluster(level: i16, phase: Phase) -> Cluster {
+fn cluster(phase: Phase) -> Cluster {
     let mut cluster = Cluster::new(2, &[&[1, 2]]);
-    let name = METADATA_VERSION.to_owned();
     let bucket = BucketRecord {
         phase: phase as i8,
         generation: 1,
@@ -33,7 +31,6 @@ fn cluster(level: i16, phase: Phase) -> Cluster {
         last_epoch: 0,
         ..Default::default()
     };
-    cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
     cluster.commit(vec![bucket.into(), pointer.into()]);
     cluster
 }
@@ -71,7 +68,7 @@ fn restore(cluster: &Cluster, name: &str, time_ms: i64) -> Result<Vec<Record>, E
 }
 
 fn started() -> (Cluster, Pointer) {
-    let mut cluster = cluster(RESTORE_POINTS, Phase::Owner);
+    let mut cluster = cluster(Phase::Owner);
     cluster.commit(restore(&cluster, "new", 1000).unwrap());
     let pointer = cluster.image.tier.pointer_or_new(NEW, 0);
     (cluster, pointer)
@@ -93,7 +90,7 @@ fn only_the_same_request_may_find_its_name_taken() {
 
 #[test]
 fn running_restores_count_against_the_free_space() {
-    let mut cluster = cluster(crate::features::DURABILITY, Phase::Owner);
+    let mut cluster = cluster(Phase::Owner);
     cluster.commit(restore(&cluster, "new", 1000).unwrap());
     assert_eq!(
         restore(&cluster, "second", 1000),
@@ -102,16 +99,9 @@ fn running_restores_count_against_the_free_space() {
 }
 
 #[test]
-fn a_restore_needs_the_feature_level_and_the_bucket() {
-    let refusal = |level, phase| restore(&cluster(level, phase), "new", -1).unwrap_err();
-    assert_eq!(
-        refusal(RESTORE_POINTS - 1, Phase::Owner),
-        ErrorCode::UnsupportedVersion
-    );
-    assert_eq!(
-        refusal(RESTORE_POINTS, Phase::Rehearsal),
-        ErrorCode::InvalidConfig
-    );
+fn a_restore_needs_a_bucket_that_the_cluster_owns() {
+    let refused = restore(&cluster(Phase::Rehearsal), "new", -1);
+    assert_eq!(refused, Err(ErrorCode::InvalidConfig));
 }
 
 #[test]

@@ -5,7 +5,6 @@ use odradek_protocol::{BrokerId, ErrorCode};
 use super::Refusal;
 use crate::{
     duty::{CORDONED, Duty},
-    features::UNREGISTRATION,
     image::{ConfigResource, MetadataImage, config_record},
     records::{Record, UnregisterBrokerRecord},
 };
@@ -41,13 +40,6 @@ fn remove(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusa
         let message = format!("Broker {broker} is not registered.");
         return refuse(ErrorCode::BrokerIdNotRegistered, message);
     };
-    if image.metadata_version() < UNREGISTRATION {
-        let message = format!(
-            "Unregistering a broker needs metadata.version {UNREGISTRATION} or later: upgrade it \
-             first."
-        );
-        return refuse(ErrorCode::UnsupportedVersion, message);
-    }
     let counting_on_it = image.topics.iter().find_map(|topic| {
         let mut partitions = (0..).zip(&topic.partitions);
         let counts_on_it = partitions.find(|(_, partition)| {
@@ -79,7 +71,7 @@ fn remove(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusa
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::{decide::sample_cluster::Cluster, duty::LEAVING, features::METADATA_VERSION};
+    use crate::{decide::sample_cluster::Cluster, duty::LEAVING};
 
     fn code(cluster: &Cluster, broker: i32) -> Result<Vec<Record>, ErrorCode> {
         unregister(&cluster.image, BrokerId(broker)).map_err(|refusal| refusal.code)
@@ -130,13 +122,5 @@ mod tests {
         cluster.commit(records);
         assert!(!cluster.image.brokers.contains_key(&BrokerId(3)));
         assert_eq!(cluster.image.duty(BrokerId(3)), Duty::Cordoned);
-    }
-
-    #[test]
-    fn brokers_are_forgotten_only_if_all_others_can_read_that() {
-        let mut cluster = Cluster::new(2, &[]);
-        cluster.fence(2);
-        cluster.image.features.insert(METADATA_VERSION.into(), 1);
-        assert_eq!(code(&cluster, 2), Err(ErrorCode::UnsupportedVersion));
     }
 }

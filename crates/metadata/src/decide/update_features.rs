@@ -8,7 +8,7 @@ use odradek_protocol::ErrorCode;
 
 use super::Refusal;
 use crate::{
-    features::{KNOWN, METADATA_VERSION, metadata_version_for},
+    features::{KNOWN, METADATA_VERSION},
     image::MetadataImage,
     records::{FeatureLevelRecord, Record},
 };
@@ -40,22 +40,12 @@ pub fn update_features(
     image: &MetadataImage,
     updates: &[FeatureUpdate],
 ) -> Result<Vec<Record>, Refusal> {
-    // One request may raise `metadata.version` and the features that need its new level.
-    let (first, others): (Vec<_>, Vec<_>) = updates
-        .iter()
-        .partition(|it| it.feature == METADATA_VERSION);
-    let metadata_version = first
-        .last()
-        .map_or_else(|| image.metadata_version(), |it| it.level);
-    let updates = first.into_iter().chain(others);
-    updates
-        .filter_map(|update| update_feature(image, metadata_version, update).transpose())
-        .collect()
+    let records = updates.iter().map(|update| update_feature(image, update));
+    records.filter_map(Result::transpose).collect()
 }
 
 fn update_feature(
     image: &MetadataImage,
-    metadata_version: i16,
     update: &FeatureUpdate,
 ) -> Result<Option<Record>, Refusal> {
     let FeatureUpdate {
@@ -89,10 +79,6 @@ fn update_feature(
             ));
         }
     }
-    let needed = metadata_version_for(feature, *level);
-    if metadata_version < needed {
-        return refuse(format!("it needs {METADATA_VERSION} {needed} or higher"));
-    }
     let present = image.level_of(feature);
     let changed = FeatureLevelRecord {
         name: feature.clone(),
@@ -116,7 +102,7 @@ mod tests {
     use super::*;
     use crate::{
         decide::sample_cluster::Cluster,
-        features::{self, METADATA_VERSIONS, TRANSACTION_VERSION, UNREGISTRATION},
+        features::{self, METADATA_VERSIONS, REQUIRED, TRANSACTION_VERSION},
     };
 
     fn update(level: i16, direction: Direction) -> [FeatureUpdate; 1] {
@@ -139,7 +125,7 @@ mod tests {
     fn a_level_goes_up_once_every_registered_broker_knows_it() {
         let mut cluster = old_cluster();
         assert_eq!(cluster.image.metadata_version(), 24);
-        let wanted = update(UNREGISTRATION, Direction::Upgrade);
+        let wanted = update(REQUIRED, Direction::Upgrade);
         let mut old = cluster.registration(2);
         old.broker.features.clear();
         cluster.register(old);
@@ -154,7 +140,7 @@ mod tests {
         cluster.restart(2);
         let records = update_features(&cluster.image, &wanted).unwrap();
         cluster.commit(records);
-        assert_eq!(cluster.image.metadata_version(), UNREGISTRATION);
+        assert_eq!(cluster.image.metadata_version(), REQUIRED);
         assert_eq!(update_features(&cluster.image, &wanted), Ok(vec![]));
     }
 
@@ -187,37 +173,13 @@ mod tests {
     }
 
     #[test]
-    fn new_kinds_of_groups_need_a_level_that_keeps_earlier_programs_out() {
-        let mut cluster = old_cluster();
-        let to = |feature: &str, level| FeatureUpdate {
-            feature: feature.to_owned(),
-            level,
-            direction: Direction::Upgrade,
-        };
-        let mut wanted = vec![
-            to(features::GROUP_VERSION, 1),
-            to(features::SHARE_VERSION, 1),
-        ];
-        for alone in wanted.chunks(1) {
-            let refused = update_features(&cluster.image, alone).unwrap_err();
-            assert!(refused.message.contains("metadata.version 28"), "{refused}");
-        }
-        assert!(!cluster.image.has_consumer_groups() && !cluster.image.has_share_groups());
-
-        wanted.push(to(METADATA_VERSION, features::GROUPS));
-        cluster.commit(update_features(&cluster.image, &wanted).unwrap());
-        assert!(cluster.image.has_consumer_groups() && cluster.image.has_share_groups());
-        assert!(!cluster.image.has_dead_letters());
-    }
-
-    #[test]
     fn one_impossible_update_spoils_the_others() {
         let cluster = old_cluster();
-        let possible = update(UNREGISTRATION, Direction::Upgrade);
+        let possible = update(REQUIRED, Direction::Upgrade);
         let [mut unknown] = possible.clone();
         unknown.feature = "sorcery".to_owned();
         let [too_high] = update(99, Direction::Upgrade);
-        let [not_higher] = update(UNREGISTRATION, Direction::SafeDowngrade);
+        let [not_higher] = update(REQUIRED, Direction::SafeDowngrade);
         for impossible in [unknown, too_high, not_higher] {
             let updates = [possible[0].clone(), impossible];
             let refused = update_features(&cluster.image, &updates).unwrap_err();

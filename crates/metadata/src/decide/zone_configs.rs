@@ -10,7 +10,6 @@ use odradek_protocol::ErrorCode;
 
 use super::Refusal;
 use crate::{
-    features::{METADATA_VERSION, ZONES},
     image::{MetadataImage, ResourceKind},
     records::Record,
     topic_name,
@@ -30,13 +29,9 @@ pub fn check(image: &MetadataImage, records: &[Record], has_store: bool) -> Resu
     for record in records {
         if let Record::Config(config) = record
             && let Some(value) = config.value.as_deref()
+            && config.resource_type == ResourceKind::Topic.code()
         {
-            if config.resource_type == ResourceKind::Topic.code() {
-                check_topic(image, &config.resource_name, &config.key, value, has_store)?;
-            } else if config.key == DEFAULT_REPLICATION_PATH && value == BUCKET {
-                check_level(image, &config.key)
-                    .map_err(|message| Refusal::new(ErrorCode::InvalidRequest, message))?;
-            }
+            check_topic(image, &config.resource_name, &config.key, value, has_store)?;
         }
     }
     Ok(())
@@ -58,18 +53,7 @@ pub(super) fn check_topic(
     checked.map_err(|message| Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
-fn check_level(image: &MetadataImage, key: &str) -> Result<(), String> {
-    if image.metadata_version() < ZONES {
-        return Err(format!(
-            "{key} needs {METADATA_VERSION} {ZONES}. Upgrade all nodes, and raise it with \
-             kafka-features.sh."
-        ));
-    }
-    Ok(())
-}
-
 fn check_relay(image: &MetadataImage, topic: &str, has_store: bool) -> Result<(), String> {
-    check_level(image, REPLICATION_PATH)?;
     let known = racks(image);
     let problem = if topic_name::is_internal(topic) {
         "is not possible for an internal topic. Set it on your own topics".to_owned()
@@ -89,7 +73,6 @@ fn check_relay(image: &MetadataImage, topic: &str, has_store: bool) -> Result<()
 }
 
 fn check_leader_racks(image: &MetadataImage, list: &str) -> Result<(), String> {
-    check_level(image, LEADER_RACKS)?;
     let known = racks(image);
     // A later rack may be a zone that the cluster has yet to get.
     if list
@@ -127,35 +110,29 @@ mod tests {
     use crate::decide::sample_cluster::Cluster;
 
     /// One fenced broker in each of the racks, and one broker without a rack.
-    fn image_with(level: i16, racks: &str) -> MetadataImage {
+    fn image_with(racks: &str) -> MetadataImage {
         let mut cluster = Cluster::new(1, &[&[1]]);
         for (rack, id) in racks.split_whitespace().zip(2..) {
             let mut registration = cluster.registration(id);
             registration.broker.rack = Some(rack.to_owned());
             cluster.register(registration);
         }
-        cluster
-            .image
-            .features
-            .insert(METADATA_VERSION.into(), level);
         cluster.image
     }
 
     #[test]
-    fn a_value_needs_the_level_and_the_racks_unless_it_is_the_default() {
-        for (level, racks, key, value, words) in [
-            (31, "a b", REPLICATION_PATH, BUCKET, ""),
-            (30, "a b", REPLICATION_PATH, BUCKET, "metadata.version 31"),
-            (31, "a a", REPLICATION_PATH, BUCKET, "(known racks: a)"),
-            (30, "", REPLICATION_PATH, "direct", ""),
-            (31, "a", LEADER_RACKS, "a,c", ""),
-            (31, "a", LEADER_RACKS, "c,a", "first place"),
-            (30, "a", LEADER_RACKS, "a", "metadata.version 31"),
-            (31, "b a", LEADER_RACKS, "A,c", "(known racks: a, b)"),
-            (31, "", LEADER_RACKS, "a", "no broker has a rack"),
-            (30, "", LEADER_RACKS, "", ""),
+    fn a_value_needs_the_racks_unless_it_is_the_default() {
+        for (racks, key, value, words) in [
+            ("a b", REPLICATION_PATH, BUCKET, ""),
+            ("a a", REPLICATION_PATH, BUCKET, "(known racks: a)"),
+            ("", REPLICATION_PATH, "direct", ""),
+            ("a", LEADER_RACKS, "a,c", ""),
+            ("a", LEADER_RACKS, "c,a", "first place"),
+            ("b a", LEADER_RACKS, "A,c", "(known racks: a, b)"),
+            ("", LEADER_RACKS, "a", "no broker has a rack"),
+            ("", LEADER_RACKS, "", ""),
         ] {
-            let checked = check_topic(&image_with(level, racks), "t", key, value, true);
+            let checked = check_topic(&image_with(racks), "t", key, value, true);
             let message = checked.err().map_or_default(|it| it.message);
             assert_eq!(message.is_empty(), words.is_empty(), "{value}: {message}");
             assert!(message.contains(words), "{message}");
@@ -164,7 +141,7 @@ mod tests {
 
     #[test]
     fn an_internal_topic_is_never_relayed_but_can_be_pinned() {
-        let image = image_with(ZONES, "a b");
+        let image = image_with("a b");
         let topic = "__consumer_offsets";
         let relayed = check_topic(&image, topic, REPLICATION_PATH, BUCKET, true);
         assert!(relayed.is_err_and(|it| it.message.contains("internal")));

@@ -263,8 +263,10 @@ impl MetadataImage {
         let topic = self.topics.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
         self.configs
             .remove(&ConfigResource::topic(Arc::clone(&topic.name)));
-        self.mirrors
-            .remove_topic(&topic, self.has_durability_level());
+        self.mirrors.remove_topic(
+            &topic,
+            crate::features::DURABILITY <= self.metadata_version(),
+        );
         self.tier.remove_topic(id, topic.partitions.len());
         Ok(())
     }

@@ -175,7 +175,7 @@ pub fn replaceable<'a>(
     let is_in_the_way = is_in_the_way
         && !stored.mirror.has_retired(name, source.id)
         && (deleted_original(stored, source).is_none() || stored.awaits_recopy(name));
-    let is_replaceable = stored.has_durability_level() && is_in_the_way && is_ordinary;
+    let is_replaceable = is_in_the_way && is_ordinary;
     let has_clients = matches!(source.standing, Standing::Arriving | Standing::Active);
     (is_replaceable && is_original && !has_clients).then_some(local)
 }

@@ -14,7 +14,6 @@ use std::{
 use odradek_metadata::{
     MetadataImage, TopicImage,
     decide::mirror::recopy,
-    features::DURABILITY,
     loss::Cause,
     mirror::{MirrorRecord, MirrorTopicRecord},
 };
@@ -205,11 +204,6 @@ impl StoredMirror {
             .filter(|it| it.state.is_mirrored())
             .map(|it| it.topic_id)
             .collect()
-    }
-
-    /// Whether the metadata version is at least [`DURABILITY`], which has more mirror records.
-    pub fn has_durability_level(&self) -> bool {
-        DURABILITY <= self.image.metadata_version()
     }
 
     /// Whether a recopy has asked for a new copy of this topic, which does not exist yet.

@@ -269,7 +269,7 @@ pub fn changes(stored: &StoredMirror, peers: &[MirrorStatus]) -> Vec<Change> {
         .iter()
         .map(|it| &it.spec)
         .find(|it| it.acls || it.quotas);
-    let is_due = stored.has_durability_level() && (is_complete || !given_up.is_empty());
+    let is_due = is_complete || !given_up.is_empty();
     changes.extend(peer.filter(|_| is_due).map(|peer| Change::ShareAccess {
         mirror: mirror(),
         takeover: Takeover {

@@ -504,7 +504,7 @@ impl Broker {
         let replica = self.replica.as_ref()?;
         let image = &metadata.image;
         let partition = &metadata.partition;
-        if replica.disputes().is_some() || asks_for_log(image, partition, id(at)) {
+        if replica.disputes().is_some() || asks_for_log(partition, id(at)) {
             return Some(PartitionRequest {
                 leader_epoch: partition.leader_epoch.0,
                 log: replica.log_summary(partition.leader_epoch, &self.log)?,

@@ -29,9 +29,6 @@ pub enum GroupsError {
          only the groups of this application"
     )]
     Overage,
-    /// The controller may be a program that ignores groups. The broker makes this check.
-    #[error("the token's groups need metadata.version 31; raise it with kafka-features.sh")]
-    MetadataVersion,
 }
 
 impl GroupsError {
@@ -41,7 +38,6 @@ impl GroupsError {
             Self::Malformed => "malformed",
             Self::TooMany => "too_many",
             Self::Overage => "overage",
-            Self::MetadataVersion => "metadata_version",
         }
     }
 }

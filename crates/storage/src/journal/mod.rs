@@ -177,8 +177,7 @@ impl Journal {
         })
     }
 
-    /// Accepts entries from now on. Call this once `metadata.version` rules out a downgrade to a
-    /// build that would ignore them.
+    /// Accepts entries from now on. A tool that only reads a folder does not call this.
     pub fn enable(&self) {
         self.is_enabled.store(true, Ordering::Relaxed);
     }

@@ -9,7 +9,7 @@ use odradek_protocol::TopicPartition;
 
 use super::{LogDir, LogDirError, PreviousStop, io_error};
 use crate::{
-    checkpoint::{CheckpointError, Checksum, read_offsets, write_offsets},
+    checkpoint::{CheckpointError, read_offsets, write_offsets},
     disk::{Disk, EntryKind, OpenMode},
 };
 
@@ -111,10 +111,5 @@ fn write(disk: &dyn Disk, dir: &Path, logs: &UnrecoveredLogs) -> Result<(), LogD
         };
     }
     let codes = logs.iter().map(|(log, left)| (log.clone(), left.code()));
-    Ok(write_offsets(
-        disk,
-        &path,
-        &codes.collect(),
-        Checksum::With,
-    )?)
+    Ok(write_offsets(disk, &path, &codes.collect())?)
 }

@@ -536,7 +536,6 @@ impl Merge<'_> {
             self.copies.contains(&*pattern.name)
         } else {
             self.follows_general
-                && self.image.has_durability_level()
                 && (self.is_shared || !self.mirror.has_retired(&pattern.name, Uuid::nil()))
         };
         is_followed && !self.excludes(&rule.principal)

@@ -107,10 +107,7 @@ pub(super) fn bequeath(image: &MetadataImage, mirror: &MirrorRecord) -> Vec<Reco
         .collect();
     let is_kept = |key: &str| {
         let is_rule = key.starts_with(ACL) || key.starts_with(QUOTA);
-        image.has_durability_level()
-            && (key.starts_with(FORMER_FENCE)
-                || of_topics.contains(key)
-                || is_rule && !has_promoted)
+        key.starts_with(FORMER_FENCE) || of_topics.contains(key) || is_rule && !has_promoted
     };
     move_ledger(
         image,

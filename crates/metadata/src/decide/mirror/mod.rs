@@ -32,7 +32,6 @@ mod tests;
 mod topics;
 
 pub use self::topics::check_client_configs;
-use odradek_protocol::ErrorCode;
 use uuid::Uuid;
 
 use super::{
@@ -41,7 +40,6 @@ use super::{
     placement::{PARTITIONS_PER_REQUEST_MAX, too_many_partitions},
 };
 use crate::{
-    features::{DURABILITY, METADATA_VERSION, MIRRORS},
     image::{MetadataImage, Phase},
     mirror::{Change, PromotionMode::Forced},
     records::Record,
@@ -60,7 +58,7 @@ pub fn change_mirrors(
     let mut image = image.clone();
     let mut room = PARTITIONS_PER_REQUEST_MAX;
     let next = |change: &Change| {
-        check_cluster(&image, change)?;
+        check_cluster(&image)?;
         let records = decide(&image, change, schema, &mut random)?;
         if matches!(
             change,
@@ -83,21 +81,7 @@ pub fn change_mirrors(
     changes.iter().map(next).collect()
 }
 
-fn check_cluster(image: &MetadataImage, change: &Change) -> Result<(), Refusal> {
-    let level = match change {
-        Change::Complete { .. }
-        | Change::PassGap { .. }
-        | Change::ClaimFence { .. }
-        | Change::Unretire { .. }
-        | Change::DropBlank { .. }
-        | Change::ShareAccess { .. } => DURABILITY,
-        _ => MIRRORS,
-    };
-    if image.metadata_version() < level {
-        let message =
-            format!("Mirrors need {METADATA_VERSION} {level}. Raise it with kafka-features.sh.");
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
-    }
+fn check_cluster(image: &MetadataImage) -> Result<(), Refusal> {
     if image.tier.phase() == Some(Phase::Restoring) {
         return Err(lookup::invalid(
             "The cluster is being restored. Try again afterwards.",

@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     decide::Refusal,
-    features::DURABILITY,
     image::MetadataImage,
     mirror::{
         MirrorTopicRecord, Promoted, PromotedTopic, Promotion, PromotionMode, TopicState,
@@ -61,7 +60,7 @@ pub(super) fn start(
         it.promotion = Some(promotion.clone());
         if mode == PromotionMode::Fenced && !it.fences_source {
             it.fences_source = true;
-            it.is_fence_unclaimed = DURABILITY <= image.metadata_version();
+            it.is_fence_unclaimed = true;
         }
     })?);
     Ok(records)

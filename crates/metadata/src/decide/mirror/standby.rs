@@ -14,7 +14,6 @@ use super::{
     partitions::{facts, next_epochs},
 };
 use crate::{
-    features::DURABILITY,
     image::MetadataImage,
     mirror::{MirrorTopicRecord, TopicState, ownership::Role},
 };
@@ -134,10 +133,7 @@ pub(super) fn reverse(
         && present.mirror != mirror.name
         && let Some(former) = image.mirrors.get(&present.mirror)
     {
-        let source = image
-            .has_durability_level()
-            .then_some(present.source_topic_id);
-        let source = source.unwrap_or_default();
+        let source = present.source_topic_id;
         records.extend(edited(&**former, |it| it.retire(&topic.name, source)));
     }
     for index in 0..topic.partitions.len() as i32 {
@@ -146,7 +142,7 @@ pub(super) fn reverse(
         records.extend(edited(&facts(image, (topic_id, index)), |it| {
             it.caught_up_ms = 0;
             it.is_verified = false;
-            it.is_complete = DURABILITY <= image.metadata_version();
+            it.is_complete = true;
         }));
     }
     Ok(records)

@@ -1,3 +1,5 @@
+use odradek_protocol::ErrorCode;
+
 use super::*;
 use crate::{
     EntryId,
@@ -11,7 +13,7 @@ use crate::{
     mirror::{
         ConfigValue, Promoted, PromotedTopic, PromotionMode, Settings, SourceTopic, TopicState,
     },
-    records::{FeatureLevelRecord, RemoveTopicRecord},
+    records::RemoveTopicRecord,
     tier_records::{BucketRecord, Restore},
 };
 
@@ -170,13 +172,6 @@ fn a_mirror_needs_a_file_name_a_source_and_the_level() {
             Err(ErrorCode::InconsistentClusterId)
         );
     }
-    let name = METADATA_VERSION.to_owned();
-    let level = MIRRORS - 1;
-    cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
-    assert_eq!(
-        cluster.change(create("other", "x:1")),
-        Err(ErrorCode::UnsupportedVersion)
-    );
 }
 
 #[test]

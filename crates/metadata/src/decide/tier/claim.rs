@@ -9,7 +9,6 @@ use uuid::Uuid;
 use super::{holds, pointers::forget};
 use crate::{
     decide::Refusal,
-    features::{DURABILITY, RESTORE_POINTS, TIERING},
     image::{MetadataImage, Phase},
     records::Record,
     tier_records::{BucketRecord, FileConfig, Hold, Pointer, Restore},
@@ -74,10 +73,10 @@ pub struct ClaimChange {
 pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Record>, Refusal> {
     let outdated = || Refusal::new(ErrorCode::InvalidUpdateVersion, "The claim has changed.");
     let Some(mut bucket) = image.tier.bucket_record() else {
-        if change.step != Step::Begin || image.metadata_version() < TIERING {
+        if change.step != Step::Begin {
             return Err(outdated());
         }
-        return Ok(vec![begin(image, change.claim).into()]);
+        return Ok(vec![begin(change.claim).into()]);
     };
     // These steps run beside the checkpoints, and hold whichever is the newest.
     let is_current = matches!(
@@ -127,7 +126,7 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             bucket.swept_to = bucket.swept_to.max(base);
         }
         (Step::AgeHolds { now_ms, hold_ms }, _) => bucket.holds = holds::at(image, now_ms, hold_ms),
-        (Step::Configure(configs), _) if DURABILITY <= image.metadata_version() => {
+        (Step::Configure(configs), _) => {
             bucket.controller_configs = configs;
         }
         (Step::Fence(phase @ (Phase::Superseded | Phase::Twin)), Phase::Owner) => {
@@ -139,11 +138,10 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
     Ok(vec![bucket.into()])
 }
 
-fn begin(image: &MetadataImage, claim: Uuid) -> BucketRecord {
-    let is_new = RESTORE_POINTS <= image.metadata_version();
+fn begin(claim: Uuid) -> BucketRecord {
     BucketRecord {
         claim,
-        default_delay_ms: if is_new { DEFAULT_DELAY_MS } else { 0 },
+        default_delay_ms: DEFAULT_DELAY_MS,
         ..Default::default()
     }
 }
@@ -153,9 +151,7 @@ fn count_checkpoint(image: &MetadataImage, bucket: &mut BucketRecord, complete_m
     bucket.attempts.clear();
     let needed = image.tier.pointers().filter_map(|it| it.first_tail());
     bucket.first_tail = needed.min().unwrap_or_else(|| image.tier.next_tail());
-    if RESTORE_POINTS <= image.metadata_version() {
-        bucket.next_tail = image.tier.next_tail();
-    }
+    bucket.next_tail = image.tier.next_tail();
     if 0 < complete_ms {
         bucket.complete_ms = complete_ms;
     }

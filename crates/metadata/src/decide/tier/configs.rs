@@ -4,7 +4,6 @@ use odradek_protocol::ErrorCode;
 
 use crate::{
     decide::Refusal,
-    features::{METADATA_VERSION, RESTORE_POINTS, TIERING},
     image::{ConfigMap, ConfigResource, MetadataImage, Phase},
     topic_name,
 };
@@ -36,17 +35,10 @@ pub(in crate::decide) fn check_brokers(
     let Some(key) = DELETION_KEYS.into_iter().find(is_new) else {
         return Ok(());
     };
-    let outdated = image.brokers.values().find(|broker| {
-        let levels = broker.supported(METADATA_VERSION);
-        levels.is_none_or(|it| *it.end() < RESTORE_POINTS)
-    });
-    let message = if !resource.name.is_empty() {
-        format!("{key} can be set only for all brokers: use --entity-default.")
-    } else if let Some(broker) = outdated {
-        format!("Broker {} would ignore {key}. Upgrade it first.", broker.id)
-    } else {
+    if resource.name.is_empty() {
         return Ok(());
-    };
+    }
+    let message = format!("{key} can be set only for all brokers: use --entity-default.");
     Err(Refusal::new(ErrorCode::InvalidRequest, message))
 }
 
@@ -70,8 +62,6 @@ pub(in crate::decide) fn check(
     let is_tiered = is_set(after, ENABLE);
     let message = if is_tiered && (compacts(after) || topic_name::is_internal(name)) {
         format!("{ENABLE} is not possible for a compacted or internal topic.")
-    } else if is_tiered && image.metadata_version() < TIERING {
-        format!("{ENABLE} needs {METADATA_VERSION} {TIERING}. Raise it with kafka-features.sh.")
     } else if is_tiered && image.tier.bucket().is_none() {
         format!("{ENABLE} needs a bucket. Set tier.url on all brokers.")
     } else if was_tiered && !is_tiered && !is_set(after, DELETE_ON_DISABLE) {

@@ -16,7 +16,6 @@ use odradek_protocol::{
 
 use crate::{
     completeness::is_backed_up,
-    features::RESTORE_POINTS,
     image::{MetadataImage, PartitionImage, Phase},
     records::Record,
     tier_records::{BucketRecord, Pointer, Progress},
@@ -30,7 +29,7 @@ pub(super) fn report(
     mut bucket: BucketRecord,
     report: &ProgressReport,
 ) -> Vec<Record> {
-    if image.metadata_version() < RESTORE_POINTS || bucket.phase() != Phase::Owner {
+    if bucket.phase() != Phase::Owner {
         return Vec::new();
     }
     let told = report.partitions.iter();

@@ -4,24 +4,17 @@ use super::*;
 use crate::{
     completeness::{Cause, Completeness},
     decide::sample_cluster::{Cluster, TOPIC},
-    features::METADATA_VERSION,
     image::{ConfigResource, config_record},
-    records::FeatureLevelRecord,
     tier_records::TailRecord,
 };
 
 fn owner(partitions: &[&[i32]]) -> Cluster {
     let mut cluster = Cluster::new(2, partitions);
-    let name = METADATA_VERSION.to_owned();
-    let level = RESTORE_POINTS;
     let claim = BucketRecord {
         phase: Phase::Owner as i8,
         ..Default::default()
     };
-    cluster.commit(vec![
-        FeatureLevelRecord { name, level }.into(),
-        claim.into(),
-    ]);
+    cluster.commit(vec![claim.into()]);
     cluster
 }
 

@@ -114,7 +114,6 @@ pub fn next_entry(
             "No restore runs.",
         ));
     };
-    restored_mirrors::check_level(image, &backup.image)?;
     let mut placer = Placer::new(image);
     let mut partitions = 0;
     let mut records = restored_mirrors::mirrors(image, &backup.image);
@@ -137,7 +136,7 @@ pub fn next_entry(
             // These losses take the committed offsets of groups back.
             let mut losses = old.losses.clone();
             losses.retain(|it| it.is_settled() && it.reuses_offsets() && it.epoch_start <= end);
-            losses.retain(|_| internal.is_none() && image.has_durability_level());
+            losses.retain(|_| internal.is_none());
             records.push(
                 PartitionRecord {
                     leader_epoch,

@@ -3,28 +3,9 @@
 //! **Invariant:** a read-only topic stays read-only. Mirrors come back paused and without running
 //! promotions, so that a rehearsal never fences the source of the real cluster.
 
-use odradek_protocol::ErrorCode;
 use uuid::Uuid;
 
-use crate::{
-    decide::Refusal,
-    features::{METADATA_VERSION, MIRRORS},
-    image::MetadataImage,
-    mirror::TopicState,
-    records::Record,
-};
-
-/// Refuses a cluster whose brokers may be unable to read the records of mirrors.
-pub(super) fn check_level(image: &MetadataImage, backup: &MetadataImage) -> Result<(), Refusal> {
-    let has_records = !backup.mirrors.is_empty() || backup.mirrors.topics().next().is_some();
-    if has_records && image.metadata_version() < MIRRORS {
-        let message = format!(
-            "The backup has mirrors. Restore it into a cluster with {METADATA_VERSION} {MIRRORS}."
-        );
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
-    }
-    Ok(())
-}
+use crate::{image::MetadataImage, mirror::TopicState, records::Record};
 
 /// The mirrors that `image` still lacks.
 pub(super) fn mirrors(image: &MetadataImage, backup: &MetadataImage) -> Vec<Record> {

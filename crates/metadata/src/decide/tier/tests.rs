@@ -16,18 +16,13 @@ use super::{
 use crate::{
     EntryId, MetadataImage, Phase,
     decide::sample_cluster::{Cluster, TOPIC},
-    features::{METADATA_VERSION, TIERING},
     image::{ConfigResource, config_record},
-    records::FeatureLevelRecord,
     tier_records::{Hold, Pointer, Restore},
 };
 
 const CLAIM: Uuid = Uuid::from_u128(0xc1);
 
 fn begin(cluster: &mut Cluster) {
-    let name = METADATA_VERSION.to_owned();
-    let level = TIERING;
-    cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
     step(cluster, Step::Begin);
 }
 

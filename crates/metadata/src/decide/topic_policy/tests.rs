@@ -6,9 +6,7 @@ use uuid::Uuid;
 use super::*;
 use crate::{
     decide::{policy_rules::check_keys, sample_cluster::Cluster},
-    features::METADATA_VERSION,
     image::config_record,
-    records::FeatureLevelRecord,
 };
 
 const FILE: &str = "topic.policy.name.pattern=a|team-\\w+ topic.policy.replication.factor.min=3 \
@@ -162,16 +160,12 @@ fn a_partition_may_move_and_return_but_not_shrink_below_the_limit() {
 
 #[test]
 fn a_rule_that_another_controller_could_ignore_is_refused() {
-    let mut cluster = Cluster::new(1, &[&[1]]);
+    let cluster = Cluster::new(1, &[&[1]]);
     let rule = map("topic.policy.partitions.max=1");
     let all = ConfigResource::all_brokers();
     let one = ConfigResource::broker(BrokerId(1));
-    for (level, is_accepted) in [(30, false), (31, true)] {
-        let name = METADATA_VERSION.to_owned();
-        cluster.commit(vec![FeatureLevelRecord { name, level }.into()]);
-        assert_eq!(check_keys(&cluster.image, &all, &rule).is_ok(), is_accepted);
-        assert!(check_keys(&cluster.image, &one, &rule).is_err());
-    }
+    assert!(check_keys(&cluster.image, &all, &rule).is_ok());
+    assert!(check_keys(&cluster.image, &one, &rule).is_err());
 }
 
 #[test]
