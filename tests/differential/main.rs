@@ -220,8 +220,9 @@ for_each_api_of_kafka! { differential }
 
 #[test]
 fn every_api_of_kafka_is_checked() {
-    // An Envelope has tagged fields of ours.
-    let is_kafkas = |key: &&ApiKey| key.number() <= 20_000 && **key != ApiKey::Envelope;
+    // An Envelope has tagged fields of ours, and the other codec lacks UnregisterController.
+    let others = [ApiKey::Envelope, ApiKey::UnregisterController];
+    let is_kafkas = |key: &&ApiKey| key.number() <= 20_000 && !others.contains(key);
     let kafkas: Vec<_> = ApiKey::ALL.iter().filter(is_kafkas).copied().collect();
     assert_eq!(CHECKED, kafkas);
 }

@@ -5,7 +5,7 @@
 
 use odradek_metadata::{MetadataImage, features};
 use odradek_protocol::{
-    Api, ApiKey, BrokerId, ErrorCode, VersionRange,
+    ApiKey, BrokerId, ErrorCode, VersionRange,
     api_key::PRODUCE_ADVERTISED_VERSION_MIN,
     messages::api_versions::{
         ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey,
@@ -14,92 +14,6 @@ use odradek_protocol::{
 };
 
 use super::context::RequestContext;
-
-/// The APIs that the broker serves, in every version that the codec supports.
-const SERVED: &[ApiKey] = &[
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::ListOffsets,
-    ApiKey::Metadata,
-    ApiKey::OffsetCommit,
-    ApiKey::OffsetFetch,
-    ApiKey::FindCoordinator,
-    ApiKey::JoinGroup,
-    ApiKey::Heartbeat,
-    ApiKey::LeaveGroup,
-    ApiKey::SyncGroup,
-    ApiKey::DescribeGroups,
-    ApiKey::ListGroups,
-    ApiKey::SaslHandshake,
-    ApiKey::ApiVersions,
-    ApiKey::CreateTopics,
-    ApiKey::DeleteTopics,
-    ApiKey::DeleteRecords,
-    ApiKey::InitProducerId,
-    ApiKey::OffsetForLeaderEpoch,
-    ApiKey::AddPartitionsToTxn,
-    ApiKey::AddOffsetsToTxn,
-    ApiKey::EndTxn,
-    ApiKey::WriteTxnMarkers,
-    ApiKey::TxnOffsetCommit,
-    ApiKey::DescribeAcls,
-    ApiKey::CreateAcls,
-    ApiKey::DeleteAcls,
-    ApiKey::DescribeConfigs,
-    ApiKey::AlterConfigs,
-    ApiKey::DescribeLogDirs,
-    ApiKey::SaslAuthenticate,
-    ApiKey::CreatePartitions,
-    ApiKey::DeleteGroups,
-    ApiKey::ElectLeaders,
-    ApiKey::IncrementalAlterConfigs,
-    ApiKey::AlterPartitionReassignments,
-    ApiKey::ListPartitionReassignments,
-    ApiKey::OffsetDelete,
-    ApiKey::DescribeClientQuotas,
-    ApiKey::AlterClientQuotas,
-    ApiKey::DescribeUserScramCredentials,
-    ApiKey::AlterUserScramCredentials,
-    ApiKey::DescribeQuorum,
-    ApiKey::UpdateFeatures,
-    ApiKey::DescribeCluster,
-    ApiKey::DescribeProducers,
-    ApiKey::UnregisterBroker,
-    ApiKey::DescribeTransactions,
-    ApiKey::ListTransactions,
-    ApiKey::ConsumerGroupHeartbeat,
-    ApiKey::ConsumerGroupDescribe,
-    ApiKey::ListConfigResources,
-    ApiKey::DescribeTopicPartitions,
-    ApiKey::ShareGroupHeartbeat,
-    ApiKey::ShareGroupDescribe,
-    ApiKey::ShareFetch,
-    ApiKey::ShareAcknowledge,
-    ApiKey::AddRaftVoter,
-    ApiKey::RemoveRaftVoter,
-    ApiKey::InitializeShareGroupState,
-    ApiKey::ReadShareGroupState,
-    ApiKey::WriteShareGroupState,
-    ApiKey::DeleteShareGroupState,
-    ApiKey::ReadShareGroupStateSummary,
-    ApiKey::DescribeShareGroupOffsets,
-    ApiKey::AlterShareGroupOffsets,
-    ApiKey::DeleteShareGroupOffsets,
-];
-
-/// Additional APIs, only for brokers of this cluster. They are not advertised to clients.
-const SERVED_TO_BROKERS: &[ApiKey] = &[
-    ApiKey::PeerHello,
-    ApiKey::QuorumMessage,
-    ApiKey::MetadataLog,
-    ApiKey::BrokerDocument,
-    ApiKey::AlterTier,
-    ApiKey::BrokerRegistration,
-    ApiKey::BrokerHeartbeat,
-    ApiKey::AlterPartition,
-    ApiKey::AllocateProducerIds,
-    ApiKey::Envelope,
-];
 
 /// The APIs that a controller-only node serves to clients (KIP-919).
 const SERVED_BY_CONTROLLERS: &[ApiKey] = &[
@@ -129,29 +43,18 @@ const SERVED_BY_CONTROLLERS: &[ApiKey] = &[
     ApiKey::ListConfigResources,
     ApiKey::AddRaftVoter,
     ApiKey::RemoveRaftVoter,
+    ApiKey::UnregisterController,
 ];
 
 /// The APIs for clients, in the order of their numbers.
-pub(crate) fn served() -> Vec<Api> {
-    let with_key = SERVED.iter().copied().map(Api::Key);
-    let mut all: Vec<_> = with_key.chain(Api::WITHOUT_KEY).collect();
-    all.sort_by_key(|api| api.number());
-    all
-}
-
-/// Whether a request of this API and version is served: to clients, or to brokers that have
-/// introduced themselves.
-pub(super) fn is_served(api: Api, version: i16) -> bool {
-    let is_listed = |key| SERVED.contains(&key) || SERVED_TO_BROKERS.contains(&key);
-    api.key().is_none_or(is_listed) && api.supported().contains(version)
+pub(crate) fn served() -> Vec<ApiKey> {
+    let all = ApiKey::ALL.iter().copied();
+    all.filter(|it| !it.is_between_brokers()).collect()
 }
 
 /// Whether a controller-only node serves this API.
-pub(super) fn is_of_controllers(api: Api) -> bool {
-    api == Api::UnregisterController
-        || api.key().is_some_and(|key| {
-            SERVED_TO_BROKERS.contains(&key) || SERVED_BY_CONTROLLERS.contains(&key)
-        })
+pub(super) fn is_of_controllers(api: ApiKey) -> bool {
+    api.is_between_brokers() || SERVED_BY_CONTROLLERS.contains(&api)
 }
 
 /// Returns the supported APIs, versions and features.
@@ -240,9 +143,9 @@ pub(super) fn unsupported_version() -> ApiVersionsResponse {
     }
 }
 
-fn advertised(key: Api) -> ApiVersion {
+fn advertised(key: ApiKey) -> ApiVersion {
     let VersionRange { min, max } = key.supported();
-    let min_version = if key == Api::Key(ApiKey::Produce) {
+    let min_version = if key == ApiKey::Produce {
         PRODUCE_ADVERTISED_VERSION_MIN
     } else {
         min

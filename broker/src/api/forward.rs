@@ -17,7 +17,7 @@ use std::{iter, net::IpAddr, time::Duration};
 use bytes::Bytes;
 use odradek_metadata::{decide::create_topics, forwarded::ForwardedRequest};
 use odradek_protocol::{
-    Api, ApiKey, ErrorCode,
+    ApiKey, ErrorCode,
     frame::{EncodedFrame, LENGTH_PREFIX_LEN},
     messages::describe_acls::DescribeAclsRequest,
 };
@@ -60,12 +60,8 @@ pub(super) const fn is_for_controller(key: ApiKey) -> bool {
             | ApiKey::CreateAcls
             | ApiKey::DeleteAcls
             | ApiKey::UnregisterBroker
+            | ApiKey::UnregisterController
     )
-}
-
-/// Like [`is_for_controller`], also for the APIs without a key.
-pub(super) fn is_forwarded(api: Api) -> bool {
-    api == Api::UnregisterController || api.key().is_some_and(is_for_controller)
 }
 
 /// Whether the next controller continues the request if the active controller loses its leadership
@@ -91,7 +87,7 @@ const fn is_repeatable(key: ApiKey) -> bool {
 }
 
 /// Forwards the request in `frame` to the active controller, and returns its response.
-pub(super) async fn forward(ctx: &RequestContext, key: Api, frame: Bytes) -> Outcome {
+pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> Outcome {
     let client_host_address = match ctx.connection.peer.ip() {
         IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
         IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
@@ -170,8 +166,8 @@ async fn carry_out(ctx: &RequestContext, envelope: &ForwardedRequest) -> Asked {
 }
 
 /// Asks the active controller, which is another broker.
-async fn ask(ctx: &RequestContext, key: Api, envelope: &ForwardedRequest) -> Asked {
-    let may_repeat = key.key().is_some_and(is_repeatable);
+async fn ask(ctx: &RequestContext, key: ApiKey, envelope: &ForwardedRequest) -> Asked {
+    let may_repeat = is_repeatable(key);
     let controller = &ctx.services.forwarding;
     let answer = tokio::select! {
         biased; // The answer first.
@@ -197,7 +193,7 @@ async fn ask(ctx: &RequestContext, key: Api, envelope: &ForwardedRequest) -> Ask
             if let Ok(wait_ms @ 1..) = u64::try_from(answer.client_throttle_time_ms) {
                 ctx.connection.mute.extend(Duration::from_millis(wait_ms));
             }
-            if key != Api::Key(ApiKey::DescribeQuorum) {
+            if key != ApiKey::DescribeQuorum {
                 let index = answer.metadata_index.cast_unsigned();
                 let metadata = &ctx.services.metadata;
                 metadata.wait_until_acted(index, LEARNING_TIME_MAX).await;

@@ -6,7 +6,6 @@
 //! - [`authorize`]: checks the ACLs for every client request before its handler runs.
 //! - [`audited`]: records changes in the audit log.
 //! - [`throttle`]: charges a request to its client's quotas.
-//! - [`converted`]: serves the versions that the released message types cannot hold.
 //! - [`error_code`]: maps internal errors to Kafka's error codes.
 //! - [`forward`]: sends a client's request to the active controller.
 //! - [`sasl`]: the login; [`topic_log`]: logs who changed a topic.
@@ -23,8 +22,6 @@
 //! Produce puts its records into the partitions' queues before it returns a future. So several
 //! Produce requests of one connection can be in flight, and still append in order.
 //!
-//! The handler of an API without an [`ApiKey`] (see [`Api`]) checks the ACL itself.
-//!
 //! A handler is cancelled by dropping its future, when the client disconnects or the broker stops.
 //! So a handler passes work that must finish to another owner before the first `.await`.
 
@@ -34,7 +31,6 @@ mod authorize;
 mod cluster;
 mod configs;
 pub(crate) mod context;
-mod converted;
 pub(crate) mod error_code;
 mod forward;
 mod groups;
@@ -54,9 +50,10 @@ mod users;
 
 use std::{future::ready, pin::Pin, sync::Arc};
 
+use groups::topic_ids;
 use odradek_coordinator::connection_order::OldConnection;
 use odradek_protocol::{
-    Api, ApiKey, DecodeError, EncodeError, Message, Wire,
+    ApiKey, DecodeError, EncodeError, Message, Wire,
     frame::{self, EncodedFrame},
     header::HeaderError,
     messages::{
@@ -106,7 +103,7 @@ pub(crate) enum CloseConnection {
     /// An API or a version that is not advertised.
     #[error("{key} version {version} is not served (client id {client_id:?})")]
     VersionNotServed {
-        key: Api,
+        key: ApiKey,
         version: i16,
         /// The client id, which helps to find the program that is too old.
         client_id: String,
@@ -114,13 +111,13 @@ pub(crate) enum CloseConnection {
     /// The body cannot be read.
     #[error("read {key} version {version}: {source}")]
     Body {
-        key: Api,
+        key: ApiKey,
         version: i16,
         source: DecodeError,
     },
     /// The client has not logged in yet, or sent a request at the wrong step of the login.
     #[error("{key} is not allowed now: the client has not started or not finished its login")]
-    NotLoggedIn { key: Api },
+    NotLoggedIn { key: ApiKey },
     /// The client should have logged in again.
     #[error("the login has expired")]
     LoginExpired,
@@ -129,7 +126,7 @@ pub(crate) enum CloseConnection {
     NotABroker { key: ApiKey },
     /// The active controller did not respond. It may have executed the request.
     #[error("the controller did not answer {key}: {reason}")]
-    NotForwarded { key: Api, reason: String },
+    NotForwarded { key: ApiKey, reason: String },
     /// The request has to go to another controller, and may be repeated there. No client sees this.
     #[error("this broker is no longer the controller")]
     Deposed,
@@ -145,7 +142,7 @@ pub(crate) enum CloseConnection {
     UnacknowledgedProduce { reason: String },
     /// The response cannot be encoded. This is a bug in the broker.
     #[error("encode the answer to {key}: {source}")]
-    Encode { key: Api, source: EncodeError },
+    Encode { key: ApiKey, source: EncodeError },
 }
 
 /// Starts a request, and returns the future of its response. All steps that must run in request
@@ -173,8 +170,8 @@ pub(crate) fn start(
         return Err(request.version_not_served());
     }
     let is_broker = connection.broker.get().is_some();
-    if let Api::Key(key) = request.api()
-        && key.is_between_brokers()
+    let key = request.api();
+    if key.is_between_brokers()
         && !matches!(key, ApiKey::PeerHello | ApiKey::BrokerDocument)
         && !connection.is_privileged(&services.config)
     {
@@ -198,15 +195,14 @@ fn route(services: &Arc<Services>, connection: &Arc<ConnectionInfo>, request: &R
     // A broker's own request is never forwarded, even if this broker is not the controller.
     let key = request.api();
     if !is_broker
-        && forward::is_forwarded(key)
+        && forward::is_for_controller(key)
         && !topics::alter_mirror::is_recopy(request)
-        && (!services.metadata.is_active_controller()
-            || key.key().is_some_and(forward::may_outlast_controller))
+        && (!services.metadata.is_active_controller() || forward::may_outlast_controller(key))
     {
         let ctx = context(services, connection, request);
         let asked = configs::own_listeners::alterations(&ctx, request)?;
         let denied = audited::has_denied_part(&ctx, request)?.then(|| request.clone());
-        let request = converted::for_controller(request)?;
+        let request = request.clone();
         return Ok(Box::pin(async move {
             if let Some(mut denied) = denied
                 && !forward::controller_checks_acls(&ctx).await
@@ -276,26 +272,7 @@ fn start_here(
             correlation_id: request.header.correlation_id,
             meter: ctx.meter.clone(),
         };
-        match key {
-            Api::Key(key) if key.supported().max < reply.version => {
-                converted::start(key, ctx, reply, request)
-            }
-            Api::Key(ApiKey::Metadata) if asks_for_outages(request) => {
-                Ok(Box::pin(ready(reply.with(topics::metadata::outages(&ctx)))))
-            }
-            Api::Key(key) => answer(key, ctx, reply, request),
-            Api::AlterReplicaLogDirs => {
-                let body = request.decode_body()?;
-                let response = cluster::alter_replica_log_dirs::handle(&ctx, body);
-                Ok(Box::pin(ready(reply.with(response))))
-            }
-            Api::UnregisterController => {
-                let body = request.decode_body()?;
-                Ok(Box::pin(async move {
-                    reply.with(cluster::unregister_controller::handle(&ctx, body).await)
-                }))
-            }
-        }
+        answer(key, ctx, reply, request)
     })
 }
 
@@ -332,20 +309,19 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
             })
         }};
     }
-    macro_rules! answer_broker {
+    // For requests between brokers, and for handlers that call the guard themselves.
+    macro_rules! unguarded {
         ($handle:path) => {{
             let body = request.decode_body()?;
             Box::pin(async move { reply.with($handle(&ctx, body).await) })
         }};
     }
     Ok(match key {
-        ApiKey::ApiVersions if !api_versions::is_served(reply.key, reply.version) => {
-            Box::pin(async move {
-                reply
-                    .in_version_0()
-                    .with(api_versions::unsupported_version())
-            })
-        }
+        ApiKey::ApiVersions if !key.supported().contains(reply.version) => Box::pin(async move {
+            reply
+                .in_version_0()
+                .with(api_versions::unsupported_version())
+        }),
         ApiKey::ApiVersions => answer!(api_versions::handle),
         ApiKey::Produce => start_produce(ctx, reply, request.decode_body()?),
         ApiKey::ListOffsets => answer!(records::list_offsets::handle),
@@ -354,7 +330,12 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::Fetch => start_fetch(ctx, reply, request.decode_body()?),
         ApiKey::ShareFetch => start_share_fetch(ctx, reply, request.decode_body()?),
         ApiKey::ShareAcknowledge => answer!(share::share_acknowledge::handle),
+        ApiKey::Metadata if asks_for_outages(request) => {
+            Box::pin(ready(reply.with(topics::metadata::outages(&ctx))))
+        }
         ApiKey::Metadata => answer!(topics::metadata::handle),
+        ApiKey::OffsetCommit if topic_ids::FROM <= reply.version => unguarded!(topic_ids::commit),
+        ApiKey::OffsetFetch if topic_ids::FROM <= reply.version => unguarded!(topic_ids::fetch),
         ApiKey::OffsetCommit => answer!(groups::offset_commit::handle),
         ApiKey::OffsetDelete => answer!(groups::offset_delete::handle),
         ApiKey::OffsetFetch => answer!(groups::offset_fetch::handle),
@@ -393,6 +374,7 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::DescribeConfigs => answer!(configs::describe_configs::handle),
         ApiKey::AlterConfigs => answer!(configs::alter_configs::handle),
         ApiKey::IncrementalAlterConfigs => answer!(configs::broker_loggers::alter),
+        ApiKey::AlterReplicaLogDirs => answer!(cluster::alter_replica_log_dirs::handle),
         ApiKey::DescribeLogDirs => answer!(cluster::describe_log_dirs::handle),
         ApiKey::DescribeProducers => answer!(records::describe_producers::handle),
         ApiKey::DescribeQuorum => answer!(cluster::describe_quorum::handle),
@@ -400,6 +382,7 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::RemoveRaftVoter => answer!(may_close cluster::raft_voters::remove),
         ApiKey::ElectLeaders => answer!(topics::elect_leaders::handle),
         ApiKey::UpdateFeatures => answer!(cluster::update_features::handle),
+        ApiKey::UnregisterController => answer!(cluster::unregister_controller::handle),
         ApiKey::UnregisterBroker => answer!(cluster::unregister_broker::handle),
         ApiKey::AlterPartitionReassignments => {
             answer!(topics::alter_partition_reassignments::handle)
@@ -422,16 +405,16 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         ApiKey::DescribeGroups => answer!(groups::describe_groups::handle),
         ApiKey::ListGroups => answer!(groups::list_groups::handle),
         ApiKey::DeleteGroups => answer!(groups::delete_groups::handle),
-        ApiKey::PeerHello => answer_broker!(peers::peer_hello::handle),
-        ApiKey::QuorumMessage => answer_broker!(peers::quorum_message::handle),
-        ApiKey::MetadataLog => answer_broker!(peers::metadata_log::handle),
-        ApiKey::BrokerDocument => answer_broker!(peers::broker_document::handle),
-        ApiKey::AlterPartition => answer_broker!(peers::alter_partition::handle),
-        ApiKey::AlterTier => answer_broker!(peers::alter_tier::handle),
-        ApiKey::BrokerHeartbeat => answer_broker!(peers::broker_heartbeat::handle),
-        ApiKey::BrokerRegistration => answer_broker!(peers::broker_registration::handle),
-        ApiKey::AllocateProducerIds => answer_broker!(peers::allocate_producer_ids::handle),
-        ApiKey::Envelope => answer_broker!(peers::envelope::handle),
+        ApiKey::PeerHello => unguarded!(peers::peer_hello::handle),
+        ApiKey::QuorumMessage => unguarded!(peers::quorum_message::handle),
+        ApiKey::MetadataLog => unguarded!(peers::metadata_log::handle),
+        ApiKey::BrokerDocument => unguarded!(peers::broker_document::handle),
+        ApiKey::AlterPartition => unguarded!(peers::alter_partition::handle),
+        ApiKey::AlterTier => unguarded!(peers::alter_tier::handle),
+        ApiKey::BrokerHeartbeat => unguarded!(peers::broker_heartbeat::handle),
+        ApiKey::BrokerRegistration => unguarded!(peers::broker_registration::handle),
+        ApiKey::AllocateProducerIds => unguarded!(peers::allocate_producer_ids::handle),
+        ApiKey::Envelope => unguarded!(peers::envelope::handle),
     })
 }
 
@@ -503,7 +486,7 @@ fn start_share_fetch(ctx: RequestContext, reply: Reply, body: ShareFetchRequest)
 /// The data needed to encode the response to one request.
 #[derive(Debug)]
 struct Reply {
-    key: Api,
+    key: ApiKey,
     version: i16,
     correlation_id: i32,
     /// Knows the throttle time, if the client has a quota.

@@ -1,10 +1,10 @@
 //! A request whose header was read, with its size limits and the check that its version is served.
 
 use bytes::Bytes;
-use odradek_protocol::{Api, ApiKey, Decoder, RequestHeader, Wire};
+use odradek_protocol::{ApiKey, Decoder, RequestHeader, Wire};
 use uuid::Uuid;
 
-use super::{CloseConnection, api_versions, context::Check};
+use super::{CloseConnection, context::Check};
 
 /// The size limit for requests that consist mostly of structures, even if
 /// `socket.request.max.bytes` is higher.
@@ -39,7 +39,7 @@ pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
 /// A request that may be started. See [`Request::parse`].
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
-    pub(super) header: RequestHeader<Api>,
+    pub(super) header: RequestHeader,
     /// Header and body, without the length prefix.
     pub(super) frame: Bytes,
     /// Where the body begins.
@@ -83,7 +83,7 @@ impl Request {
     /// connection. Only ApiVersions gets a response in any version.
     pub(crate) fn parse(frame: &Bytes) -> Result<Self, CloseConnection> {
         let mut decoder = Decoder::new(frame);
-        let header = RequestHeader::decode_any(&mut decoder)?;
+        let header = RequestHeader::decode(&mut decoder)?;
         let request = Self {
             header,
             frame: frame.clone(),
@@ -93,7 +93,7 @@ impl Request {
         };
         let key = request.header.api_key;
         let version = request.header.api_version;
-        if key != Api::Key(ApiKey::ApiVersions) && !api_versions::is_served(key, version) {
+        if key != ApiKey::ApiVersions && !key.supported().contains(version) {
             return Err(request.version_not_served());
         }
         Ok(request)
@@ -102,7 +102,7 @@ impl Request {
     /// A SASL message without a header, as it follows SaslHandshake version 0.
     pub(crate) fn bare_sasl(frame: Bytes) -> Self {
         let header = RequestHeader {
-            api_key: Api::Key(ApiKey::SaslAuthenticate),
+            api_key: ApiKey::SaslAuthenticate,
             api_version: 0,
             correlation_id: 0,
             client_id: None,
@@ -127,7 +127,7 @@ impl Request {
     }
 
     /// The API from the header.
-    pub(crate) fn api(&self) -> Api {
+    pub(crate) fn api(&self) -> ApiKey {
         self.header.api_key
     }
 
@@ -136,7 +136,7 @@ impl Request {
         use ApiKey::{ApiVersions, PeerHello, SaslAuthenticate, SaslHandshake};
         matches!(
             self.api(),
-            Api::Key(ApiVersions | SaslHandshake | SaslAuthenticate | PeerHello)
+            ApiVersions | SaslHandshake | SaslAuthenticate | PeerHello
         )
     }
 
@@ -153,11 +153,8 @@ impl Request {
     /// Whether the response may be far larger than the request, and running the request again does
     /// no harm. Such a response need not be kept while there is no memory for it.
     pub(crate) fn is_repeatable(&self) -> bool {
-        let Api::Key(key) = self.api() else {
-            return false;
-        };
         matches!(
-            key,
+            self.api(),
             ApiKey::Metadata
                 | ApiKey::OffsetFetch
                 | ApiKey::ListGroups

@@ -32,7 +32,7 @@ pub(super) fn metered(
         return start(ctx);
     };
     ctx.meter = Some(Arc::clone(&meter));
-    if request.api().key() == Some(ApiKey::Produce) {
+    if request.api() == ApiKey::Produce {
         // Charge before the append, so that the requests behind this one do not start.
         meter.charge(QuotaKind::Produce, request.frame.len() as f64);
         meter.enforce(QuotaKind::Produce);

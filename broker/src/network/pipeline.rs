@@ -15,7 +15,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use odradek_protocol::Api;
+use odradek_protocol::ApiKey;
 use tokio::time::Instant;
 
 use crate::{
@@ -43,7 +43,7 @@ pub(crate) struct Pipeline {
 
 struct UnderWay {
     answer: Answer,
-    api_key: Api,
+    api_key: ApiKey,
     began: Instant,
     bytes: usize,
     kind: Kind,
@@ -53,7 +53,7 @@ struct UnderWay {
 
 /// The next response to send. `response` is `None` if the request expects no response.
 pub(crate) struct Answered {
-    pub(crate) api_key: Api,
+    pub(crate) api_key: ApiKey,
     /// When the request was started.
     pub(crate) began: Instant,
     pub(crate) response: Option<EncodedResponse>,

@@ -122,6 +122,7 @@ fn request(
         voter_id: dialler.me.node_id.0,
         voter_directory_id: dialler.me.directory_id,
         listeners: vec![Listener { name, host, port }],
+        ..Default::default()
     })
 }
 

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_protocol::{Api, api_key::ApiKey, error_code::ErrorCode};
+use odradek_protocol::{api_key::ApiKey, error_code::ErrorCode};
 use odradek_storage::cleaner::Cleaned;
 use prometheus_client::{
     encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
@@ -210,7 +210,10 @@ impl MetricConstructor<Histogram> for Durations {
 impl Metrics {
     /// Creates the metrics and enters them into `registry`. `advertised` are the APIs that clients
     /// can call.
-    pub(crate) fn new(registry: &mut Registry, advertised: impl IntoIterator<Item = Api>) -> Self {
+    pub(crate) fn new(
+        registry: &mut Registry,
+        advertised: impl IntoIterator<Item = ApiKey>,
+    ) -> Self {
         register_build(registry);
         let crls = CrlMetrics::new(registry);
         let mut add = Adder(registry);
@@ -341,7 +344,7 @@ impl Metrics {
     fn with_requests(
         self,
         registry: &mut Registry,
-        advertised: impl IntoIterator<Item = Api>,
+        advertised: impl IntoIterator<Item = ApiKey>,
     ) -> Self {
         let counts: Family<RequestLabels, Counter> =
             Adder(registry).metric("kafka_network_requestmetrics_requests", "Requests received");
@@ -361,8 +364,7 @@ impl Metrics {
             if let Some(slot) = requests.get_mut(index) {
                 slot.count = counts.get_or_create_owned(&labels);
                 slot.duration = durations.get_or_create_owned(&labels);
-                slot.recent =
-                    (key == Api::Key(ApiKey::Produce)).then(|| Arc::clone(&self.recent_produces));
+                slot.recent = (key == ApiKey::Produce).then(|| Arc::clone(&self.recent_produces));
             }
         }
         Self {
@@ -372,15 +374,15 @@ impl Metrics {
     }
 
     /// The counters of one API.
-    pub(crate) fn request(&self, api: impl Into<Api>) -> &RequestMetrics {
-        let index = usize::from(api.into().number().cast_unsigned());
+    pub(crate) fn request(&self, api: ApiKey) -> &RequestMetrics {
+        let index = usize::from(api.number().cast_unsigned());
         self.requests.get(index).unwrap_or(&self.unlisted)
     }
 
     /// Counts one error code in a response. Not for the hot path: it looks up the labels.
-    pub(crate) fn error(&self, api: impl Into<Api>, error: ErrorCode) {
+    pub(crate) fn error(&self, api: ApiKey, error: ErrorCode) {
         let labels = ErrorLabels {
-            request: api.into().name(),
+            request: api.name(),
             error: error.number(),
         };
         self.errors.get_or_create(&labels).inc();
@@ -550,10 +552,7 @@ mod tests {
     #[test]
     fn requests_are_counted_by_api_under_kafkas_names() {
         let mut registry = Registry::default();
-        let metrics = Metrics::new(
-            &mut registry,
-            [ApiKey::Produce, ApiKey::Fetch].map(Api::Key),
-        );
+        let metrics = Metrics::new(&mut registry, [ApiKey::Produce, ApiKey::Fetch]);
         metrics.request(ApiKey::Produce).received();
         metrics
             .request(ApiKey::Produce)

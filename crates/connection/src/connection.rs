@@ -233,11 +233,11 @@ impl Connection {
     pub fn version_of<R: Request>(&self) -> Result<i16, CallError> {
         self.shared
             .versions
-            .highest_common(R::KEY, R::VERSIONS)
+            .highest_common(R::KEY, R::SENT)
             .ok_or_else(|| CallError::Unserved {
                 address: self.shared.address.clone(),
                 api: R::KEY,
-                ours: R::VERSIONS,
+                ours: R::SENT,
             })
     }
 

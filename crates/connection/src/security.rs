@@ -166,7 +166,7 @@ struct FirstCaller<'a, S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Caller for FirstCaller<'_, S> {
     async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, Lost> {
-        let version = self.versions.highest_common(R::KEY, R::VERSIONS);
+        let version = self.versions.highest_common(R::KEY, R::SENT);
         let version = version.ok_or(Lost::Refused(ErrorCode::UnsupportedVersion))?;
         self.correlation_id += 1;
         let header = RequestHeader {

@@ -2,9 +2,9 @@
 //!
 //! The table lists the versions that can be decoded and encoded. A broker decides which of them it
 //! *advertises*, and must serve every API in its ApiVersions response. APIs marked `between
-//! brokers` are never advertised to clients. [`Api`](crate::Api) has some later versions.
+//! brokers` are never advertised to clients.
 
-use crate::primitives::VersionRange;
+use crate::primitives::{Format, VersionRange};
 
 /// The lowest Produce version to advertise, although nothing below 3 is accepted.
 ///
@@ -81,15 +81,15 @@ api_keys! {
     /// Appends record sets to partitions.
     Produce = 0, versions 3..=13, flexible 9..;
     /// Reads record sets from partitions.
-    Fetch = 1, versions 4..=17, flexible 12..;
+    Fetch = 1, versions 4..=18, flexible 12..;
     /// Finds offsets by timestamp, and the first and last offset of a partition.
     ListOffsets = 2, versions 1..=11, flexible 6..;
     /// Brokers, topics, partitions and their leaders.
     Metadata = 3, versions 0..=13, flexible 9..;
     /// Commits a group's offsets.
-    OffsetCommit = 8, versions 2..=9, flexible 8..;
+    OffsetCommit = 8, versions 2..=10, flexible 8..;
     /// Reads a group's committed offsets.
-    OffsetFetch = 9, versions 1..=9, flexible 6..;
+    OffsetFetch = 9, versions 1..=10, flexible 6..;
     /// Finds the coordinator of a group or a transactional id.
     FindCoordinator = 10, versions 0..=6, flexible 3..;
     /// Joins a group and waits for the next generation.
@@ -138,14 +138,16 @@ api_keys! {
     DescribeConfigs = 32, versions 1..=4, flexible 4..;
     /// Replaces the configuration of topics and brokers.
     AlterConfigs = 33, versions 0..=2, flexible 2..;
+    /// Moves replicas between the log directories of one broker.
+    AlterReplicaLogDirs = 34, versions 1..=2, flexible 2..;
     /// Log directories, their space, and the partitions in them.
-    DescribeLogDirs = 35, versions 1..=4, flexible 2..;
+    DescribeLogDirs = 35, versions 1..=5, flexible 2..;
     /// One message of a login.
     SaslAuthenticate = 36, versions 0..=2, flexible 2..;
     /// Adds partitions to topics.
     CreatePartitions = 37, versions 0..=3, flexible 2..;
     /// Deletes empty groups.
-    DeleteGroups = 42, versions 0..=2, flexible 2..;
+    DeleteGroups = 42, versions 0..=3, flexible 2..;
     /// Elects leaders for partitions.
     ElectLeaders = 43, versions 0..=2, flexible 2..;
     /// Changes single keys of the configuration of topics and brokers.
@@ -205,7 +207,7 @@ api_keys! {
     /// Accepts, releases, rejects or renews acquired records.
     ShareAcknowledge = 79, versions 1..=2, flexible 0..;
     /// Adds a voter to the metadata quorum.
-    AddRaftVoter = 80, versions 0..=0, flexible 0..;
+    AddRaftVoter = 80, versions 0..=1, flexible 0..;
     /// Removes a voter from the metadata quorum.
     RemoveRaftVoter = 81, versions 0..=0, flexible 0..;
     /// Creates or resets the stored state of share partitions.
@@ -224,6 +226,8 @@ api_keys! {
     AlterShareGroupOffsets = 91, versions 0..=0, flexible 0..;
     /// Makes an empty share group forget topics.
     DeleteShareGroupOffsets = 92, versions 0..=0, flexible 0..;
+    /// Removes the registration of a controller.
+    UnregisterController = 94, versions 0..=0, flexible 0..;
 
     // Our own APIs. Their keys are stable, and start at 20001, far from Kafka's keys.
     /// Identifies two brokers to each other.
@@ -267,6 +271,12 @@ impl ApiKey {
             _ if self.is_flexible(api_version) => 1,
             _ => 0,
         }
+    }
+
+    /// The encoding of requests and responses in `version`.
+    pub const fn format(self, version: i16) -> Format {
+        let flexible = self.is_flexible(version);
+        Format { version, flexible }
     }
 
     /// Whether `api_version` uses compact lengths and tagged fields.

@@ -4,7 +4,7 @@
 //! the length from [`frame_len`], and then reads that many bytes.
 
 use crate::primitives::{EncodeError, Encoder, Gap};
-use crate::{Api, ErrorCode, Message, RequestHeader, ResponseHeader};
+use crate::{ApiKey, ErrorCode, Message, RequestHeader, ResponseHeader};
 
 /// The size of the length prefix, in bytes. The length does not include the prefix.
 pub const LENGTH_PREFIX_LEN: usize = 4;
@@ -90,9 +90,10 @@ pub fn encode_response<R: Message>(
     })
 }
 
-/// Like `encode_response`, for any [`Api`]. The caller has checked that `version` is supported.
+/// Like `encode_response`, where the type of the response need not name its API. The caller has
+/// checked that `version` is supported.
 pub fn encode_response_of(
-    api: Api,
+    api: ApiKey,
     correlation_id: i32,
     version: i16,
     response: &impl crate::Wire,

@@ -3,9 +3,9 @@
 //! The first four bytes of a request header name the API and version, which decide how the rest of
 //! the header and the body are laid out.
 
+use crate::ApiKey;
 use crate::api_key::UnknownApiKey;
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format};
-use crate::{Api, ApiKey};
 
 /// The client id is never compact, not even in the flexible header (KIP-482), so that a broker can
 /// read it whatever the version.
@@ -16,9 +16,9 @@ const CLIENT_ID_FORMAT: Format = Format {
 
 /// The header before every request body (header versions 1 and 2).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RequestHeader<A = ApiKey> {
+pub struct RequestHeader {
     /// The API of the request.
-    pub api_key: A,
+    pub api_key: ApiKey,
     /// The API version. It is not yet checked against the supported versions.
     pub api_version: i16,
     /// Chosen by the client and returned with the response.
@@ -41,18 +41,11 @@ pub enum HeaderError {
 impl RequestHeader {
     /// Reads a header and leaves the decoder at the body.
     pub fn decode(decoder: &mut Decoder<'_>) -> Result<Self, HeaderError> {
-        Self::decode_any(decoder)
-    }
-}
-
-impl<A: Copy + Into<Api> + TryFrom<i16, Error = UnknownApiKey>> RequestHeader<A> {
-    /// Like [`RequestHeader::decode`], for a header with an [`Api`] too.
-    pub fn decode_any(decoder: &mut Decoder<'_>) -> Result<Self, HeaderError> {
-        let api_key = A::try_from(decoder.read_i16()?)?;
+        let api_key = ApiKey::try_from(decoder.read_i16()?)?;
         let api_version = decoder.read_i16()?;
         let correlation_id = decoder.read_i32()?;
         let client_id = decoder.read_nullable_string(CLIENT_ID_FORMAT)?;
-        if api_key.into().format(api_version).flexible {
+        if api_key.is_flexible(api_version) {
             decoder.skip_tagged_fields()?;
         }
         Ok(Self {
@@ -65,12 +58,11 @@ impl<A: Copy + Into<Api> + TryFrom<i16, Error = UnknownApiKey>> RequestHeader<A>
 
     /// Writes the header in the version that its API and version require.
     pub fn encode(&self, encoder: &mut Encoder) -> Result<(), EncodeError> {
-        let api: Api = self.api_key.into();
-        encoder.write_i16(api.number());
+        encoder.write_i16(self.api_key.number());
         encoder.write_i16(self.api_version);
         encoder.write_i32(self.correlation_id);
         encoder.write_nullable_string(self.client_id.as_deref(), CLIENT_ID_FORMAT)?;
-        if api.format(self.api_version).flexible {
+        if self.api_key.is_flexible(self.api_version) {
             encoder.write_no_tagged_fields();
         }
         Ok(())
@@ -99,9 +91,9 @@ impl ResponseHeader {
     }
 
     /// Writes the header of a response to a request of this API and version.
-    pub fn encode(&self, encoder: &mut Encoder, api: impl Into<Api>, api_version: i16) {
+    pub fn encode(&self, encoder: &mut Encoder, api_key: ApiKey, api_version: i16) {
         encoder.write_i32(self.correlation_id);
-        if api.into().has_flexible_response_header(api_version) {
+        if 1 <= api_key.response_header_version(api_version) {
             encoder.write_no_tagged_fields();
         }
     }

@@ -30,7 +30,6 @@
 //! advertises and how it responds.
 
 pub mod acl;
-pub mod api;
 pub mod api_key;
 pub mod change;
 pub mod consumer_protocol;
@@ -55,7 +54,6 @@ pub mod uuid_text;
 
 mod versioned;
 
-pub use api::Api;
 pub use api_key::ApiKey;
 pub use change::ChangeOutcome;
 pub use error_code::ErrorCode;

@@ -1,18 +1,21 @@
 //! Pairs each request type with its response type.
 
-use crate::Message;
-use crate::messages;
+use crate::{Message, VersionRange, messages};
 
 /// A request that has a response. Both have the same API and the same versions.
 pub trait Request: Message {
     /// The type of the response.
     type Response: Message;
+
+    /// The versions that our clients send.
+    const SENT: VersionRange = Self::VERSIONS;
 }
 
 macro_rules! answers {
-    ($( $module:ident: $request:ident => $response:ident; )*) => {
+    ($( $module:ident: $request:ident => $response:ident $(, to $max:literal)?; )*) => {
         $( impl Request for messages::$module::$request {
             type Response = messages::$module::$response;
+            $( const SENT: VersionRange = VersionRange { min: Self::VERSIONS.min, max: $max }; )?
         } )*
 
         #[cfg(test)]
@@ -33,6 +36,7 @@ answers! {
     alter_partition: AlterPartitionRequest => AlterPartitionResponse;
     alter_partition_reassignments:
         AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse;
+    alter_replica_log_dirs: AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse;
     alter_share_group_offsets: AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse;
     alter_tier: AlterTierRequest => AlterTierResponse;
     alter_user_scram_credentials:
@@ -86,9 +90,10 @@ answers! {
     list_transactions: ListTransactionsRequest => ListTransactionsResponse;
     metadata: MetadataRequest => MetadataResponse;
     metadata_log: MetadataLogRequest => MetadataLogResponse;
-    offset_commit: OffsetCommitRequest => OffsetCommitResponse;
+    // Version 10 of these two needs topic ids, and our clients have only the names.
+    offset_commit: OffsetCommitRequest => OffsetCommitResponse, to 9;
+    offset_fetch: OffsetFetchRequest => OffsetFetchResponse, to 9;
     offset_delete: OffsetDeleteRequest => OffsetDeleteResponse;
-    offset_fetch: OffsetFetchRequest => OffsetFetchResponse;
     offset_for_leader_epoch: OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse;
     peer_hello: PeerHelloRequest => PeerHelloResponse;
     produce: ProduceRequest => ProduceResponse;
@@ -106,6 +111,7 @@ answers! {
     sync_group: SyncGroupRequest => SyncGroupResponse;
     txn_offset_commit: TxnOffsetCommitRequest => TxnOffsetCommitResponse;
     unregister_broker: UnregisterBrokerRequest => UnregisterBrokerResponse;
+    unregister_controller: UnregisterControllerRequest => UnregisterControllerResponse;
     update_features: UpdateFeaturesRequest => UpdateFeaturesResponse;
     write_share_group_state: WriteShareGroupStateRequest => WriteShareGroupStateResponse;
     write_txn_markers: WriteTxnMarkersRequest => WriteTxnMarkersResponse;

@@ -2,18 +2,18 @@
 
 use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
-    Api, ApiKey, ErrorCode, Uuid,
+    ErrorCode, Uuid,
     messages::{
-        add_raft_voter::{AddRaftVoterRequestV1, AddRaftVoterResponse},
-        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponseV3},
-        describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponseV5},
+        add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse},
+        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse},
+        describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse},
         offset_commit::{
-            OffsetCommitRequestPartition, OffsetCommitRequestTopicV10, OffsetCommitRequestV10,
-            OffsetCommitResponseV10,
+            OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+            OffsetCommitResponse,
         },
         offset_fetch::{
-            OffsetFetchRequestGroupV10, OffsetFetchRequestTopicV10, OffsetFetchRequestV10,
-            OffsetFetchResponseV10,
+            OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+            OffsetFetchResponse,
         },
         unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse},
     },
@@ -38,19 +38,20 @@ pub(crate) fn await_coordinator(wire: &mut Wire) {
 
 /// Commits offset 1 in partition 0 for the group `g`. Returns the codes in the order of `ids`.
 pub(crate) fn commit(wire: &mut Wire, ids: &[Uuid]) -> Vec<ErrorCode> {
-    let topics = ids.iter().map(|id| OffsetCommitRequestTopicV10 {
+    let topics = ids.iter().map(|id| OffsetCommitRequestTopic {
         topic_id: *id,
         partitions: vec![OffsetCommitRequestPartition {
             committed_offset: 1,
             ..Default::default()
         }],
+        ..Default::default()
     });
-    let request = OffsetCommitRequestV10 {
+    let request = OffsetCommitRequest {
         group_id: "g".to_owned(),
         topics: topics.collect(),
         ..Default::default()
     };
-    let response: OffsetCommitResponseV10 = wire.call_api(ApiKey::OffsetCommit, 10, &request);
+    let response: OffsetCommitResponse = wire.call(10, &request);
     let code = |id: &Uuid| {
         let topic = response.topics.iter().find(|it| it.topic_id == *id);
         topic.unwrap().partitions[0].error_code
@@ -60,20 +61,22 @@ pub(crate) fn commit(wire: &mut Wire, ids: &[Uuid]) -> Vec<ErrorCode> {
 
 /// The offsets of the group `g` in partition 0 of one topic, or of all topics.
 pub(crate) fn fetch(wire: &mut Wire, id: Option<Uuid>) -> Vec<(Uuid, i64, ErrorCode)> {
-    let topic = |topic_id| OffsetFetchRequestTopicV10 {
+    let topic = |topic_id| OffsetFetchRequestTopic {
         topic_id,
         partition_indexes: vec![0],
+        ..Default::default()
     };
-    let group = OffsetFetchRequestGroupV10 {
+    let group = OffsetFetchRequestGroup {
         group_id: "g".to_owned(),
         topics: id.map(|id| vec![topic(id)]),
         ..Default::default()
     };
-    let request = OffsetFetchRequestV10 {
+    let request = OffsetFetchRequest {
         groups: vec![group],
         require_stable: true,
+        ..Default::default()
     };
-    let response: OffsetFetchResponseV10 = wire.call_api(ApiKey::OffsetFetch, 10, &request);
+    let response: OffsetFetchResponse = wire.call(10, &request);
     let found = response.groups[0].topics.iter().map(|topic| {
         let partition = &topic.partitions[0];
         (
@@ -90,33 +93,28 @@ pub(crate) fn delete_group(wire: &mut Wire) -> ErrorCode {
     let request = DeleteGroupsRequest {
         groups_names: vec!["g".to_owned()],
     };
-    let response: DeleteGroupsResponseV3 = wire.call_api(ApiKey::DeleteGroups, 3, &request);
+    let response: DeleteGroupsResponse = wire.call(3, &request);
     let result = &response.results[0];
     assert_eq!(result.error_message.is_some(), result.error_code.is_error());
     result.error_code
 }
 
-pub(crate) fn log_dirs(wire: &mut Wire) -> DescribeLogDirsResponseV5 {
-    wire.call_api(
-        ApiKey::DescribeLogDirs,
-        5,
-        &DescribeLogDirsRequest::default(),
-    )
+pub(crate) fn log_dirs(wire: &mut Wire) -> DescribeLogDirsResponse {
+    wire.call(5, &DescribeLogDirsRequest::default())
 }
 
 pub(crate) fn add_voter_of_another_cluster(wire: &mut Wire) -> ErrorCode {
-    let request = AddRaftVoterRequestV1 {
+    let request = AddRaftVoterRequest {
         cluster_id: Some("other".to_owned()),
         ..Default::default()
     };
-    let response: AddRaftVoterResponse = wire.call_api(ApiKey::AddRaftVoter, 1, &request);
+    let response: AddRaftVoterResponse = wire.call(1, &request);
     response.error_code
 }
 
 pub(crate) fn unregister(wire: &mut Wire, controller_id: i32) -> ErrorCode {
     let request = UnregisterControllerRequest { controller_id };
-    let response: UnregisterControllerResponse =
-        wire.call_api(Api::UnregisterController, 0, &request);
+    let response: UnregisterControllerResponse = wire.call(0, &request);
     response.error_code.0
 }
 

@@ -124,7 +124,9 @@ const ADVERTISED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::DescribeConfigs, 1, 4),
     (ApiKey::AlterConfigs, 0, 2),
     (ApiKey::IncrementalAlterConfigs, 0, 1),
+    (ApiKey::AlterReplicaLogDirs, 1, 2),
     (ApiKey::DescribeLogDirs, 1, 5),
+    (ApiKey::UnregisterController, 0, 0),
     (ApiKey::SaslAuthenticate, 0, 2),
     (ApiKey::CreatePartitions, 0, 3),
     (ApiKey::DeleteGroups, 0, 3),
@@ -176,10 +178,6 @@ fn what_is_advertised_is_answered_in_every_version() {
     let expected: BTreeMap<_, _> = ADVERTISED
         .iter()
         .map(|&(key, min, max)| (key as i16, (min, max)))
-        // `log_dir_moves` calls both versions of AlterReplicaLogDirs.
-        .chain([(34, (1, 2))])
-// `later_versions` calls UnregisterController.
-.chain([(94, (0, 0))])
         .collect();
     assert_eq!(advertised, expected);
 
@@ -357,7 +355,6 @@ fn the_upgrade_guide_finalizes_and_explains_the_highest_feature_levels() {
 
 fn each_version<Q: Message, A: Message>(wire: &mut Wire, request: &Q) {
     let (_, min, max) = ADVERTISED.iter().find(|(key, ..)| *key == Q::KEY).unwrap();
-    // `later_versions` calls the versions that need other types.
     for version in (*min).max(Q::VERSIONS.min)..=(*max).min(Q::VERSIONS.max) {
         // Decoding checks that the response has this version and that no bytes are left over.
         let _: A = wire.call(version, request);
@@ -384,7 +381,7 @@ async fn records_pass_in_every_version_of_produce_and_fetch() {
     for version in 4..=18 {
         let mut request = crate::raw::fetch::request(id, vec![asked(0, 0)]);
         "versions".clone_into(&mut request.topics[0].topic);
-        let response: FetchResponse = wire.call_api(ApiKey::Fetch, version, &request);
+        let response: FetchResponse = wire.call(version, &request);
         let found = crate::raw::fetch::batches(crate::raw::fetch::only_partition(&response));
         assert_eq!(found.len() as i64, produced, "version {version}");
     }

@@ -109,7 +109,7 @@ impl Controller {
 
     fn refuses<R: Request + Default>(&self) -> bool {
         let mut wire = self.connect();
-        wire.send(R::VERSIONS.max, &R::default());
+        wire.send(R::SENT.max, &R::default());
         wire.is_closed()
     }
 }

@@ -82,6 +82,7 @@ pub(super) fn start(broker: &Broker, group: &str) -> Result<i64, ErrorCode> {
     let topic = OffsetFetchRequestTopic {
         name: "t".to_owned(),
         partition_indexes: vec![0],
+        ..Default::default()
     };
     let group_id = group.to_owned();
     let topics = Some(vec![topic]);

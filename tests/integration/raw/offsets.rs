@@ -138,6 +138,7 @@ pub(crate) fn commit_request(group: &str, positions: &[Position]) -> OffsetCommi
             committed_leader_epoch: position.leader_epoch,
             committed_metadata: position.metadata.clone(),
         }],
+        ..Default::default()
     });
     OffsetCommitRequest {
         group_id: group.to_owned(),
@@ -217,6 +218,7 @@ pub(crate) fn fetch_groups(wire: &mut Wire, version: i16, wanted: &[Wanted<'_>])
                     .map(|(topic, partition)| OffsetFetchRequestTopic {
                         name: (*topic).to_owned(),
                         partition_indexes: vec![*partition],
+                        ..Default::default()
                     });
                 topics.collect()
             }),

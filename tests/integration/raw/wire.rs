@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use odradek_harness::{broker::Broker, wait};
-use odradek_protocol::{Api, Decoder, Encoder, Message, RequestHeader, ResponseHeader, frame};
+use odradek_protocol::{Decoder, Message, RequestHeader, ResponseHeader, frame};
 
 /// See the module's documentation.
 pub(crate) struct Wire {
@@ -45,36 +45,6 @@ impl Wire {
     pub(crate) fn call<Q: Message, A: Message>(&mut self, version: i16, request: &Q) -> A {
         self.send(version, request);
         self.receive(version)
-    }
-
-    /// Like `call`, for the flexible versions and APIs that no `Message` has.
-    pub(crate) fn call_api<A: odradek_protocol::Wire>(
-        &mut self,
-        api: impl Into<Api>,
-        version: i16,
-        request: &impl odradek_protocol::Wire,
-    ) -> A {
-        let api: Api = api.into();
-        let header = RequestHeader {
-            api_key: api,
-            api_version: version,
-            correlation_id: 7,
-            client_id: None,
-        };
-        let mut encoder = Encoder::new();
-        header.encode(&mut encoder).unwrap();
-        request.encode(&mut encoder, api.format(version)).unwrap();
-        let len = u32::try_from(encoder.total_len()).unwrap().to_be_bytes();
-        self.stream
-            .write_all(&[&len[..], encoder.buffer()].concat())
-            .unwrap();
-        let mut body = self.receive_frame().unwrap();
-        let header = &[0, 0, 0, 7, 0][..4 + usize::from(api.format(version).flexible)];
-        assert_eq!(body.split_to(header.len()).to_vec(), header);
-        let mut decoder = Decoder::new(&body);
-        let answer = A::decode(&mut decoder, api.format(version)).unwrap();
-        decoder.expect_end().unwrap();
-        answer
     }
 
     /// Sends a request without waiting for the response.

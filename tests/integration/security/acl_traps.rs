@@ -122,7 +122,7 @@ impl Scene {
 
 /// Sends a request in its newest version.
 fn call<R: Request>(wire: &mut Wire, request: &R) -> R::Response {
-    wire.call(R::VERSIONS.max, request)
+    wire.call(R::SENT.max, request)
 }
 
 /// Continues a fetch session without naming a topic.

@@ -7,7 +7,7 @@
 )]
 
 use odradek_protocol::{
-    Api, ApiKey, Encoder, ErrorCode,
+    Encoder, ErrorCode,
     messages::{
         add_raft_voter as voter, alter_client_quotas as quotas, alter_configs as configs,
         alter_partition_reassignments as moves, alter_share_group_offsets as starts,
@@ -35,11 +35,13 @@ macro_rules! with {
 struct Sender<'a>(&'a mut Wire, Sent);
 
 impl Sender<'_> {
-    fn send<Q: Request + odradek_protocol::Wire>(&mut self, resource: &'static str, request: &Q)
-    where
-        Q::Response: odradek_protocol::Wire,
-    {
-        self.send_as::<Q::Response>(Q::KEY.into(), Q::KEY.supported().max, resource, request);
+    fn send<Q: Request>(&mut self, resource: &'static str, request: &Q) {
+        let version = Q::SENT.max;
+        let response: Q::Response = self.0.call(version, request);
+        let mut encoder = Encoder::new();
+        odradek_protocol::Message::encode(&response, &mut encoder, version).unwrap();
+        let errors = encoder.take_errors().into_iter().collect();
+        self.1.push((Q::KEY.name(), resource, errors));
     }
 
     /// An encoder does not collect the errors in tagged fields.
@@ -57,23 +59,6 @@ impl Sender<'_> {
             "CreateTopics",
             resource,
             codes.into_iter().flatten().collect(),
-        ));
-    }
-
-    fn send_as<A: odradek_protocol::Wire>(
-        &mut self,
-        api: Api,
-        version: i16,
-        resource: &'static str,
-        request: &impl odradek_protocol::Wire,
-    ) {
-        let response: A = self.0.call_api(api, version, request);
-        let mut encoder = Encoder::new();
-        odradek_protocol::Wire::encode(&response, &mut encoder, api.format(version)).unwrap();
-        self.1.push((
-            api.name(),
-            resource,
-            encoder.take_errors().into_iter().collect(),
         ));
     }
 }
@@ -227,16 +212,6 @@ fn of_groups_and_nodes(to: &mut Sender<'_>) {
         groups_names: ["g".to_owned()]
     });
     to.send("g", &request);
-    // The same failure again would be merged.
-    let request = with!(delete_groups::DeleteGroupsRequest {
-        groups_names: ["h".to_owned()]
-    });
-    to.send_as::<delete_groups::DeleteGroupsResponseV3>(
-        ApiKey::DeleteGroups.into(),
-        3,
-        "h",
-        &request,
-    );
     to.send(
         "g",
         &with!(offset_delete::OffsetDeleteRequest {
@@ -277,14 +252,9 @@ fn of_groups_and_nodes(to: &mut Sender<'_>) {
         &with!(remove_raft_voter::RemoveRaftVoterRequest { voter_id: 9 }),
     );
     to.send("9", &with!(voter::AddRaftVoterRequest { voter_id: 9 }));
-    let request = with!(voter::AddRaftVoterRequestV1 { voter_id: 8 });
-    to.send_as::<voter::AddRaftVoterResponse>(ApiKey::AddRaftVoter.into(), 1, "8", &request);
-    let request = with!(controller::UnregisterControllerRequest { controller_id: 9 });
-    to.send_as::<controller::UnregisterControllerResponse>(
-        Api::UnregisterController,
-        0,
+    to.send(
         "9",
-        &request,
+        &with!(controller::UnregisterControllerRequest { controller_id: 9 }),
     );
 }
 

@@ -1,46 +1,34 @@
 //! How each API is audited. The match has no default, so a new API does not compile without a row.
 
 use odradek_protocol::{
-    Api, ApiKey as Key,
+    ApiKey as Key,
     messages::{
-        add_raft_voter::AddRaftVoterRequest,
-        alter_client_quotas::AlterClientQuotasRequest,
+        add_raft_voter::AddRaftVoterRequest, alter_client_quotas::AlterClientQuotasRequest,
         alter_configs::AlterConfigsRequest,
         alter_partition_reassignments::AlterPartitionReassignmentsRequest,
         alter_share_group_offsets::AlterShareGroupOffsetsRequest,
         alter_user_scram_credentials::AlterUserScramCredentialsRequest,
-        create_acls::CreateAclsRequest,
-        create_partitions::CreatePartitionsRequest,
-        create_topics::CreateTopicsRequest,
-        delete_acls::DeleteAclsRequest,
-        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponseV3},
-        delete_records::DeleteRecordsRequest,
+        create_acls::CreateAclsRequest, create_partitions::CreatePartitionsRequest,
+        create_topics::CreateTopicsRequest, delete_acls::DeleteAclsRequest,
+        delete_groups::DeleteGroupsRequest, delete_records::DeleteRecordsRequest,
         delete_share_group_offsets::DeleteShareGroupOffsetsRequest,
-        delete_topics::DeleteTopicsRequest,
-        describe_quorum::DescribeQuorumRequest,
+        delete_topics::DeleteTopicsRequest, describe_quorum::DescribeQuorumRequest,
         elect_leaders::ElectLeadersRequest,
         incremental_alter_configs::IncrementalAlterConfigsRequest,
-        offset_delete::OffsetDeleteRequest,
-        remove_raft_voter::RemoveRaftVoterRequest,
+        offset_delete::OffsetDeleteRequest, remove_raft_voter::RemoveRaftVoterRequest,
         unregister_broker::UnregisterBrokerRequest,
-        update_features::UpdateFeaturesRequest,
+        unregister_controller::UnregisterControllerRequest, update_features::UpdateFeaturesRequest,
         write_txn_markers::WriteTxnMarkersRequest,
     },
 };
 
 use super::plan::{Plan, Planned};
-use crate::api::{Request, context::RequestContext, converted};
+use crate::api::{Request, context::RequestContext};
 
 /// `None` for an API that changes nothing of the cluster's setup. Its logins, denials and accesses
 /// are recorded where they are decided.
 #[rustfmt::skip]
-pub(super) fn planner(api: Api, version: i16) -> Option<fn(&RequestContext, &Request) -> Planned> {
-    let key = match api {
-        Api::Key(key) => key,
-        Api::UnregisterController => return Some(Plan::of_controller),
-        // A broker has one log directory, so no replica moves.
-        Api::AlterReplicaLogDirs => return None,
-    };
+pub(super) fn planner(key: Key) -> Option<fn(&RequestContext, &Request) -> Planned> {
     Some(match key {
         Key::CreateTopics => Plan::of::<CreateTopicsRequest>,
         Key::CreatePartitions => Plan::of::<CreatePartitionsRequest>,
@@ -55,19 +43,21 @@ pub(super) fn planner(api: Api, version: i16) -> Option<fn(&RequestContext, &Req
         Key::DeleteAcls => Plan::of::<DeleteAclsRequest>,
         Key::AlterClientQuotas => Plan::of::<AlterClientQuotasRequest>,
         Key::AlterUserScramCredentials => Plan::of::<AlterUserScramCredentialsRequest>,
-        Key::DeleteGroups if version < 3 => Plan::of::<DeleteGroupsRequest>,
-        Key::DeleteGroups => Plan::with::<DeleteGroupsRequest, DeleteGroupsResponseV3>,
+        Key::DeleteGroups => Plan::of::<DeleteGroupsRequest>,
         Key::OffsetDelete => Plan::of::<OffsetDeleteRequest>,
         Key::AlterShareGroupOffsets => Plan::of::<AlterShareGroupOffsetsRequest>,
         Key::DeleteShareGroupOffsets => Plan::of::<DeleteShareGroupOffsetsRequest>,
         Key::UpdateFeatures => Plan::of::<UpdateFeaturesRequest>,
         Key::UnregisterBroker => Plan::of::<UnregisterBrokerRequest>,
         Key::RemoveRaftVoter => Plan::of::<RemoveRaftVoterRequest>,
-        Key::AddRaftVoter => add_voter,
+        Key::AddRaftVoter => Plan::of::<AddRaftVoterRequest>,
+        Key::UnregisterController => Plan::of::<UnregisterControllerRequest>,
         // It changes nothing, but the denials of a forwarded request need a plan too.
         Key::DescribeQuorum => Plan::of::<DescribeQuorumRequest>,
+        // A broker has one log directory, so no replica moves.
+        Key::AlterReplicaLogDirs
         // Accesses.
-        Key::Produce | Key::Fetch | Key::ShareFetch | Key::ShareAcknowledge | Key::OffsetCommit
+        | Key::Produce | Key::Fetch | Key::ShareFetch | Key::ShareAcknowledge | Key::OffsetCommit
         | Key::JoinGroup | Key::SyncGroup | Key::Heartbeat | Key::LeaveGroup
         | Key::ConsumerGroupHeartbeat | Key::ShareGroupHeartbeat | Key::InitProducerId
         | Key::AddPartitionsToTxn | Key::AddOffsetsToTxn | Key::TxnOffsetCommit | Key::EndTxn
@@ -89,8 +79,4 @@ pub(super) fn planner(api: Api, version: i16) -> Option<fn(&RequestContext, &Req
         | Key::AlterTier | Key::BrokerHeartbeat | Key::BrokerRegistration
         | Key::AllocateProducerIds | Key::Envelope => return None,
     })
-}
-
-fn add_voter(ctx: &RequestContext, request: &Request) -> Planned {
-    Plan::of::<AddRaftVoterRequest>(ctx, &converted::for_controller(request)?)
 }

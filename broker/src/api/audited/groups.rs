@@ -7,7 +7,7 @@ use odradek_protocol::{
         alter_share_group_offsets::{
             AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
         },
-        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse, DeleteGroupsResponseV3},
+        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse},
         delete_share_group_offsets::{
             DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
         },
@@ -31,7 +31,11 @@ impl Audited for DeleteGroupsRequest {
 impl Results for DeleteGroupsResponse {
     fn visit(&mut self, each: Each<'_>) {
         for it in &mut self.results {
-            each(Some(&it.group_id), &mut it.error_code, &mut None);
+            each(
+                Some(&it.group_id),
+                &mut it.error_code,
+                &mut it.error_message,
+            );
         }
     }
 }
@@ -109,18 +113,6 @@ impl Results for DeleteShareGroupOffsetsResponse {
         for it in &mut self.responses {
             each(
                 Some(&it.topic_name),
-                &mut it.error_code,
-                &mut it.error_message,
-            );
-        }
-    }
-}
-
-impl Results for DeleteGroupsResponseV3 {
-    fn visit(&mut self, each: Each<'_>) {
-        for it in &mut self.results {
-            each(
-                Some(&it.group_id),
                 &mut it.error_code,
                 &mut it.error_message,
             );

@@ -17,7 +17,7 @@ mod users;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use odradek_protocol::{Api, ApiKey, ErrorCode};
+use odradek_protocol::{ApiKey, ErrorCode};
 
 use super::{
     CloseConnection, EncodedResponse, Request, Started, authorize, context,
@@ -40,8 +40,8 @@ pub(super) fn start(
     request: &Request,
 ) -> Started {
     let is_coordinator =
-        connection.broker.get().is_some() && request.api() == Api::Key(ApiKey::WriteTxnMarkers);
-    let planner = apis::planner(request.api(), request.header.api_version)
+        connection.broker.get().is_some() && request.api() == ApiKey::WriteTxnMarkers;
+    let planner = apis::planner(request.api())
         .filter(|_| !is_coordinator && !connection.is_privileged(&services.config));
     let Some(planner) = planner else {
         return route(services, connection, request);
@@ -57,7 +57,7 @@ pub(super) fn start(
     } = planner(&ctx, request)?;
     let mut request = request.clone();
     // The controller may allow what this broker denies. That needs an attempt, or must not happen.
-    let is_strict = services.audit.is_strict() && forward::is_forwarded(request.api());
+    let is_strict = services.audit.is_strict() && forward::is_for_controller(request.api());
     if is_strict && allowed.is_empty() && !targets.is_empty() {
         request.check = Check::DenyAll;
         return start_here(services, connection, &request);
@@ -93,7 +93,7 @@ pub(super) fn has_denied_part(
     ctx: &RequestContext,
     request: &Request,
 ) -> Result<bool, CloseConnection> {
-    let planner = apis::planner(request.api(), request.header.api_version);
+    let planner = apis::planner(request.api());
     let Some(planner) = planner.filter(|_| ctx.services.authorizer.is_some()) else {
         return Ok(false);
     };

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use odradek_protocol::{
     Decoder, Wire,
     frame::{EncodedFrame, LENGTH_PREFIX_LEN},
-    messages::unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse},
 };
 
 use super::target::{Audited, Results, Target};
@@ -31,13 +30,6 @@ impl Plan {
     where
         Q::Response: Results + 'static,
     {
-        Self::with::<Q, Q::Response>(ctx, request)
-    }
-
-    pub(super) fn with<Q: Audited + Guarded, R: Results + Wire + 'static>(
-        ctx: &RequestContext,
-        request: &Request,
-    ) -> Planned {
         let mut body: Q = request.decode_body()?;
         let image = ctx.services.metadata.image();
         let targets = body.targets(&image);
@@ -49,22 +41,7 @@ impl Plan {
         Ok(Self {
             targets,
             allowed,
-            decode: decode::<R>,
-        })
-    }
-
-    pub(super) fn of_controller(ctx: &RequestContext, request: &Request) -> Planned {
-        let body: UnregisterControllerRequest = request.decode_body()?;
-        let targets = body.targets(&ctx.services.metadata.image());
-        let allowed = if authorize::may_alter_cluster(ctx) {
-            keys(&targets)
-        } else {
-            BTreeSet::new()
-        };
-        Ok(Self {
-            targets,
-            allowed,
-            decode: decode::<UnregisterControllerResponse>,
+            decode: decode::<Q::Response>,
         })
     }
 }

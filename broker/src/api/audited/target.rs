@@ -2,7 +2,7 @@
 
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
-    Api, EncodeError, ErrorCode, Wire,
+    ApiKey, EncodeError, ErrorCode, Wire,
     acl::Operation,
     frame::{self, EncodedFrame},
 };
@@ -76,11 +76,11 @@ pub(super) trait Results: Framed {
 
 /// Encodes a response whose type is not known any more.
 pub(super) trait Framed {
-    fn framed(&self, api: Api, id: i32, version: i16) -> Result<EncodedFrame, EncodeError>;
+    fn framed(&self, api: ApiKey, id: i32, version: i16) -> Result<EncodedFrame, EncodeError>;
 }
 
 impl<R: Wire> Framed for R {
-    fn framed(&self, api: Api, id: i32, version: i16) -> Result<EncodedFrame, EncodeError> {
+    fn framed(&self, api: ApiKey, id: i32, version: i16) -> Result<EncodedFrame, EncodeError> {
         frame::encode_response_of(api, id, version, self)
     }
 }

@@ -10,6 +10,7 @@ use odradek_protocol::{
             AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
             ReassignablePartitionResponse, ReassignableTopicResponse,
         },
+        alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse},
         alter_user_scram_credentials::{
             AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
             AlterUserScramCredentialsResult,
@@ -38,6 +39,9 @@ use odradek_protocol::{
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
         unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse},
+        unregister_controller::{
+            UnregisterControllerRequest, UnregisterControllerResponse, UnregistrationCode,
+        },
         update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse},
     },
 };
@@ -104,6 +108,28 @@ with_right! {
     DescribeConfigs: DescribeClientQuotasRequest => DescribeClientQuotasResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
     DescribeConfigs: ListConfigResourcesRequest => ListConfigResourcesResponse;
+}
+
+impl Guarded for UnregisterControllerRequest {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<UnregisterControllerResponse> {
+        if judge.may_to_cluster(Operation::Alter) {
+            return AccessDecision::Serve;
+        }
+        AccessDecision::Refuse(UnregisterControllerResponse {
+            error_code: UnregistrationCode(ErrorCode::ClusterAuthorizationFailed),
+            error_message: Some(NOT_ALLOWED.to_owned()),
+            ..Default::default()
+        })
+    }
+}
+
+impl Guarded for AlterReplicaLogDirsRequest {
+    fn guard(&mut self, judge: &Judge) -> AccessDecision<AlterReplicaLogDirsResponse> {
+        if judge.may_to_cluster(Operation::Alter) {
+            return AccessDecision::Serve;
+        }
+        AccessDecision::Refuse(self.answer(|_, _, _| ErrorCode::ClusterAuthorizationFailed))
+    }
 }
 
 /// Each partition gets the error, too: version 0 has no other place for it.

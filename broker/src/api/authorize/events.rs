@@ -32,8 +32,8 @@ impl Judge {
     fn is_recorded(&self, kind: Kind) -> bool {
         self.ctx.services.audit.wants(kind)
             && match self.ctx.check {
-                Check::Enforce => !forward::is_forwarded(self.ctx.api),
-                Check::Preview => forward::is_forwarded(self.ctx.api),
+                Check::Enforce => !forward::is_for_controller(self.ctx.api),
+                Check::Preview => forward::is_for_controller(self.ctx.api),
                 Check::DenyAll => false,
             }
     }

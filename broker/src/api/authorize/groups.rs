@@ -155,12 +155,9 @@ impl Guarded for DeleteGroupsRequest {
             judge.may_to_group(Operation::Delete, id)
         });
         amended(denied, |response: &mut DeleteGroupsResponse, denied| {
-            response
-                .results
-                .extend(denied.into_iter().map(|group_id| DeletableGroupResult {
-                    group_id,
-                    error_code: ErrorCode::GroupAuthorizationFailed,
-                }));
+            response.results.extend(denied.into_iter().map(|group_id| {
+                DeletableGroupResult::new(group_id, ErrorCode::GroupAuthorizationFailed)
+            }));
         })
     }
 }
@@ -178,6 +175,7 @@ fn not_committed(
                 error_code,
             })
             .collect(),
+        ..Default::default()
     }
 }
 
@@ -246,6 +244,7 @@ fn not_fetched(topic: OffsetFetchRequestTopic, error_code: ErrorCode) -> OffsetF
                 error_code,
             })
             .collect(),
+        ..Default::default()
     }
 }
 

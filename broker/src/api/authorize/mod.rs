@@ -95,11 +95,6 @@ pub(super) fn may_be_broker(ctx: &RequestContext) -> bool {
     Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::ClusterAction))
 }
 
-/// The check of the APIs that have no `ApiKey` and so cannot be [`Guarded`].
-pub(super) fn may_alter_cluster(ctx: &RequestContext) -> bool {
-    Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::Alter))
-}
-
 /// Whether the client may change the configs of a group. A denial is not logged.
 pub(super) fn could_configure_group(ctx: &RequestContext, group: &str) -> bool {
     Judge::new(ctx).is_none_or(|it| it.could(Operation::AlterConfigs, ResourceType::Group, group))

@@ -7,46 +7,27 @@ use std::path::Path;
 
 use odradek_protocol::{
     ErrorCode,
-    messages::alter_replica_log_dirs::{
-        AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
-        AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
-    },
+    messages::alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse},
 };
 
 use super::describe_log_dirs::absolute;
-use crate::api::{authorize, context::RequestContext, error_code};
+use crate::api::{context::RequestContext, error_code};
 
-pub(in crate::api) fn handle(
+pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
-    let is_allowed = authorize::may_alter_cluster(ctx);
     let replicas = &ctx.services.replicas;
     let own = absolute(replicas.log_dir().path());
     let is_offline = replicas.log_dir().health().offline().is_some();
-    let mut response = AlterReplicaLogDirsResponse::default();
-    for dir in request.dirs {
-        let refusal = if !is_allowed {
-            Some(ErrorCode::ClusterAuthorizationFailed)
-        } else if Path::new(&dir.path) != Path::new(&own) {
-            Some(ErrorCode::LogDirNotFound)
+    request.answer(|path, topic, partition| {
+        if Path::new(path) != Path::new(&own) {
+            ErrorCode::LogDirNotFound
+        } else if is_offline {
+            ErrorCode::KafkaStorageError
         } else {
-            is_offline.then_some(ErrorCode::KafkaStorageError)
-        };
-        for topic in dir.topics {
-            let partitions = topic.partitions.iter().map(|&partition_index| {
-                let absence = || replicas.replica(&topic.name, partition_index).err();
-                let error = refusal.or_else(|| absence().map(error_code::of_log_dir_move));
-                AlterReplicaLogDirPartitionResult {
-                    partition_index,
-                    error_code: error.unwrap_or(ErrorCode::None),
-                }
-            });
-            response.results.push(AlterReplicaLogDirTopicResult {
-                partitions: partitions.collect(),
-                topic_name: topic.name,
-            });
+            let replica = replicas.replica(topic, partition);
+            replica.map_or_else(error_code::of_log_dir_move, |_| ErrorCode::None)
         }
-    }
-    response
+    })
 }

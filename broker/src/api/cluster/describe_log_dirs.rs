@@ -8,6 +8,7 @@ use std::{
     sync::Arc,
 };
 
+use odradek_metadata::Duty;
 use odradek_protocol::{
     ErrorCode,
     messages::describe_log_dirs::{
@@ -30,6 +31,11 @@ pub(in crate::api) async fn handle(
     let replicas = Arc::clone(&ctx.services.replicas);
     let wanted = request.topics.map(wanted);
     let load_at = request.with_load.then(Instant::now);
+    let duty = ctx
+        .services
+        .metadata
+        .image()
+        .duty(ctx.services.identity.node_id);
     let describe = move || {
         let mut result = directory(
             replicas.log_dir(),
@@ -37,6 +43,7 @@ pub(in crate::api) async fn handle(
             wanted.as_ref(),
             load_at,
         );
+        result.is_cordoned = Duty::Cordoned <= duty;
         if load_at.is_some() {
             result.reserved_bytes = replicas.space().report().reserve_bytes as i64;
         }

@@ -4,15 +4,14 @@
 
 use odradek_metadata::decide::{Refusal, controllers};
 use odradek_protocol::{
-    BrokerId, ErrorCode,
+    BrokerId,
     messages::unregister_controller::{
         UnregisterControllerRequest, UnregisterControllerResponse, UnregistrationCode,
     },
 };
 
-use crate::api::{authorize, context::RequestContext, error_code};
+use crate::api::{context::RequestContext, error_code};
 
-/// Checks the ACL itself, because the API has no `ApiKey`.
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: UnregisterControllerRequest,
@@ -28,10 +27,6 @@ pub(in crate::api) async fn handle(
 }
 
 async fn unregister(ctx: &RequestContext, id: BrokerId) -> Result<(), Refusal> {
-    if !authorize::may_alter_cluster(ctx) {
-        let code = ErrorCode::ClusterAuthorizationFailed;
-        return Err(Refusal::new(code, "Cluster authorization failed."));
-    }
     let metadata = &ctx.services.metadata;
     let members = metadata.quorum().status().members;
     // A node with a new disk may be a member twice.

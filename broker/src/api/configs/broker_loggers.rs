@@ -67,7 +67,7 @@ pub(in crate::api) fn start(
     connection: &Arc<ConnectionInfo>,
     request: &Request,
 ) -> Result<Option<Answer>, CloseConnection> {
-    if request.api().key() != Some(KEY) {
+    if request.api() != KEY {
         return Ok(None);
     }
     let body: IncrementalAlterConfigsRequest = request.decode_body()?;

@@ -22,8 +22,8 @@ pub(in crate::api) fn alterations(
 ) -> Result<Vec<Alteration>, CloseConnection> {
     let is_broker = |kind, name: &str| kind == ResourceKind::Broker.code() && !name.is_empty();
     // The guard removes the resources that the client may not change.
-    let asked = match request.api().key() {
-        Some(ApiKey::AlterConfigs) => {
+    let asked = match request.api() {
+        ApiKey::AlterConfigs => {
             let mut body: AlterConfigsRequest = request.decode_body()?;
             body.resources
                 .retain(|it| is_broker(it.resource_type, &it.resource_name));
@@ -33,7 +33,7 @@ pub(in crate::api) fn alterations(
                 .map(|it| alter_configs::read(ctx, it))
                 .collect()
         }
-        Some(ApiKey::IncrementalAlterConfigs) => {
+        ApiKey::IncrementalAlterConfigs => {
             let mut body: IncrementalAlterConfigsRequest = request.decode_body()?;
             body.resources
                 .retain(|it| is_broker(it.resource_type, &it.resource_name));

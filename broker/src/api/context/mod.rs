@@ -26,7 +26,7 @@ use std::{
 
 use odradek_config::Config;
 use odradek_coordinator::connection_order::Connection;
-use odradek_protocol::Api;
+use odradek_protocol::ApiKey;
 use odradek_protocol::messages::{
     broker_document::{BrokerDocumentRequest, BrokerDocumentResponse},
     fetch::FetchRequest,
@@ -166,7 +166,7 @@ pub(crate) struct RequestContext {
     pub(crate) services: Arc<Services>,
     /// The connection that sent the request.
     pub(crate) connection: Arc<ConnectionInfo>,
-    pub(super) api: Api,
+    pub(super) api: ApiKey,
     pub(super) check: Check,
     /// The request's version; inside the range that the broker advertises.
     pub(crate) api_version: i16,

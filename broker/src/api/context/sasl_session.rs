@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use bytes::Bytes;
 use odradek_config::security::ListenerSasl;
 use odradek_metadata::MetadataImage;
-use odradek_protocol::{Api, ApiKey};
+use odradek_protocol::ApiKey;
 use odradek_security::{exchange::Exchange, mechanism::Mechanism, secret::Secret};
 use parking_lot::Mutex;
 use tokio::{
@@ -132,20 +132,20 @@ impl SaslSession {
     }
 
     /// Checks that a request may be served now.
-    pub(in crate::api) fn check(&self, key: Api) -> Result<(), CloseConnection> {
+    pub(in crate::api) fn check(&self, key: ApiKey) -> Result<(), CloseConnection> {
         let mut state = self.state.lock();
         let is_exchanging = state.exchange.is_some();
         let is_logged_in = state.mechanism.is_some();
         let is_in_order = match key {
             _ if state.has_failed => false,
-            Api::Key(ApiKey::SaslHandshake) => !is_exchanging,
-            Api::Key(ApiKey::SaslAuthenticate) if is_exchanging => true,
-            Api::Key(ApiKey::ApiVersions) if !is_logged_in && !is_exchanging => {
+            ApiKey::SaslHandshake => !is_exchanging,
+            ApiKey::SaslAuthenticate if is_exchanging => true,
+            ApiKey::ApiVersions if !is_logged_in && !is_exchanging => {
                 state.early_api_versions += 1;
                 state.early_api_versions <= EARLY_API_VERSIONS_MAX
             }
             // Some clients ask for the versions again before they re-authenticate.
-            Api::Key(ApiKey::ApiVersions) => is_logged_in,
+            ApiKey::ApiVersions => is_logged_in,
             _ if state.ends_at.is_some_and(|end| end <= Instant::now()) => {
                 return Err(CloseConnection::LoginExpired);
             }

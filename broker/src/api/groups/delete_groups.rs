@@ -17,10 +17,7 @@ pub(in crate::api) async fn handle(
         let deleted = ctx.services.share_offsets().delete_group(&group_id).await;
         let error_code =
             deleted.map_or_else(|error| error_code::of_group(&error), |()| ErrorCode::None);
-        results.push(DeletableGroupResult {
-            group_id,
-            error_code,
-        });
+        results.push(DeletableGroupResult::new(group_id, error_code));
     }
     DeleteGroupsResponse {
         results,

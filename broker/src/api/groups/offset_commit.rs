@@ -42,6 +42,7 @@ pub(in crate::api) async fn handle_resolved(
                     error_code: ErrorCode::None,
                 })
                 .collect(),
+            ..Default::default()
         })
         .collect();
     let answers = topics.iter_mut().flat_map(|topic| &mut topic.partitions);

@@ -164,6 +164,7 @@ fn named(
     OffsetFetchResponseTopic {
         name: topic.name.clone(),
         partitions: partitions.collect(),
+        ..Default::default()
     }
 }
 
@@ -175,6 +176,7 @@ fn all(image: &MetadataImage, offsets: &GroupOffsets) -> Vec<OffsetFetchResponse
             topics.push(OffsetFetchResponseTopic {
                 name: name.to_string(),
                 partitions: Vec::new(),
+                ..Default::default()
             });
         }
         if let Some(topic) = topics.last_mut() {
@@ -189,6 +191,7 @@ fn failed(topic: OffsetFetchRequestTopic, code: ErrorCode) -> OffsetFetchRespons
     OffsetFetchResponseTopic {
         name: topic.name,
         partitions: partitions.map(|index| nothing(index, code)).collect(),
+        ..Default::default()
     }
 }
 

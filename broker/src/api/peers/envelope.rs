@@ -37,7 +37,7 @@ pub(in crate::api) async fn handle(
     let Ok(mut request) = Request::parse(&envelope.request_data) else {
         return refused(ErrorCode::UnsupportedVersion);
     };
-    if !forward::is_forwarded(request.api()) {
+    if !forward::is_for_controller(request.api()) {
         return refused(ErrorCode::InvalidRequest);
     }
     request.topic_ids = envelope.topic_ids;

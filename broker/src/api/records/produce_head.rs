@@ -2,7 +2,7 @@
 //! needs to know that before it reads the records.
 
 use bytes::Bytes;
-use odradek_protocol::{Api, ApiKey, Decoder, RequestHeader};
+use odradek_protocol::{ApiKey, Decoder, RequestHeader};
 use uuid::Uuid;
 
 use super::produce::TOPIC_IDS_FROM;
@@ -55,8 +55,8 @@ impl Head {
     fn parse(frame: &[u8]) -> Option<Self> {
         let frame = Bytes::copy_from_slice(frame.get(..HEAD_BYTES_MAX).unwrap_or(frame));
         let decoder = &mut Decoder::new(&frame);
-        let header = RequestHeader::<Api>::decode_any(decoder).ok()?;
-        if header.api_key != Api::Key(ApiKey::Produce) {
+        let header = RequestHeader::decode(decoder).ok()?;
+        if header.api_key != ApiKey::Produce {
             return None;
         }
         let format = header.api_key.format(header.api_version);
@@ -119,7 +119,7 @@ mod tests {
             };
             let mut encoder = Encoder::new();
             header.encode(&mut encoder).unwrap();
-            let format = Api::Key(ApiKey::Produce).format(api_version);
+            let format = ApiKey::Produce.format(api_version);
             request.encode(&mut encoder, format).unwrap();
             let frame = encoder.buffer();
             let expected = Head {

@@ -23,7 +23,7 @@ use crate::api::{CloseConnection, Request, context::RequestContext, error_code};
 
 /// Whether the request deletes a topic for a new copy.
 pub(in crate::api) fn is_recopy(request: &Request) -> bool {
-    request.api().key() == Some(ApiKey::CreateTopics)
+    request.api() == ApiKey::CreateTopics
         && request
             .decode_body::<CreateTopicsRequest>()
             .is_ok_and(|body| body.mirror.is_some_and(|it| it.action == action::RECOPY))

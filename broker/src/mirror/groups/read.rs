@@ -509,6 +509,7 @@ fn all_partitions(topics: &Topics) -> Vec<OffsetFetchRequestTopic> {
     let named = topics.values().map(|it| OffsetFetchRequestTopic {
         name: it.name.to_string(),
         partition_indexes: (0..it.partitions.len() as i32).collect(),
+        ..Default::default()
     });
     named.collect()
 }

@@ -80,6 +80,7 @@ impl Admin {
         let topics = by_topic(positions).map(|(name, partitions)| OffsetCommitRequestTopic {
             name: name.to_string(),
             partitions,
+            ..Default::default()
         });
         let request = OffsetCommitRequest {
             group_id: group.to_owned(),

@@ -105,7 +105,9 @@ impl Admin {
     }
 
     /// The connection to a broker, or to any reachable broker, for requests that have no method
-    /// here. A failure is not retried.
+    /// here. A failure is not retried. Only our own tools call it: the message types change with
+    /// each protocol version.
+    #[doc(hidden)]
     pub async fn connection(&self, broker: Option<i32>) -> Result<Connection, Error> {
         let target = broker.map_or(Target::Any, Target::Broker);
         self.cluster.connect(target).await

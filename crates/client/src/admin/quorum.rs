@@ -90,6 +90,7 @@ impl Admin {
             voter_id: node_id,
             voter_directory_id: directory_id,
             listeners: listeners.iter().map(listener).collect(),
+            ..Default::default()
         };
         let ask = |_: &_| Ok(request.clone());
         self.change(WHAT, Target::Any, ask, |answer| {

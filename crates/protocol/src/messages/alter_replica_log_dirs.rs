@@ -1,13 +1,11 @@
 //! AlterReplicaLogDirs: moves replicas between the log directories of one broker (KIP-113).
-//!
-//! [`Api`](crate::Api) has its versions.
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
     /// The wanted directory of each replica.
-    pub struct AlterReplicaLogDirsRequest {
+    pub struct AlterReplicaLogDirsRequest for AlterReplicaLogDirs, versions 1..=2, flexible 2.. {
         /// The directories.
         pub dirs: Vec<AlterReplicaLogDir>;
     }
@@ -29,7 +27,7 @@ message! {
     }
 
     /// The result for each replica.
-    pub struct AlterReplicaLogDirsResponse {
+    pub struct AlterReplicaLogDirsResponse for AlterReplicaLogDirs, versions 1..=2, flexible 2.. {
         /// How long the client must wait because of a quota.
         pub throttle_time_ms: i32;
         /// The results, by topic.
@@ -50,5 +48,28 @@ message! {
         pub partition_index: i32;
         /// Why the replica will not be in the directory.
         pub error_code: ErrorCode;
+    }
+}
+
+impl AlterReplicaLogDirsRequest {
+    /// The response in which each replica has the `code` for its path, topic and partition.
+    pub fn answer(
+        &self,
+        code: impl Fn(&str, &str, i32) -> ErrorCode,
+    ) -> AlterReplicaLogDirsResponse {
+        let mut response = AlterReplicaLogDirsResponse::default();
+        for dir in &self.dirs {
+            for topic in &dir.topics {
+                let result = |&partition_index| AlterReplicaLogDirPartitionResult {
+                    partition_index,
+                    error_code: code(&dir.path, &topic.name, partition_index),
+                };
+                response.results.push(AlterReplicaLogDirTopicResult {
+                    partitions: topic.partitions.iter().map(result).collect(),
+                    topic_name: topic.name.clone(),
+                });
+            }
+        }
+        response
     }
 }

@@ -5,13 +5,13 @@ use crate::message::message;
 
 message! {
     /// Groups to delete. Each succeeds or fails by itself.
-    pub struct DeleteGroupsRequest for DeleteGroups, versions 0..=2, flexible 2.. {
+    pub struct DeleteGroupsRequest for DeleteGroups, versions 0..=3, flexible 2.. {
         /// The groups.
         pub groups_names: Vec<String>;
     }
 
     /// The result for each group.
-    pub struct DeleteGroupsResponse for DeleteGroups, versions 0..=2, flexible 2.. {
+    pub struct DeleteGroupsResponse for DeleteGroups, versions 0..=3, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// One entry for each group of the request.
@@ -24,25 +24,18 @@ message! {
         pub group_id: String;
         /// Whether it was deleted.
         pub error_code: ErrorCode;
+        /// The error message, or null.
+        pub error_message: Option<String>, in 3..;
     }
 }
 
-message! {
-    /// Like [`DeleteGroupsResponse`], with error messages. The request is as in version 2.
-    pub struct DeleteGroupsResponseV3 {
-        /// How long the client should pause because of a quota, in milliseconds.
-        pub throttle_time_ms: i32;
-        /// One entry for each group of the request.
-        pub results: Vec<DeletableGroupResultV3>;
-    }
-
-    /// The result for one group.
-    pub struct DeletableGroupResultV3 {
-        /// The group.
-        pub group_id: String;
-        /// Whether it was deleted.
-        pub error_code: ErrorCode;
-        /// The error message, or null.
-        pub error_message: Option<String>;
+impl DeletableGroupResult {
+    /// An error gets the text of its code.
+    pub fn new(group_id: String, error_code: ErrorCode) -> Self {
+        Self {
+            group_id,
+            error_code,
+            error_message: error_code.is_error().then(|| error_code.text().to_owned()),
+        }
     }
 }

@@ -5,7 +5,7 @@ use crate::message::message;
 
 message! {
     /// The partitions to describe.
-    pub struct DescribeLogDirsRequest for DescribeLogDirs, versions 1..=4, flexible 2.. {
+    pub struct DescribeLogDirsRequest for DescribeLogDirs, versions 1..=5, flexible 2.. {
         /// The topics, or null for all.
         pub topics: Option<Vec<DescribableLogDirTopic>>;
         /// Ours: asks for our tagged fields in the response.
@@ -21,7 +21,7 @@ message! {
     }
 
     /// The log directories.
-    pub struct DescribeLogDirsResponse for DescribeLogDirs, versions 1..=4, flexible 2.. {
+    pub struct DescribeLogDirsResponse for DescribeLogDirs, versions 1..=5, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// An error of the whole request.
@@ -42,6 +42,8 @@ message! {
         pub total_bytes: i64 = -1, in 4..;
         /// The free space of that file system, in bytes, or -1 if that is not known.
         pub usable_bytes: i64 = -1, in 4..;
+        /// Whether it gets no new replicas (KIP-1066).
+        pub is_cordoned: bool, in 5..;
         /// Ours: the part of the free space that records may not use.
         pub reserved_bytes: i64, tag 20001 in 2..;
     }
@@ -83,35 +85,5 @@ impl DescribeLogDirsResponse {
         let known = self.results.iter().filter(|it| 0 <= it.usable_bytes);
         let free = known.map(|it| it.usable_bytes.saturating_sub(it.reserved_bytes).max(0) as u64);
         free.reduce(u64::saturating_add)
-    }
-}
-
-message! {
-    /// Like [`DescribeLogDirsResponse`], with cordons (KIP-1066). The request is as in version 4.
-    pub struct DescribeLogDirsResponseV5 {
-        /// How long the client should pause because of a quota, in milliseconds.
-        pub throttle_time_ms: i32;
-        /// An error of the whole request.
-        pub error_code: ErrorCode;
-        /// One entry for each log directory of the broker.
-        pub results: Vec<DescribeLogDirsResultV5>;
-    }
-
-    /// One log directory.
-    pub struct DescribeLogDirsResultV5 {
-        /// Whether it is in use.
-        pub error_code: ErrorCode;
-        /// Its path.
-        pub log_dir: String;
-        /// The topics that have partitions in it.
-        pub topics: Vec<DescribeLogDirsTopic>;
-        /// The size of its file system in bytes, or -1.
-        pub total_bytes: i64 = -1;
-        /// The free space of that file system in bytes, or -1.
-        pub usable_bytes: i64 = -1;
-        /// Whether it gets no new replicas.
-        pub is_cordoned: bool;
-        /// Ours: the part of the free space that records may not use.
-        pub reserved_bytes: i64, tag 20001 in 5..;
     }
 }

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 message! {
     /// The partitions to read, and how long to wait for records.
-    pub struct FetchRequest for Fetch, versions 4..=17, flexible 12.. {
+    pub struct FetchRequest for Fetch, versions 4..=18, flexible 12.. {
         /// The expected cluster id, or null. Used between controllers.
         pub cluster_id: Option<String>, tag 0 in 12..;
         /// The broker id of a follower, or -1 from a consumer. Replaced by `replica_state`.
@@ -92,7 +92,7 @@ message! {
     }
 
     /// The fetched records.
-    pub struct FetchResponse for Fetch, versions 4..=17, flexible 12.. {
+    pub struct FetchResponse for Fetch, versions 4..=18, flexible 12.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// An error of the whole request, such as an unknown session.

@@ -5,7 +5,7 @@ use crate::{ErrorCode, Uuid};
 
 message! {
     /// The offsets to commit.
-    pub struct OffsetCommitRequest for OffsetCommit, versions 2..=9, flexible 8.. {
+    pub struct OffsetCommitRequest for OffsetCommit, versions 2..=10, flexible 8.. {
         /// The group.
         pub group_id: String;
         /// The member's generation, or its epoch in the newer protocol (KIP-848); -1 from a
@@ -25,7 +25,9 @@ message! {
     /// The offsets to commit in one topic.
     pub struct OffsetCommitRequestTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=9;
+        /// The topic's id (KIP-848).
+        pub topic_id: Uuid, in 10..;
         /// The partitions.
         pub partitions: Vec<OffsetCommitRequestPartition>;
     }
@@ -43,7 +45,7 @@ message! {
     }
 
     /// The result for each offset.
-    pub struct OffsetCommitResponse for OffsetCommit, versions 2..=9, flexible 8.. {
+    pub struct OffsetCommitResponse for OffsetCommit, versions 2..=10, flexible 8.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32, in 3..;
         /// One entry for each topic of the request.
@@ -53,7 +55,9 @@ message! {
     /// The results for one topic.
     pub struct OffsetCommitResponseTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=9;
+        /// The topic's id (KIP-848).
+        pub topic_id: Uuid, in 10..;
         /// One entry for each partition of the request.
         pub partitions: Vec<OffsetCommitResponsePartition>;
     }
@@ -64,45 +68,5 @@ message! {
         pub partition_index: i32;
         /// Whether the offset was committed.
         pub error_code: ErrorCode;
-    }
-}
-
-message! {
-    /// Like [`OffsetCommitRequest`], with topic ids in place of names (KIP-848).
-    pub struct OffsetCommitRequestV10 {
-        /// The group.
-        pub group_id: String;
-        /// The member's generation or epoch, or -1.
-        pub generation_id_or_member_epoch: i32 = -1;
-        /// The member id, or empty.
-        pub member_id: String;
-        /// The `group.instance.id` of a static member, or null.
-        pub group_instance_id: Option<String>;
-        /// The topics.
-        pub topics: Vec<OffsetCommitRequestTopicV10>;
-    }
-
-    /// The offsets to commit in one topic.
-    pub struct OffsetCommitRequestTopicV10 {
-        /// The topic's id.
-        pub topic_id: Uuid;
-        /// The partitions.
-        pub partitions: Vec<OffsetCommitRequestPartition>;
-    }
-
-    /// The result for each offset.
-    pub struct OffsetCommitResponseV10 {
-        /// How long the client should pause because of a quota, in milliseconds.
-        pub throttle_time_ms: i32;
-        /// One entry for each topic of the request.
-        pub topics: Vec<OffsetCommitResponseTopicV10>;
-    }
-
-    /// The results for one topic.
-    pub struct OffsetCommitResponseTopicV10 {
-        /// The topic's id.
-        pub topic_id: Uuid;
-        /// The partitions.
-        pub partitions: Vec<OffsetCommitResponsePartition>;
     }
 }

@@ -7,7 +7,7 @@ use crate::{ErrorCode, Uuid};
 
 message! {
     /// The committed offsets to read.
-    pub struct OffsetFetchRequest for OffsetFetch, versions 1..=9, flexible 6.. {
+    pub struct OffsetFetchRequest for OffsetFetch, versions 1..=10, flexible 6.. {
         /// The group.
         pub group_id: String, in ..=7;
         /// The topics; null for all topics that have a committed offset.
@@ -34,13 +34,15 @@ message! {
     /// The offsets to read in one topic.
     pub struct OffsetFetchRequestTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=9;
+        /// The topic's id (KIP-848).
+        pub topic_id: Uuid, in 10..;
         /// The partitions.
         pub partition_indexes: Vec<i32>;
     }
 
     /// The committed offsets.
-    pub struct OffsetFetchResponse for OffsetFetch, versions 1..=9, flexible 6.. {
+    pub struct OffsetFetchResponse for OffsetFetch, versions 1..=10, flexible 6.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32, in 3..;
         /// The topics.
@@ -64,7 +66,9 @@ message! {
     /// The committed offsets in one topic.
     pub struct OffsetFetchResponseTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=9;
+        /// The topic's id (KIP-848).
+        pub topic_id: Uuid, in 10..;
         /// The partitions.
         pub partitions: Vec<OffsetFetchResponsePartition>;
     }
@@ -81,61 +85,5 @@ message! {
         pub metadata: Option<String>;
         /// Whether the offset could be read. A missing offset is not an error.
         pub error_code: ErrorCode;
-    }
-}
-
-message! {
-    /// Like [`OffsetFetchRequest`], with topic ids in place of names (KIP-848).
-    pub struct OffsetFetchRequestV10 {
-        /// The groups.
-        pub groups: Vec<OffsetFetchRequestGroupV10>;
-        /// See [`OffsetFetchRequest::require_stable`].
-        pub require_stable: bool;
-    }
-
-    /// The offsets to read for one group.
-    pub struct OffsetFetchRequestGroupV10 {
-        /// The group.
-        pub group_id: String;
-        /// The member that asks, or null.
-        pub member_id: Option<String>;
-        /// That member's epoch, or -1.
-        pub member_epoch: i32 = -1;
-        /// The topics; null for all topics that have a committed offset.
-        pub topics: Option<Vec<OffsetFetchRequestTopicV10>>;
-    }
-
-    /// The offsets to read in one topic.
-    pub struct OffsetFetchRequestTopicV10 {
-        /// The topic's id.
-        pub topic_id: Uuid;
-        /// The partitions.
-        pub partition_indexes: Vec<i32>;
-    }
-
-    /// The committed offsets.
-    pub struct OffsetFetchResponseV10 {
-        /// How long the client should pause because of a quota, in milliseconds.
-        pub throttle_time_ms: i32;
-        /// One entry for each group of the request.
-        pub groups: Vec<OffsetFetchResponseGroupV10>;
-    }
-
-    /// The committed offsets of one group.
-    pub struct OffsetFetchResponseGroupV10 {
-        /// The group.
-        pub group_id: String;
-        /// The topics.
-        pub topics: Vec<OffsetFetchResponseTopicV10>;
-        /// An error of the whole group.
-        pub error_code: ErrorCode;
-    }
-
-    /// The committed offsets in one topic.
-    pub struct OffsetFetchResponseTopicV10 {
-        /// The topic's id.
-        pub topic_id: Uuid;
-        /// The partitions.
-        pub partitions: Vec<OffsetFetchResponsePartition>;
     }
 }

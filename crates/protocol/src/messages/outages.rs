@@ -1,7 +1,7 @@
 //! The Metadata request with which a tool asks whether a broker's answers may be out of date.
 //!
-//! The released Metadata types can get no new field, so both messages have a second type. They use
-//! one old version, so that the broker decodes the usual requests only once. Kafka ignores the tag.
+//! Brokers of c5e893fb look for the tag only in version 9, so both messages have a type with that
+//! version alone. Kafka ignores the tag.
 
 use crate::message::message;
 use crate::messages::metadata::{

@@ -8,13 +8,15 @@ const CONTROLLER_ID_NOT_REGISTERED: i16 = 136;
 
 message! {
     /// The controller to unregister.
-    pub struct UnregisterControllerRequest {
+    pub struct UnregisterControllerRequest
+        for UnregisterController, versions 0..=0, flexible 0.. {
         /// Its node id.
         pub controller_id: i32;
     }
 
     /// Whether the controller was unregistered.
-    pub struct UnregisterControllerResponse {
+    pub struct UnregisterControllerResponse
+        for UnregisterController, versions 0..=0, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// Why the controller was not unregistered.

@@ -4,6 +4,8 @@
 macro_rules! for_each_api {
     ($callback:ident) => {
         for_each_api_of_kafka! { $callback
+            unregister_controller UnregisterController:
+                UnregisterControllerRequest, UnregisterControllerResponse;
             peer_hello PeerHello: PeerHelloRequest, PeerHelloResponse;
             quorum_message QuorumMessage: QuorumMessageRequest, QuorumMessageResponse;
             metadata_log MetadataLog: MetadataLogRequest, MetadataLogResponse;
@@ -51,6 +53,8 @@ macro_rules! for_each_api_of_kafka {
             delete_acls DeleteAcls: DeleteAclsRequest, DeleteAclsResponse;
             describe_configs DescribeConfigs: DescribeConfigsRequest, DescribeConfigsResponse;
             alter_configs AlterConfigs: AlterConfigsRequest, AlterConfigsResponse;
+            alter_replica_log_dirs AlterReplicaLogDirs:
+                AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;
             describe_log_dirs DescribeLogDirs: DescribeLogDirsRequest, DescribeLogDirsResponse;
             sasl_authenticate SaslAuthenticate:
                 SaslAuthenticateRequest, SaslAuthenticateResponse;

@@ -1,14 +1,14 @@
 //! The versions beyond the released types. The bodies were written by the classes of Kafka 4.4.0.
 
 use odradek_protocol::{
-    Api, ApiKey, Decoder, Encoder, ErrorCode, Format, Wire,
+    ApiKey, Decoder, Encoder, ErrorCode, Format, Wire,
     messages::{
-        add_raft_voter::AddRaftVoterRequestV1,
-        delete_groups::DeleteGroupsResponseV3,
-        describe_log_dirs::DescribeLogDirsResponseV5,
+        add_raft_voter::AddRaftVoterRequest,
+        delete_groups::DeleteGroupsResponse,
+        describe_log_dirs::DescribeLogDirsResponse,
         fetch::FetchRequest,
-        offset_commit::{OffsetCommitRequestV10, OffsetCommitResponseV10},
-        offset_fetch::{OffsetFetchRequestV10, OffsetFetchResponseV10},
+        offset_commit::{OffsetCommitRequest, OffsetCommitResponse},
+        offset_fetch::{OffsetFetchRequest, OffsetFetchResponse},
         unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse},
     },
 };
@@ -36,7 +36,7 @@ fn read<M: Wire>(version: i16, parts: &[&str]) -> M {
 
 #[test]
 fn offset_commit_names_topics_by_id() {
-    let request: OffsetCommitRequestV10 = read(
+    let request: OffsetCommitRequest = read(
         10,
         &[
             "026700000003026d0002",
@@ -47,7 +47,7 @@ fn offset_commit_names_topics_by_id() {
     assert_eq!((&*request.group_id, &*request.member_id), ("g", "m"));
     assert_eq!(request.topics[0].topic_id, TOPIC_ID);
     assert_eq!(request.topics[0].partitions[0].committed_offset, 7);
-    let response: OffsetCommitResponseV10 = read(10, &["0000000002", ID, "02000000000064000000"]);
+    let response: OffsetCommitResponse = read(10, &["0000000002", ID, "02000000000064000000"]);
     assert_eq!(
         response.topics[0].partitions[0].error_code,
         ErrorCode::UnknownTopicId
@@ -56,14 +56,13 @@ fn offset_commit_names_topics_by_id() {
 
 #[test]
 fn offset_fetch_names_topics_by_id() {
-    let request: OffsetFetchRequestV10 =
-        read(10, &["02026700ffffffff02", ID, "020000000200000100"]);
+    let request: OffsetFetchRequest = read(10, &["02026700ffffffff02", ID, "020000000200000100"]);
     assert!(request.require_stable);
     assert_eq!(
         request.groups[0].topics.as_ref().unwrap()[0].topic_id,
         TOPIC_ID
     );
-    let response: OffsetFetchResponseV10 = read(
+    let response: OffsetFetchResponse = read(
         10,
         &[
             "0000000002026702",
@@ -79,7 +78,7 @@ fn offset_fetch_names_topics_by_id() {
 
 #[test]
 fn a_log_directory_may_be_cordoned() {
-    let response: DescribeLogDirsResponseV5 = read(
+    let response: DescribeLogDirsResponse = read(
         5,
         &["000000000000020000032f640100000000000000090000000000000004010000"],
     );
@@ -89,13 +88,13 @@ fn a_log_directory_may_be_cordoned() {
 
 #[test]
 fn a_group_that_stays_has_a_message() {
-    let response: DeleteGroupsResponseV3 = read(3, &["000000000202670044036e6f0000"]);
+    let response: DeleteGroupsResponse = read(3, &["000000000202670044036e6f0000"]);
     assert_eq!(response.results[0].error_message.as_deref(), Some("no"));
 }
 
 #[test]
 fn a_new_voter_need_not_wait_for_the_commit() {
-    let request: AddRaftVoterRequestV1 = read(1, &["010000000900000004", ID, "010000"]);
+    let request: AddRaftVoterRequest = read(1, &["010000000900000004", ID, "010000"]);
     assert_eq!((request.voter_id, request.ack_when_committed), (4, false));
 }
 
@@ -115,7 +114,7 @@ fn the_high_watermark_in_a_fetch_is_skipped() {
         "0200000000ffffffff0000000000000007ffffffffffffffffffffffff000000",
         "0001010800000000000000050001027200",
     ]);
-    let format = Api::Key(ApiKey::Fetch).format(18);
+    let format = ApiKey::Fetch.format(18);
     let request = FetchRequest::decode(&mut Decoder::new(&bytes), format).unwrap();
     assert_eq!(request.topics[0].partitions[0].fetch_offset, 7);
     assert_eq!(request.rack_id, "r");

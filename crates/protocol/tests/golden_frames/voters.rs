@@ -24,6 +24,7 @@ fn a_voter_is_added_with_its_listeners() {
             host: "127.0.0.1".to_owned(),
             port: 9093,
         }],
+        ..Default::default()
     };
     check_request(0, 7, &request, &expected);
 

@@ -69,6 +69,7 @@ fn fetch_request() -> OffsetFetchRequest {
         topics: Some(vec![OffsetFetchRequestTopic {
             name: "t".to_owned(),
             partition_indexes: vec![0],
+            ..Default::default()
         }]),
         require_stable: true,
         ..Default::default()

@@ -65,6 +65,7 @@ impl Client for Committer {
             let topic = OffsetFetchRequestTopic {
                 name,
                 partition_indexes: vec![0],
+                ..Default::default()
             };
             let request = OffsetFetchRequest {
                 group_id: GROUP.to_owned(),
@@ -131,6 +132,7 @@ fn commit(topic: String, position: i64) -> Bytes {
     let topic = OffsetCommitRequestTopic {
         name: topic,
         partitions: vec![partition],
+        ..Default::default()
     };
     let request = OffsetCommitRequest {
         group_id: GROUP.to_owned(),

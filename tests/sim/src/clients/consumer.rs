@@ -133,6 +133,7 @@ impl Consumer {
                     committed_offset: offset,
                     ..Default::default()
                 }],
+                ..Default::default()
             }],
             ..Default::default()
         };
@@ -155,6 +156,7 @@ impl Consumer {
                 topics: Some(vec![OffsetFetchRequestTopic {
                     name: world.history.name(place).to_owned(),
                     partition_indexes: vec![place.partition],
+                    ..Default::default()
                 }]),
             }],
             ..Default::default()

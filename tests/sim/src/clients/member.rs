@@ -184,6 +184,7 @@ impl Member {
                     committed_offset: position,
                     ..Default::default()
                 }],
+                ..Default::default()
             }],
             ..Default::default()
         };
@@ -198,6 +199,7 @@ impl Member {
         let topic = OffsetFetchRequestTopic {
             name: world.history.topics[0].name.to_owned(),
             partition_indexes: (0..PARTITIONS).collect(),
+            ..Default::default()
         };
         let request = OffsetFetchRequest {
             group_id: self.group.clone(),

@@ -114,7 +114,7 @@ impl Filter {
 /// A search for a mistyped operation would look like proof that nothing has happened.
 fn operation(given: &str) -> Result<String, String> {
     let others = "create read update delete Logon Start Stop Reconfigure EventsLost AdminPort \
-                  Console UnregisterController AlterReplicaLogDirs";
+                  Console";
     let apis = ApiKey::ALL.iter().map(|it| it.name());
     let known: Vec<_> = apis.chain(others.split(' ')).collect();
     if known.iter().any(|it| it.eq_ignore_ascii_case(given)) {

@@ -44,6 +44,7 @@ pub(crate) async fn commit(
     let topics = by_topic(positions).map(|(name, partitions)| OffsetCommitRequestTopic {
         name: name.to_string(),
         partitions,
+        ..Default::default()
     });
     let request = OffsetCommitRequest {
         group_id: coordinator.name().to_owned(),
@@ -106,6 +107,7 @@ async fn fetch_once(
     let topics = by_topic(each).map(|(name, partition_indexes)| OffsetFetchRequestTopic {
         name: name.to_string(),
         partition_indexes,
+        ..Default::default()
     });
     let topics = Some(topics.collect());
     let group_id = coordinator.name().to_owned();

@@ -69,6 +69,7 @@ fn offsets(topic: Option<&str>) -> OffsetFetchRequest {
     let named = |name| OffsetFetchRequestTopic {
         name: text(name),
         partition_indexes: vec![0],
+        ..Default::default()
     };
     OffsetFetchRequest {
         groups: vec![OffsetFetchRequestGroup {
@@ -96,6 +97,7 @@ fn commit() -> OffsetCommitRequest {
         topics: vec![OffsetCommitRequestTopic {
             name: text("topic"),
             partitions: vec![OffsetCommitRequestPartition::default()],
+            ..Default::default()
         }],
         ..Default::default()
     }

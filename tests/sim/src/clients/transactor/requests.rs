@@ -292,6 +292,7 @@ impl Session {
             topics: Some(vec![OffsetFetchRequestTopic {
                 name: TOPIC.to_owned(),
                 partition_indexes: vec![0],
+                ..Default::default()
             }]),
             require_stable: true,
             ..Default::default()

@@ -146,6 +146,7 @@ async fn commit(caller: &mut Caller<'_>, position: Position) -> Result<(), Strin
         topics: vec![OffsetCommitRequestTopic {
             name: ORDERS.to_owned(),
             partitions: vec![partition],
+            ..Default::default()
         }],
         ..Default::default()
     };
@@ -163,6 +164,7 @@ async fn fetch_offset(caller: &mut Caller<'_>) -> Result<Option<Position>, Strin
         topics: Some(vec![OffsetFetchRequestTopic {
             name: ORDERS.to_owned(),
             partition_indexes: vec![0],
+            ..Default::default()
         }]),
         require_stable: true,
         ..Default::default()
