@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     api_server::ApiServer,
-    real_brokers::{HOST, RealBrokers},
+    real_brokers::RealBrokers,
     topic_world::{World, assert_stalled, condition, message, reason},
 };
 

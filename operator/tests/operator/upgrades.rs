@@ -1,7 +1,7 @@
 //! Features after an upgrade, dynamic configuration, and rolls that meet other trouble.
 
-use odradek_operator::cluster::{model::pod_revision::STARTUP, observe::objects::QUORUM};
-use serde_json::json;
+use odradek_operator::cluster::model::pod_revision::STARTUP;
+use serde_json::{Value, json};
 
 use super::{brokers::RATES, world::World};
 
