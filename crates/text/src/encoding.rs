@@ -1,41 +1,8 @@
-//! Turns the bytes of a text file into a string.
-//!
-//! A byte order mark names the encoding. A file without a mark is UTF-8, and each byte that is not
-//! valid UTF-8 is a character of ISO 8859-1, the encoding in which Kafka reads properties.
+//! Turns the bytes of a text file into a string: UTF-8, unless a byte order mark names UTF-16.
+
+use encoding_rs::UTF_8;
 
 const MARK: char = '\u{feff}';
-
-/// The encodings that a byte order mark can name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encoding {
-    /// UTF-8.
-    Utf8,
-    /// UTF-16 with the low byte first, as Windows writes it.
-    Utf16Le,
-    /// UTF-16 with the high byte first, as Java writes it.
-    Utf16Be,
-}
-
-impl Encoding {
-    /// All encodings.
-    pub const ALL: [Self; 3] = [Self::Utf8, Self::Utf16Le, Self::Utf16Be];
-
-    /// The byte order mark of this encoding.
-    pub const fn mark(self) -> &'static [u8] {
-        match self {
-            Self::Utf8 => b"\xef\xbb\xbf",
-            Self::Utf16Le => b"\xff\xfe",
-            Self::Utf16Be => b"\xfe\xff",
-        }
-    }
-
-    /// The encoding whose mark begins `bytes`, and the bytes after the mark.
-    pub fn of_marked(bytes: &[u8]) -> Option<(Self, &[u8])> {
-        Self::ALL
-            .into_iter()
-            .find_map(|encoding| Some((encoding, bytes.strip_prefix(encoding.mark())?)))
-    }
-}
 
 /// Bytes that are not text in any encoding that [`decode`] knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -64,33 +31,10 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
 
 /// The text of a file's bytes after its byte order mark.
 pub(crate) fn characters(bytes: &[u8]) -> Result<String, NotText> {
-    match Encoding::of_marked(bytes).unwrap_or((Encoding::Utf8, bytes)) {
-        (Encoding::Utf8, rest) => Ok(utf8(rest)),
-        (Encoding::Utf16Le, rest) => utf16(rest, u16::from_le_bytes),
-        (Encoding::Utf16Be, rest) => utf16(rest, u16::from_be_bytes),
-    }
-}
-
-fn utf8(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(char::from));
-    }
-    text
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    let (pairs, odd) = bytes.as_chunks();
-    let mut text = String::with_capacity(pairs.len());
-    for character in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        let character = character.map_err(|_| NotText::after(&text))?;
-        text.push(character);
-    }
-    if odd.is_empty() {
-        Ok(text)
-    } else {
-        Err(NotText::after(&text))
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    match text.split_once(char::REPLACEMENT_CHARACTER) {
+        Some((before, _)) if is_malformed => Err(NotText::after(before)),
+        _ => Ok(text.into_owned()),
     }
 }
 
@@ -142,13 +86,8 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_not_utf8_are_latin1() {
-        let text = decode(b"# M\xfcller\nk=\xc3\xa9");
-        assert_eq!(text.as_deref(), Ok("# M\u{fc}ller\nk=\u{e9}"));
-    }
-
-    #[test]
     fn other_bytes_are_refused_with_their_line() {
+        assert_eq!(decode(b"a\n# M\xfcller"), Err(NotText { line: 2 }));
         assert_eq!(decode(b"a\0=\0"), Err(NotText { line: 1 }));
         assert_eq!(decode(b"a\rb\r\nc\0"), Err(NotText { line: 3 }));
         assert_eq!(decode(b"\xff\xfe\n\0a"), Err(NotText { line: 2 }));

@@ -11,6 +11,6 @@ pub mod jaas;
 pub mod properties;
 pub mod providers;
 
-pub use encoding::{Encoding, NotText, decode};
+pub use encoding::{NotText, decode};
 pub use excerpt::Excerpt;
 pub use file::{ReadError, read, read_bytes, read_keeping_line_ends};

@@ -6,7 +6,7 @@
 use std::mem;
 
 use bytes::Bytes;
-use odradek_text::Encoding;
+use encoding_rs::{Decoder, Encoding, UTF_8};
 
 /// A line is over the limit.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,9 +23,9 @@ pub(super) struct LineTooLong {
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     bytes_max: usize,
-    /// `None` while the first bytes may still become a mark.
-    encoding: Option<Encoding>,
-    /// The start of a mark, or of a character of UTF-16.
+    /// False while the first bytes may still become a mark.
+    has_begun: bool,
+    utf16: Option<Decoder>,
     undecoded: Vec<u8>,
     decoded: Vec<u8>,
     /// Where the next line begins in `decoded`.
@@ -57,38 +57,26 @@ impl Lines {
         self.has_ended = read.is_empty();
         self.decoded.drain(..mem::take(&mut self.start));
         self.undecoded.extend_from_slice(read);
-        self.encoding = self.encoding.or_else(|| self.take_mark());
-        match self.encoding {
-            None => {}
-            Some(Encoding::Utf8) => self.decoded.append(&mut self.undecoded),
-            Some(Encoding::Utf16Le) => self.decode_utf16(u16::from_le_bytes),
-            Some(Encoding::Utf16Be) => self.decode_utf16(u16::from_be_bytes),
+        if !self.has_begun {
+            if let Some((encoding, length)) = Encoding::for_bom(&self.undecoded) {
+                self.undecoded.drain(..length);
+                self.utf16 =
+                    (encoding != UTF_8).then(|| encoding.new_decoder_without_bom_handling());
+            } else if !self.has_ended
+                && matches!(*self.undecoded, [0xef | 0xfe | 0xff] | [0xef, 0xbb])
+            {
+                return;
+            }
+            self.has_begun = true;
         }
-    }
-
-    fn take_mark(&mut self) -> Option<Encoding> {
-        if let Some((encoding, _)) = Encoding::of_marked(&self.undecoded) {
-            self.undecoded.drain(..encoding.mark().len());
-            return Some(encoding);
+        if let Some(decoder) = &mut self.utf16 {
+            // Invalid characters are replaced, as in Java.
+            let bytes_max = decoder.max_utf8_buffer_length(self.undecoded.len());
+            let mut text = String::with_capacity(bytes_max.unwrap_or(0));
+            let _ = decoder.decode_to_string(&self.undecoded, &mut text, self.has_ended);
+            self.undecoded = text.into_bytes();
         }
-        let may_follow = |it: &Encoding| it.mark().starts_with(&self.undecoded);
-        (self.has_ended || !Encoding::ALL.iter().any(may_follow)).then_some(Encoding::Utf8)
-    }
-
-    /// Invalid characters are replaced, as in Java.
-    fn decode_utf16(&mut self, unit: fn([u8; 2]) -> u16) {
-        let (pairs, odd) = self.undecoded.as_chunks();
-        let mut units: Vec<_> = pairs.iter().copied().map(unit).collect();
-        if !self.has_ended {
-            // The second half of a surrogate pair is still to come.
-            units.pop_if(|last| (0xd800..0xdc00).contains(last));
-        }
-        let mut text = String::from_utf16_lossy(&units);
-        if self.has_ended && !odd.is_empty() {
-            text.push(char::REPLACEMENT_CHARACTER);
-        }
-        self.decoded.extend_from_slice(text.as_bytes());
-        self.undecoded.drain(..2 * units.len());
+        self.decoded.append(&mut self.undecoded);
     }
 
     /// The next line without its end, and its number. `None` if no whole line is left.
