@@ -65,8 +65,7 @@ impl Credentials {
     pub(crate) fn sign_token(&self, user: &str) -> anyhow::Result<String> {
         let modulus = self.openssl("rsa -in ca.key -noout -modulus")?;
         let (_, digits) = modulus.trim().split_once('=').context("read the modulus")?;
-        let byte = |pair| anyhow::Ok(u8::from_str_radix(str::from_utf8(pair)?, 16)?);
-        let modulus: Result<Vec<_>, _> = digits.as_bytes().chunks(2).map(byte).collect();
+        let modulus = hex::decode(digits);
         let key = json!({"kty": "RSA", "kid": "1", "e": "AQAB", "n": BASE64.encode(modulus?)});
         fs::write(self.path("jwks.json"), json!({"keys": [key]}).to_string())?;
 

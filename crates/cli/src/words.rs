@@ -16,20 +16,7 @@ pub(crate) fn printable(text: &str) -> String {
 
 /// `1.2 GB`
 pub(crate) fn size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
-    if bytes < 1000 {
-        return format!("{bytes} B");
-    }
-    let mut amount = bytes as f64 / 1000.0;
-    let mut units = UNITS.iter();
-    let mut unit = units.next();
-    while 999.95 <= amount
-        && let Some(larger) = units.next()
-    {
-        amount /= 1000.0;
-        unit = Some(larger);
-    }
-    format!("{amount:.1} {}", unit.unwrap_or(&""))
+    bytesize::ByteSize(bytes).display().si().to_string()
 }
 
 #[cfg(test)]

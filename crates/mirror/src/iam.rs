@@ -4,7 +4,7 @@
 //! Each login gets a new token. MSK ends a session when its token expires, and the client opens a
 //! new connection before that.
 
-use std::{env, fmt::Write as _, sync::Arc};
+use std::{env, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
@@ -125,7 +125,7 @@ fn token(keys: &AwsKeys, region: &str, now: Timestamp) -> String {
     let pairs = parameters
         .map(|(name, value)| Some(format!("{name}={}", utf8_percent_encode(value?, ENCODED))));
     let query = pairs.into_iter().flatten().collect::<Vec<_>>().join("&");
-    let hash = |text: &str| hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
+    let hash = |text: &str| hex::encode(digest::digest(&digest::SHA256, text.as_bytes()));
     let request = format!("GET\n/\n{query}\nhost:{host}\n\nhost\n{}", hash(""));
     let signed = format!("{ALGORITHM}\n{time}\n{scope}\n{}", hash(&request));
     let first = format!("AWS4{}", keys.secret).into_bytes();
@@ -137,17 +137,10 @@ fn token(keys: &AwsKeys, region: &str, now: Timestamp) -> String {
                 .as_ref()
                 .to_vec()
         });
-    let signature = hex(&signature);
+    let signature = hex::encode(signature);
     URL_SAFE_NO_PAD.encode(format!(
         "https://{host}/?{query}&X-Amz-Signature={signature}&User-Agent=odradek"
     ))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 #[cfg(test)]

@@ -4,8 +4,6 @@
 //! Kafka uses these strings as principals, and ACLs refer to them. So the order, every backslash
 //! and the use of hexadecimal digits must match Java exactly. The tests contain Java's own output.
 
-use std::fmt::Write as _;
-
 use x509_cert::{
     attr::AttributeTypeAndValue,
     certificate::{CertificateInner, Raw},
@@ -86,14 +84,11 @@ fn attribute(attribute: &AttributeTypeAndValue) -> x509_cert::der::Result<String
     let number = attribute.oid.to_string();
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == number);
     let (Some((_, keyword)), Some(text)) = (keyword, text_of(attribute)) else {
-        let mut printed = format!("{number}=#");
-        if let Some((_, keyword)) = keyword {
-            printed = format!("{keyword}=#");
-        }
-        for byte in attribute.value.to_der()? {
-            write!(printed, "{byte:02x}").expect("a String takes everything");
-        }
-        return Ok(printed);
+        let name = keyword.map_or_else(|| number.to_string(), |(_, it)| it.to_string());
+        return Ok(format!(
+            "{name}=#{}",
+            hex::encode(attribute.value.to_der()?)
+        ));
     };
     Ok(format!("{keyword}={}", escaped(&text)))
 }

@@ -52,10 +52,5 @@ pub(crate) fn counted(number: usize, noun: &str) -> String {
 
 /// `1.2 GB`
 pub(crate) fn size(bytes: u64) -> String {
-    let units = [("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)];
-    let amount = bytes as f64;
-    match units.into_iter().find(|(_, factor)| *factor <= amount) {
-        Some((unit, factor)) => format!("{:.1} {unit}", amount / factor),
-        None => format!("{bytes} B"),
-    }
+    bytesize::ByteSize(bytes).display().si().to_string()
 }

@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
-use rcgen::SerialNumber;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -70,7 +69,7 @@ impl Leaf {
         let chain = Certificate::read_all(&entry(secret, CHAIN)?)?;
         let first = chain.first().filter(|it| it.subject() == account)?;
         let leaf = Self {
-            serial: hex(first.fields().serial_number().as_bytes()),
+            serial: hex::encode(first.fields().serial_number().as_bytes()),
             ca: id_in_name(&first.fields().issuer().to_string())?,
             until: first.expires_at().as_second(),
         };
@@ -162,19 +161,10 @@ impl Register {
         let own = self.0.iter().filter(|(_, it)| it.ca == ca);
         own.filter_map(|(serial, it)| {
             let time = Timestamp::from_second(it.revoked?).unwrap_or_default();
-            Some((bytes(serial)?, time))
+            Some((hex::decode(serial).ok()?, time))
         })
         .collect()
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    SerialNumber::from_slice(bytes).to_string().replace(':', "")
-}
-
-fn bytes(hex: &str) -> Option<Vec<u8>> {
-    let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-    (0..hex.len()).step_by(2).map(byte).collect()
 }
 
 #[cfg(test)]

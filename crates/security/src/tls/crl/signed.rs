@@ -3,8 +3,6 @@
 //!
 //! This is no validation of a chain: only rustls admits a certificate.
 
-use std::fmt::Write as _;
-
 use x509_cert::{
     certificate::{CertificateInner, Raw},
     der::{
@@ -88,13 +86,9 @@ impl Certificate {
             [0, rest @ ..] if !rest.is_empty() => rest,
             all => all,
         };
-        let mut serial = String::new();
-        for byte in digits {
-            write!(serial, "{byte:02X}").expect("a String takes everything");
-        }
         Refused {
             subject: printed(&self.subject),
-            serial,
+            serial: hex::encode_upper(digits),
             issuer: printed(&self.issuer),
             reason,
         }
