@@ -27,7 +27,7 @@
 //! - [`diagnostics`]: errors and gauges, as modules report them.
 //! - [`config`]: `server.properties` and flags, checked and typed.
 //! - [`telemetry`]: metrics, log lines, health, the admin port.
-//! - [`observation`]: collects the data for the admin port.
+//! - [`status`]: collects the data for the admin port.
 //! - `simulation` (with the feature of that name): a broker on a simulated machine.
 
 // Only the process uses the ports and their documents.
@@ -46,7 +46,6 @@ mod metadata;
 mod mirror;
 mod network;
 mod node;
-mod observation;
 mod peer;
 pub mod preparation;
 #[cfg(feature = "process")]
@@ -57,6 +56,7 @@ mod replica;
 mod share;
 #[cfg(feature = "simulation")]
 pub mod simulation;
+mod status;
 pub mod telemetry;
 mod tier;
 

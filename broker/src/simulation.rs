@@ -41,9 +41,9 @@ use crate::{
         format::{self, FormatError, FormatOptions},
         start_error::StartError,
     },
-    observation::ListenerAddress,
     peer::security::PeerSecurity,
     replica::Replicas,
+    status::ListenerAddress,
 };
 
 /// The most files that the broker keeps open. With the low limit, files get reopened and synced

@@ -50,12 +50,12 @@ use crate::{
         initial_users, known_voters::KnownVoters, read_position::ReadPosition, registration,
         topic_policy::PolicyGuard, voters::InitialVoters,
     },
-    observation::ListenerAddress,
     peer::{
         dial::Dialler, directory, identity::PeerIdentity, security::PeerSecurity,
         static_quorum::StaticQuorum,
     },
     replica::{self, Endpoints, Incarnation},
+    status::ListenerAddress,
 };
 use start_error::StartError;
 

@@ -43,11 +43,11 @@ use crate::{
     machine::{Machine, clock::Clock, descriptors, tasks::Tasks},
     network::{Network, listener::Listener},
     node::{Node, start_error::StartError},
-    observation::{
+    preparation::Stores,
+    status::{
         ListenerAddress, Observed,
         monitor::{self, Monitor},
     },
-    preparation::Stores,
     telemetry::{admin_http::AdminServer, admin_port::AdminPort, health::Readiness},
 };
 

@@ -19,8 +19,8 @@ use crate::{
     machine::tasks::Tasks,
     metadata::registration,
     network::{Network, gate::Gate, listener::Listener},
-    observation::ListenerAddress,
     preparation,
+    status::ListenerAddress,
 };
 
 /// The time from a failed registration to the next one.

@@ -14,7 +14,7 @@ pub(super) fn warn_of_hazards(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     warn_of_unnamed_voters(node, tasks, runtime);
     warn_once(node, tasks, runtime, unreplicated_state);
     warn_once(node, tasks, runtime, relay::disagreement);
-    let of_config = crate::observation::config_warnings::log_new(Arc::clone(&node.services));
+    let of_config = crate::status::config_warnings::log_new(Arc::clone(&node.services));
     let of_config = tasks.stop.clone().run_until_cancelled_owned(of_config);
     tasks.tracker.spawn_on(of_config, runtime.handle());
 }

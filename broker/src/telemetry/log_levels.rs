@@ -160,7 +160,7 @@ mod tests {
     fn the_folders_of_the_broker_and_the_released_names_are_loggers() {
         let loggers = levels("info").loggers();
         let of_broker = "api api.authorize api.sasl audit coordinator coordinator.transaction disk \
-                         fetch liveness metadata mirror network observation peer process.console \
+                         fetch liveness metadata mirror network status peer process.console \
                          quota relay replica replica.replication share telemetry tier";
         let of_broker = of_broker.split(' ').map(|it| format!("broker.{it}"));
         let crates = ["client", "connection", "console", "quorum", "storage"];

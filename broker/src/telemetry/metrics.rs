@@ -5,7 +5,7 @@
 //! prefix is also used if the Kafka name breaks Prometheus' rules (a unit of milliseconds, a gauge
 //! that ends in `_count`). The labels here have a fixed set of values (APIs, error codes,
 //! listeners), so clients cannot fill the memory or the scrape. Series by topic and by client have
-//! limits: see `observation/traffic.rs`.
+//! limits: see `status/traffic.rs`.
 //!
 //! There are two kinds. *Counters and histograms* are created at the start, and requests only add
 //! to them, without a lookup or an allocation. *Values* that a part of the broker knows anyway (the

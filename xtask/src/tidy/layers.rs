@@ -16,7 +16,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "process simulation",
             "node",
-            "observation",
+            "status",
             "network",
             "api",
             "mirror",

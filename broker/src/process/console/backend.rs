@@ -20,8 +20,8 @@ use crate::{
     audit::event::{Actor, Event, Kind, Outcome},
     authentication::certificates::Renewed,
     coordinator::Coordinator,
-    observation::losses,
     process::client_ports::Entrance,
+    status::losses,
     telemetry::broker_routes::NotChanged,
 };
 

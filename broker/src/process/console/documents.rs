@@ -22,7 +22,7 @@ use super::samples::Samples;
 use crate::{
     api::context::{DocumentOrder, Services},
     coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC},
-    observation::{self, Observed, brokers, traffic, why_denied, zones},
+    status::{self, Observed, brokers, traffic, why_denied, zones},
     telemetry::{admin_http::GroupDocument, broker_routes::Brokers, permission::Permission},
 };
 
@@ -131,7 +131,7 @@ impl Documents {
             SAMPLES => Ok(json!(self.samples.all())),
             TRAFFIC => Ok(traffic::document(&services)),
             ZONES => Ok(json!(zones::document(&self.observed))),
-            GROUP => match observation::group(services, runtime, request.name).await {
+            GROUP => match status::group(services, runtime, request.name).await {
                 GroupDocument::Known(document) => Ok(document),
                 GroupDocument::Unknown => Ok(Value::Null),
                 GroupDocument::Loading => Err(ErrorCode::CoordinatorLoadInProgress),

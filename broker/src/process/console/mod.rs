@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::{documents::Documents, supervisor::Supervisor};
 use super::{client_ports::Entrance, preflight::ConsolePort};
-use crate::observation::Observed;
+use crate::status::Observed;
 
 /// Each other broker sends one request at a time. Further requests wait in their connections.
 const WAITING_ORDERS_MAX: usize = 16;
