@@ -23,7 +23,7 @@ use anyhow::{Context, bail, ensure};
 use odradek_harness::log_errors;
 use serde_json::Value;
 
-use self::results::{Outcome, Results};
+use self::results::{Results, ScenarioOutcome};
 use crate::{image, kubernetes::Kubernetes, s3, statistics::median, workspace};
 
 /// The image of the client that puts load on a cluster.
@@ -86,7 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         println!("== {scenario}");
         let began = Instant::now();
         let outcome = stage.run(&scenario, arguments.times);
-        let outcome = outcome.unwrap_or_else(Outcome::Failed);
+        let outcome = outcome.unwrap_or_else(ScenarioOutcome::Failed);
         println!("== {scenario} {outcome}");
         results.add(scenario, outcome, began.elapsed());
     }
@@ -114,7 +114,7 @@ struct Stage {
 
 impl Stage {
     /// Runs a scenario this many times, if the cluster has what it needs.
-    fn run(&mut self, scenario: &str, times: usize) -> anyhow::Result<Outcome> {
+    fn run(&mut self, scenario: &str, times: usize) -> anyhow::Result<ScenarioOutcome> {
         if self.needs_reset {
             let reset = self.reset("restore");
             reset.context("reset the cluster after an earlier failure")?;
@@ -122,7 +122,7 @@ impl Stage {
         }
         let needs = needs::declared(&self.folder, &format!("scenarios/{scenario}/steps"))?;
         if let Some(reason) = self.unmet(&needs)? {
-            return Ok(Outcome::Skipped(reason));
+            return Ok(ScenarioOutcome::Skipped(reason));
         }
         for need in &needs - &self.provided {
             self.provide(need)?;
@@ -132,7 +132,7 @@ impl Stage {
             gaps.extend(self.play(scenario)?.map(|ms| ms as f64));
         }
         let longest_gap_ms = median(&gaps);
-        Ok(Outcome::Passed { longest_gap_ms })
+        Ok(ScenarioOutcome::Passed { longest_gap_ms })
     }
 
     fn bash(&self) -> Command {

@@ -42,7 +42,7 @@ struct Mutant {
 
 /// How a run of a test ended.
 #[derive(Debug, PartialEq, Eq)]
-enum Outcome {
+enum TestOutcome {
     Passed,
     Failed,
     DidNotCompile,
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     for mutant in mutants.iter().filter(|it| tried.insert(&it.test)) {
         let outcome = mutant.run_test(&copy)?;
         ensure!(
-            outcome == Outcome::Passed,
+            outcome == TestOutcome::Passed,
             "{}: its test fails without the fault: see {}",
             mutant.name,
             mutant.log()?.display()
@@ -77,11 +77,11 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let outcome = mutant.run_test(&copy)?;
         apply(mutant, &copy, &["--reverse"])?;
         let verdict = match outcome {
-            Outcome::Failed => "caught",
-            Outcome::Passed => "MISSED",
-            Outcome::DidNotCompile => "DOES NOT COMPILE",
+            TestOutcome::Failed => "caught",
+            TestOutcome::Passed => "MISSED",
+            TestOutcome::DidNotCompile => "DOES NOT COMPILE",
         };
-        missed += usize::from(outcome != Outcome::Failed);
+        missed += usize::from(outcome != TestOutcome::Failed);
         let name = &mutant.name;
         let seconds = begin.elapsed().as_secs();
         println!(
@@ -151,7 +151,7 @@ impl Mutant {
         Ok(log.with_extension("log"))
     }
 
-    fn run_test(&self, root: &Path) -> anyhow::Result<Outcome> {
+    fn run_test(&self, root: &Path) -> anyhow::Result<TestOutcome> {
         let path = self.log()?;
         let log = File::create(&path)?;
         // A planted fault must never reach the build directory of the real workspace.
@@ -166,11 +166,11 @@ impl Mutant {
         let status = wait_at_most(child, LIMIT)?;
         let printed = fs::read_to_string(&path)?;
         Ok(if status.is_some_and(|status| status.success()) {
-            Outcome::Passed
+            TestOutcome::Passed
         } else if printed.contains("error: could not compile") {
-            Outcome::DidNotCompile
+            TestOutcome::DidNotCompile
         } else {
-            Outcome::Failed
+            TestOutcome::Failed
         })
     }
 }

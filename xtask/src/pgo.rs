@@ -19,11 +19,11 @@ const BROKER: &str = "odradek-broker";
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
     /// Only this step, with the results of the earlier ones.
-    step: Option<Step>,
+    step: Option<ProfileStep>,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
-enum Step {
+enum ProfileStep {
     /// Builds a broker that counts its branches.
     Instrument,
     /// Runs loads of the benchmark on three such brokers, and merges their counts.
@@ -48,12 +48,12 @@ pub(crate) fn broker() -> anyhow::Result<PathBuf> {
         workspace::is_installed("go", "version"),
         "the load of the training needs Go"
     );
-    Step::Instrument.run()?;
-    Step::Train.run()?;
-    Step::Optimize.run()
+    ProfileStep::Instrument.run()?;
+    ProfileStep::Train.run()?;
+    ProfileStep::Optimize.run()
 }
 
-impl Step {
+impl ProfileStep {
     /// Returns the file that the step has written.
     fn run(self) -> anyhow::Result<PathBuf> {
         let _lock = workspace::lock("pgo")?;

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{
-    CloseConnection, EncodedResponse, Outcome, Request, context::RequestContext, start_here,
+    Answered, CloseConnection, EncodedResponse, Request, context::RequestContext, start_here,
 };
 use crate::{diagnostics::error_chain::ErrorChain, machine::random::Random};
 
@@ -87,7 +87,7 @@ const fn is_repeatable(key: ApiKey) -> bool {
 }
 
 /// Forwards the request in `frame` to the active controller, and returns its response.
-pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> Outcome {
+pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> Answered {
     let client_host_address = match ctx.connection.peer.ip() {
         IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
         IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
@@ -143,7 +143,7 @@ pub(super) async fn controller_checks_acls(ctx: &RequestContext) -> bool {
 
 /// The result of one attempt.
 enum Asked {
-    Done(Outcome),
+    Done(Answered),
     /// A retry is safe: nothing was done, or repeating it does no harm. Holds the reason.
     MayAskAgain(String),
     /// The request may have been executed, and must not be repeated.

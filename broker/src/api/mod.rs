@@ -73,10 +73,10 @@ pub(crate) use records::produce_head::{ProduceWait, produce_wait};
 pub(crate) use request::{Kind, Request, request_bytes_max};
 
 /// The future response to one request. It yields `None` if the request expects no response.
-pub(crate) type Answer = Pin<Box<dyn Future<Output = Outcome> + Send>>;
+pub(crate) type Answer = Pin<Box<dyn Future<Output = Answered> + Send>>;
 
 type Started = Result<Answer, CloseConnection>;
-type Outcome = Result<Option<EncodedResponse>, CloseConnection>;
+type Answered = Result<Option<EncodedResponse>, CloseConnection>;
 
 /// A response as it goes to the socket.
 #[derive(Debug)]
@@ -499,11 +499,11 @@ impl Reply {
         Self { version: 0, ..self }
     }
 
-    fn with<R: Wire>(self, response: R) -> Outcome {
+    fn with<R: Wire>(self, response: R) -> Answered {
         self.with_ranges(response, Vec::new())
     }
 
-    fn with_ranges<R: Wire>(self, mut response: R, ranges: Vec<LogSlice>) -> Outcome {
+    fn with_ranges<R: Wire>(self, mut response: R, ranges: Vec<LogSlice>) -> Answered {
         if let (Some(meter), Some(field)) = (&self.meter, response.throttle_time_ms_mut()) {
             *field = meter.throttle_time_ms();
         }

@@ -21,7 +21,7 @@ use odradek_protocol::{
     },
 };
 use odradek_security::{
-    exchange::{Accounts, Exchange, LoginFailure, Step},
+    exchange::{Accounts, Exchange, ExchangeStep, LoginFailure},
     mechanism::Mechanism,
     oauth::{
         self,
@@ -33,7 +33,7 @@ use odradek_security::{
 use tokio::time::sleep;
 
 use super::{
-    EncodedResponse, Outcome,
+    Answered, EncodedResponse,
     context::{
         Principal, RequestContext,
         sasl_session::{SaslRules, SaslSession, StoredPassword},
@@ -47,7 +47,7 @@ const SESSION_MS_MIN: i64 = 1000;
 
 /// Why a login failed. The client gets the message.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum SaslFailure {
     #[error(transparent)]
     Exchange(#[from] LoginFailure),
     #[error("Cannot change principals or mechanisms during re-authentication")]
@@ -135,7 +135,7 @@ pub(super) async fn authenticate(
 
 /// Like [`authenticate`], for a message without Kafka's headers. A failure has no response: the
 /// connection is closed.
-pub(super) async fn authenticate_bare(ctx: RequestContext, auth_bytes: Bytes) -> Outcome {
+pub(super) async fn authenticate_bare(ctx: RequestContext, auth_bytes: Bytes) -> Answered {
     let response = authenticate(&ctx, SaslAuthenticateRequest { auth_bytes }).await;
     let length = (response.auth_bytes.len() as u32).to_be_bytes();
     let frame = EncodedFrame {
@@ -153,12 +153,12 @@ async fn advance(
     session: &SaslSession,
     exchange: Exchange,
     message: &[u8],
-) -> Result<(Vec<u8>, Option<Duration>), Failure> {
+) -> Result<(Vec<u8>, Option<Duration>), SaslFailure> {
     let services = &ctx.services;
     let rules = session.rules();
     let mechanism = exchange.mechanism();
     if !rules.config.mechanisms.contains(&mechanism) {
-        return Err(Failure::Disabled);
+        return Err(SaslFailure::Disabled);
     }
     if let (Mechanism::OAuthBearer, Some(keys)) = (mechanism, &rules.token_keys)
         && let Some(login) = oauth::Login::decode(message)
@@ -176,7 +176,7 @@ async fn advance(
     };
     let (step, reply) = exchange.advance(message, &nonce, &users)?;
     match step {
-        Step::Continue(exchange) => {
+        ExchangeStep::Continue(exchange) => {
             // Report the refusal now, because many clients disconnect without sending their last
             // message.
             if let Some(error) = exchange.refused_token() {
@@ -187,7 +187,7 @@ async fn advance(
             session.continue_with(exchange);
             Ok((reply, None))
         }
-        Step::Done {
+        ExchangeStep::Done {
             user,
             groups,
             expires_at_ms,
@@ -200,7 +200,7 @@ async fn advance(
             let principal = Principal::user(user);
             let first = ctx.connection.principal.get_or_init(|| principal.clone());
             if *first != principal || session.mechanism().is_some_and(|it| it != mechanism) {
-                return Err(Failure::Changed);
+                return Err(SaslFailure::Changed);
             }
             ctx.connection.set_groups(groups);
             session.log_in(mechanism, password, lifetime);

@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{
-    event::{Actor, Outcome},
+    event::{Actor, EventOutcome},
     merge::Accesses,
     *,
 };
@@ -30,7 +30,9 @@ async fn delete(log: &AuditLog, topic: &str) -> bool {
     let event = Event::new(Kind::Change, actor("User:a"), "DeleteTopics");
     let mut change = log.change(event.on(Operation::Delete, "TOPIC", topic));
     let attempt = log.attempt(vec![&mut change]).await;
-    attempt.map(|()| change.end(Outcome::Success, None)).is_ok()
+    attempt
+        .map(|()| change.end(EventOutcome::Success, None))
+        .is_ok()
 }
 
 fn parse(text: &str) -> Vec<Value> {
@@ -238,9 +240,9 @@ async fn changes_that_keep_failing_are_counted_in_few_lines_and_a_success_has_it
     for (mode, names, lines_max) in [("continue", 5000, 300), ("refuse-changes", 1, 6)] {
         let folder = TempDir::new().unwrap();
         let (service, path) = start(&folder, "log", &format!("audit.failure={mode}"));
-        let outcomes_of_client = [Outcome::Failure; 5000]
+        let outcomes_of_client = [EventOutcome::Failure; 5000]
             .into_iter()
-            .chain([Outcome::Success]);
+            .chain([EventOutcome::Success]);
         for (number, outcome) in outcomes_of_client.enumerate() {
             let event = Event::new(Kind::Change, actor("User:a"), "CreateTopics");
             let name = (number % names).to_string();

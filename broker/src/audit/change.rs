@@ -12,7 +12,7 @@ use tokio::{
 
 use super::{
     AuditLog,
-    event::{Event, Kind, Outcome},
+    event::{Event, EventOutcome, Kind},
     merge::Repeats,
     queue::{BATCH_EVENTS_MAX, WRITE_TIME_MAX},
 };
@@ -52,7 +52,7 @@ impl AuditLog {
     /// Begins a change. Without an [`attempt`](Self::attempt) it leaves an event only if it may
     /// have been made, so that a client cannot fill the log with changes that are refused.
     pub(crate) fn change(&self, mut event: Event) -> Change {
-        event.outcome = Outcome::Unknown;
+        event.outcome = EventOutcome::Unknown;
         // The outcome is written even if this very change turns its kind off or on.
         let is_wanted = self.wants(Kind::Change) || event.data.contains(r#""audit.events""#);
         let log = Self(self.0.clone().filter(|_| is_wanted));
@@ -99,7 +99,7 @@ impl AuditLog {
             }
             event.change = Some(shared.changes.fetch_add(1, Ordering::Relaxed));
             let attempt = Event {
-                outcome: Outcome::Attempt,
+                outcome: EventOutcome::Attempt,
                 ..shared.dated(event.clone())
             };
             let (sender, receiver) = shared.config.refuses_changes.then(oneshot::channel).unzip();
@@ -119,7 +119,7 @@ impl AuditLog {
             return Ok(());
         }
         for change in changes {
-            change.end(Outcome::Failure, Some(&NotAudited.to_string()));
+            change.end(EventOutcome::Failure, Some(&NotAudited.to_string()));
             if matches!(change.attempt, Attempt::Own) {
                 change.attempt = Attempt::Missing;
             }
@@ -129,10 +129,10 @@ impl AuditLog {
 }
 
 impl Change {
-    pub(crate) fn end(&mut self, outcome: Outcome, detail: Option<&str>) {
+    pub(crate) fn end(&mut self, outcome: EventOutcome, detail: Option<&str>) {
         self.event.outcome = outcome;
         self.event.detail = detail.map(Into::into);
-        if outcome == Outcome::Denied {
+        if outcome == EventOutcome::Denied {
             self.event.acl = None;
         }
     }
@@ -141,11 +141,11 @@ impl Change {
     pub(crate) fn write(&self) {
         let Some(shared) = &self.log.0 else { return };
         let event = shared.dated(self.event.clone());
-        let has_failed = event.outcome == Outcome::Failure;
+        let has_failed = event.outcome == EventOutcome::Failure;
         let is_due = match &self.attempt {
             Attempt::Missing => {
                 event.change.is_some()
-                    || matches!(event.outcome, Outcome::Success | Outcome::Unknown)
+                    || matches!(event.outcome, EventOutcome::Success | EventOutcome::Unknown)
             }
             Attempt::Own => {
                 !has_failed || !shared.failures.lock().defer(&event, self.log.is_strict())

@@ -61,7 +61,7 @@ impl Kind {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Outcome {
+pub(crate) enum EventOutcome {
     /// A change is about to be made.
     Attempt,
     Success,
@@ -71,7 +71,7 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-impl Outcome {
+impl EventOutcome {
     pub(crate) const fn of(code: ErrorCode) -> Self {
         use ErrorCode as Code;
         match (code, ChangeOutcome::of(code)) {
@@ -114,7 +114,7 @@ impl Actor {
 #[derive(Debug, Clone)]
 pub(crate) struct Event {
     pub(crate) kind: Kind,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: EventOutcome,
     /// `None` for the events of the log itself.
     pub(crate) actor: Option<Actor>,
     /// The API, or the mechanism of a login.
@@ -140,9 +140,9 @@ pub(crate) struct Event {
 impl Event {
     pub(crate) fn new(kind: Kind, actor: Actor, operation: &'static str) -> Self {
         let outcome = match kind {
-            Kind::Change => Outcome::Attempt,
-            Kind::Denial => Outcome::Denied,
-            Kind::Login | Kind::Access | Kind::Lifecycle => Outcome::Success,
+            Kind::Change => EventOutcome::Attempt,
+            Kind::Denial => EventOutcome::Denied,
+            Kind::Login | Kind::Access | Kind::Lifecycle => EventOutcome::Success,
         };
         Self {
             kind,
@@ -154,7 +154,7 @@ impl Event {
 
     pub(crate) fn login(actor: Actor, mechanism: &'static str, failure: Option<&str>) -> Self {
         Self {
-            outcome: failure.map_or(Outcome::Success, |_| Outcome::Failure),
+            outcome: failure.map_or(EventOutcome::Success, |_| EventOutcome::Failure),
             detail: failure.map(Text::from),
             ..Self::new(Kind::Login, actor, mechanism)
         }
@@ -163,7 +163,7 @@ impl Event {
     pub(super) fn lifecycle(operation: &'static str) -> Self {
         Self {
             kind: Kind::Lifecycle,
-            outcome: Outcome::Success,
+            outcome: EventOutcome::Success,
             actor: None,
             operation,
             right: None,
@@ -211,7 +211,7 @@ impl Event {
     }
 
     pub(super) fn is_outcome_of_change(&self) -> bool {
-        self.kind == Kind::Change && self.outcome != Outcome::Attempt
+        self.kind == Kind::Change && self.outcome != EventOutcome::Attempt
     }
 
     /// About its size in memory.

@@ -24,13 +24,13 @@ const BYTES_MAX: usize = 2 << 20;
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     hasher: RandomState,
-    known: BTreeMap<u64, Failure>,
+    known: BTreeMap<u64, RepeatedFailure>,
     by_client: BTreeMap<u64, u32>,
     bytes: usize,
 }
 
 #[derive(Debug)]
-struct Failure {
+struct RepeatedFailure {
     first_ms: i64,
     /// The outcome of the open attempt.
     open: Option<(Event, Repeats)>,
@@ -59,12 +59,12 @@ impl Failures {
                 let first_ms = event.time_ms;
                 self.known.insert(
                     key,
-                    Failure {
+                    RepeatedFailure {
                         first_ms,
                         open: None,
                     },
                 );
-                self.bytes += size_of::<Failure>();
+                self.bytes += size_of::<RepeatedFailure>();
             }
             return false;
         };

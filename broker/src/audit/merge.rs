@@ -16,7 +16,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::event::{Actor, Event, Kind, Outcome};
+use super::event::{Actor, Event, EventOutcome, Kind};
 
 /// The memory for the first events of successes, again for failed logins, and again for denials.
 const BYTES_MAX: usize = 2 << 20;
@@ -72,7 +72,7 @@ impl Merger {
         mut event: Event,
         write: impl FnOnce(Event) -> bool,
     ) -> Option<Repeats> {
-        let is_refusal = event.outcome != Outcome::Success;
+        let is_refusal = event.outcome != EventOutcome::Success;
         let is_full = BYTES_MAX <= self.bytes[table(&event)];
         if is_refusal && !self.first.contains_key(&self.key(&event)) {
             self.blur(&mut event, is_full);
@@ -156,7 +156,7 @@ impl Merger {
 /// Clients without a login cannot take the room of denials.
 fn table(event: &Event) -> usize {
     match (event.outcome, event.kind) {
-        (Outcome::Success, _) => 0,
+        (EventOutcome::Success, _) => 0,
         (_, Kind::Login) => 1,
         _ => 2,
     }

@@ -4,7 +4,7 @@ use odradek_protocol::{BrokerId, acl::Operation};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::event::{Actor, Event, Kind, Outcome, Text};
+use super::event::{Actor, Event, EventOutcome, Kind, Text};
 
 const SCHEMA_VERSION: &str = "1.3.0";
 
@@ -27,11 +27,11 @@ pub(super) struct Origin {
 pub(super) fn line(event: &Event, origin: Origin, sequence: u64) -> String {
     let (class, activity, activity_name) = activity(event);
     let (status_id, status, severity_id) = match event.outcome {
-        Outcome::Attempt => (OTHER, "Attempt", 1),
-        Outcome::Success => (1, "Success", 1),
-        Outcome::Failure if event.kind == Kind::Lifecycle => (2, "Failure", 4),
-        Outcome::Failure | Outcome::Denied => (2, "Failure", 2),
-        Outcome::Unknown => (0, "Unknown", 2),
+        EventOutcome::Attempt => (OTHER, "Attempt", 1),
+        EventOutcome::Success => (1, "Success", 1),
+        EventOutcome::Failure if event.kind == Kind::Lifecycle => (2, "Failure", 4),
+        EventOutcome::Failure | EventOutcome::Denied => (2, "Failure", 2),
+        EventOutcome::Unknown => (0, "Unknown", 2),
     };
     let incarnation = origin.incarnation.simple().to_string();
     let product =

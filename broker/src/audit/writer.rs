@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     Shared,
-    event::{Event, Kind, Outcome},
+    event::{Event, EventOutcome, Kind},
     ocsf::{self, Origin},
     queue::Entry,
     sink::Sink,
@@ -114,7 +114,7 @@ impl Writer {
                 .shared
                 .dated(Event::lifecycle("EventsLost"))
                 .because(&detail);
-            event.outcome = Outcome::Failure;
+            event.outcome = EventOutcome::Failure;
             event.set_data(
                 Kind::ALL
                     .map(Kind::name)

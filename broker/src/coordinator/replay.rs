@@ -10,7 +10,7 @@ use std::{ops::Range, sync::Arc};
 
 use odradek_protocol::records::{
     BatchRecords, RecordBatch,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 use odradek_storage::error::ReadError;
 
@@ -27,7 +27,7 @@ pub(crate) trait Replay: Send + 'static {
     fn take(&mut self, batch: &BatchRecords, producer: Option<i64>) -> bool;
 
     /// The transaction of this producer has ended.
-    fn end_transaction(&mut self, producer: i64, outcome: Outcome);
+    fn end_transaction(&mut self, producer: i64, outcome: TransactionOutcome);
 }
 
 /// Statistics about a replay.
@@ -145,7 +145,7 @@ fn give(
 }
 
 /// The outcome in a control batch, if it is a transaction marker.
-fn outcome(records: &BatchRecords) -> Option<Outcome> {
+fn outcome(records: &BatchRecords) -> Option<TransactionOutcome> {
     let marker = EndTransactionMarker::parse(&records.iter().next()?.ok()?)?;
     Some(marker.outcome)
 }
@@ -171,7 +171,7 @@ mod tests {
             true
         }
 
-        fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
+        fn end_transaction(&mut self, producer: i64, outcome: TransactionOutcome) {
             self.0.push(format!("{producer}: {outcome:?}").into_bytes());
         }
     }
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn transactions_are_told_with_their_ends() {
         let marker = EndTransactionMarker {
-            outcome: Outcome::Commit,
+            outcome: TransactionOutcome::Commit,
             coordinator_epoch: 0,
         };
         let marker = BatchBuilder::end_transaction(1, 0, marker, 1);

@@ -16,7 +16,7 @@ use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     group_records::{GroupValue, OffsetValue, StateKey},
     membership_records::Record,
-    records::{BatchRecords, control::Outcome},
+    records::{BatchRecords, control::TransactionOutcome},
 };
 
 use super::{
@@ -129,7 +129,7 @@ impl Replay for Loading {
         true
     }
 
-    fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
+    fn end_transaction(&mut self, producer: i64, outcome: TransactionOutcome) {
         self.shard.state().end_transaction(producer, outcome);
     }
 }

@@ -31,7 +31,7 @@ use odradek_coordinator::{
 use odradek_protocol::{
     EncodeError, TopicPartition,
     group_records::{GroupValue, StateKey},
-    records::control::Outcome,
+    records::control::TransactionOutcome,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::oneshot, time::Instant};
@@ -442,7 +442,7 @@ impl ShardState {
 
     /// Ends the transaction of `producer`: a commit applies its pending offsets, an abort drops
     /// them.
-    pub(crate) fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
+    pub(crate) fn end_transaction(&mut self, producer: i64, outcome: TransactionOutcome) {
         for group in self.staged.remove(&producer).unwrap_or_default() {
             let Some(entry) = self.groups.get_mut(&group) else {
                 continue;

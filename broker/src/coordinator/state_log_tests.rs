@@ -4,7 +4,7 @@
 use std::{path::Path, sync::mpsc};
 
 use odradek_config::Config;
-use odradek_protocol::records::{BatchRecords, control::Outcome};
+use odradek_protocol::records::{BatchRecords, control::TransactionOutcome};
 
 use super::*;
 use crate::{
@@ -71,7 +71,7 @@ impl Replay for Seen {
             .is_none_or(|wanted| self.batches < wanted)
     }
 
-    fn end_transaction(&mut self, _: i64, _: Outcome) {}
+    fn end_transaction(&mut self, _: i64, _: TransactionOutcome) {}
 }
 
 async fn replay(broker: &TestBroker, chunk_bytes: u32) -> (Seen, Replayed) {

@@ -115,9 +115,9 @@ impl Transport {
             let step = tls.lock().shake_hands(&self.socket);
             drop(turn);
             match step {
-                Ok(Step::Done(chain)) => return Ok(chain),
-                Ok(Step::Write) => self.socket.writable().await?,
-                Ok(Step::Read) => self.socket.readable().await?,
+                Ok(HandshakeStep::Done(chain)) => return Ok(chain),
+                Ok(HandshakeStep::Write) => self.socket.writable().await?,
+                Ok(HandshakeStep::Read) => self.socket.readable().await?,
                 Err(error) => {
                     // Send the TLS alert, if that is possible without waiting.
                     let _ = tls.lock().send(&self.socket);
@@ -207,27 +207,31 @@ impl Transport {
 }
 
 /// The next step of a handshake.
-enum Step {
+enum HandshakeStep {
     Read,
     Write,
     Done(Vec<CertificateDer<'static>>),
 }
 
 impl Tls {
-    fn shake_hands(&mut self, socket: &TcpStream) -> io::Result<Step> {
+    fn shake_hands(&mut self, socket: &TcpStream) -> io::Result<HandshakeStep> {
         loop {
             match self.send(socket) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(Step::Write),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    return Ok(HandshakeStep::Write);
+                }
                 sent => sent?,
             }
             if !self.session.is_handshaking() {
                 let certificates = self.session.peer_certificates().unwrap_or_default();
-                return Ok(Step::Done(certificates.to_vec()));
+                return Ok(HandshakeStep::Done(certificates.to_vec()));
             }
             match self.session.read_tls(&mut Incoming(socket)) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(_) => self.decrypt()?,
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(Step::Read),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    return Ok(HandshakeStep::Read);
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use odradek_metadata::{
     MetadataImage, PartitionImage,
-    loss::{Cause, Loss, LossChange, Step},
+    loss::{Cause, Loss, LossChange, LossStep},
 };
 use odradek_replication::ReplicaState;
 use tokio::time::sleep;
@@ -99,8 +99,8 @@ fn look(
         verdicts.extend(verdict.map(|(step, loss)| LossChange {
             topic_id,
             partition: index,
-            step: if is_unannounced && step == Step::Settle {
-                Step::Found
+            step: if is_unannounced && step == LossStep::Settle {
+                LossStep::Found
             } else {
                 step
             },
@@ -110,7 +110,7 @@ fn look(
     is_unannounced || !pending.is_empty() && partition.leader == Some(replicas.config.node_id)
 }
 
-fn verdict(replicas: &Replicas, replica: &Partition, pending: &Loss) -> Option<(Step, Loss)> {
+fn verdict(replicas: &Replicas, replica: &Partition, pending: &Loss) -> Option<(LossStep, Loss)> {
     let name = replica.identity().name();
     let has_rebooted = replicas.log_dir().has_lost_page_cache(&name);
     let (step, loss) = replica.state(|it| it.settle_loss(pending, has_rebooted, replica.view()))?;
@@ -123,7 +123,7 @@ fn is_reported(replicas: &Replicas, change: &LossChange) {
         return;
     };
     replica.update(ReplicaState::loss_is_reported);
-    if change.step != Step::Withdraw {
+    if change.step != LossStep::Withdraw {
         tracing::warn!(partition = %replica.identity(), "{}", change.loss);
         // Metadata that has gone back in time has forgotten the last uploads.
         if let Some(offsets) = replica.tier().forgotten() {

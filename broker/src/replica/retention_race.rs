@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use odradek_protocol::records::{
     BatchBuilder,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 use odradek_storage::{
     append::{Admission, AppendRequest},
@@ -28,7 +28,7 @@ pub(crate) async fn start(config: &str) -> TestBroker {
     broker.create("t", 1, &[("segment.ms", "1000")]).await;
     let record = |time_ms| BatchBuilder::new().record(time_ms, None, Some(b"x"));
     let marker = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,
     };
     let aborted = record(TIME_MS).producer(PRODUCER_ID, 0, 0).transactional();

@@ -19,7 +19,7 @@ use odradek_admin_api::lost_records::LossReport;
 use odradek_admin_api::lost_records::LostRecords;
 use odradek_metadata::{
     MetadataImage, TopicImage,
-    loss::{Loss, LossChange, Step},
+    loss::{Loss, LossChange, LossStep},
 };
 use tokio::runtime::Handle;
 
@@ -121,7 +121,7 @@ async fn dismiss(metadata: MetadataHandle, query: String) -> Response {
         let mut changes = Vec::new();
         for &(topic, partition, loss) in losses {
             let topic_id = topic.id;
-            let step = Step::Dismiss;
+            let step = LossStep::Dismiss;
             let loss = loss.clone();
             changes.push(LossChange {
                 topic_id,

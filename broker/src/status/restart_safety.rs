@@ -12,7 +12,7 @@ const NAMED_MAX: usize = 100;
 
 /// The effect on a partition, or on the metadata quorum, if some brokers are down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Loss {
+enum OutageEffect {
     Offline,
     UnderMinIsr,
     /// Unsafe, and waiting does not help.
@@ -31,7 +31,7 @@ pub(super) fn of(
     let mut safety = RestartSafety {
         brokers: leaving,
         quorum_goes_on: of_quorum.is_none(),
-        too_few_voters: of_quorum == Some(Loss::Always),
+        too_few_voters: of_quorum == Some(OutageEffect::Always),
         ..Default::default()
     };
     for topic in image.topics.iter() {
@@ -46,18 +46,18 @@ pub(super) fn of(
                 single.push(name());
             }
             let list = match loss {
-                Loss::Offline => &mut safety.offline,
-                Loss::UnderMinIsr => &mut safety.under_min_isr,
-                Loss::Always => &mut safety.never_safe,
+                OutageEffect::Offline => &mut safety.offline,
+                OutageEffect::UnderMinIsr => &mut safety.under_min_isr,
+                OutageEffect::Always => &mut safety.never_safe,
             };
             if list.len() < NAMED_MAX {
                 list.push(name());
                 continue;
             }
             *match loss {
-                Loss::Offline => &mut safety.omitted.offline,
-                Loss::UnderMinIsr => &mut safety.omitted.under_min_isr,
-                Loss::Always => &mut safety.omitted.never_safe,
+                OutageEffect::Offline => &mut safety.omitted.offline,
+                OutageEffect::UnderMinIsr => &mut safety.omitted.under_min_isr,
+                OutageEffect::Always => &mut safety.omitted.never_safe,
             } += 1;
         }
     }
@@ -66,7 +66,11 @@ pub(super) fn of(
     safety
 }
 
-fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: MinInSync) -> Option<Loss> {
+fn loss(
+    leaving: &[BrokerId],
+    partition: &PartitionImage,
+    min_in_sync: MinInSync,
+) -> Option<OutageEffect> {
     let stays = |id: &&BrokerId| !leaving.contains(id);
     let others = partition.replicas.iter().filter(stays).count();
     let going = partition.replicas.len() - others;
@@ -77,16 +81,20 @@ fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: MinInSync
     let enough = min_in_sync.needed_of(partition.replication_factor());
     if others < enough && going == 1 && in_sync == others {
         // Only for a single broker: several brokers could still restart one after the other.
-        Some(Loss::Always)
+        Some(OutageEffect::Always)
     } else if in_sync == 0 {
-        Some(Loss::Offline)
+        Some(OutageEffect::Offline)
     } else {
-        (in_sync < enough).then_some(Loss::UnderMinIsr)
+        (in_sync < enough).then_some(OutageEffect::UnderMinIsr)
     }
 }
 
 /// The effect on the metadata quorum. A voter counts only while its node serves.
-fn quorum_loss(leaving: &[BrokerId], image: &MetadataImage, quorum: &QuorumStatus) -> Option<Loss> {
+fn quorum_loss(
+    leaving: &[BrokerId],
+    image: &MetadataImage,
+    quorum: &QuorumStatus,
+) -> Option<OutageEffect> {
     let voters = quorum.members.iter().filter(|member| member.is_voter);
     let (going, others): (Vec<_>, Vec<_>) =
         voters.partition(|voter| leaving.contains(&BrokerId(voter.key.node_id)));
@@ -96,9 +104,9 @@ fn quorum_loss(leaving: &[BrokerId], image: &MetadataImage, quorum: &QuorumStatu
     if going.is_empty() || majority <= serving || is_whole_cluster {
         None
     } else if others.len() < majority && going.len() == 1 {
-        Some(Loss::Always)
+        Some(OutageEffect::Always)
     } else {
-        Some(Loss::Offline)
+        Some(OutageEffect::Offline)
     }
 }
 

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::permission::Permission;
 use crate::audit::{
     AuditLog,
-    event::{Actor, Event, Kind, Outcome},
+    event::{Actor, Event, EventOutcome, Kind},
 };
 
 /// The event of a request. `is_refused` says that it will not reach its route.
@@ -64,9 +64,9 @@ pub(super) async fn around(
     let response = answer.await;
     change.event.code = Some(response.status().as_str().into());
     if response.status().is_success() {
-        change.end(Outcome::Success, None);
+        change.end(EventOutcome::Success, None);
     } else if response.status().is_client_error() {
-        change.end(Outcome::Failure, None);
+        change.end(EventOutcome::Failure, None);
     }
     response
 }

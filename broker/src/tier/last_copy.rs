@@ -11,7 +11,7 @@ use odradek_protocol::{
     LeaderEpoch,
     records::{
         BatchRecords, Batches, RecordBatch,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_replication::ReplicaState;
@@ -284,14 +284,14 @@ impl Transactions {
                 self.open.entry(producer).or_insert(offset);
             }
         } else if let Some(first) = self.open.remove(&producer)
-            && outcome(batch) == Some(Outcome::Abort)
+            && outcome(batch) == Some(TransactionOutcome::Abort)
         {
             self.aborted.push((producer, first..=offset));
         }
     }
 }
 
-fn outcome(marker: &RecordBatch) -> Option<Outcome> {
+fn outcome(marker: &RecordBatch) -> Option<TransactionOutcome> {
     let records = BatchRecords::read(marker).ok()?;
     Some(EndTransactionMarker::parse(&records.iter().next()?.ok()?)?.outcome)
 }

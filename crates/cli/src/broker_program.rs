@@ -2,7 +2,7 @@
 
 use std::{env, io, os::unix::process::CommandExt as _, path::PathBuf, process::Command};
 
-use crate::{Outcome, output};
+use crate::{ToolOutcome, output};
 
 /// The name of the program, and of its processes.
 pub(crate) const NAME: &str = "odradek-broker";
@@ -19,10 +19,10 @@ pub(crate) fn command() -> Command {
 }
 
 /// Replaces this process by the broker. Returns only if that fails.
-pub(crate) fn replace_process(command: &mut Command) -> Outcome {
+pub(crate) fn replace_process(command: &mut Command) -> ToolOutcome {
     let error = command.exec();
     output::error(&explain(command, &error));
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// The message for a broker that cannot be run.

@@ -26,7 +26,7 @@
 //! - `usage`: parses options and reports usage errors
 //! - `words`: sizes, and text from outside, for a terminal
 //!
-//! **Invariant:** a tool reports only through its [`Outcome`] and the standard streams. A closed
+//! **Invariant:** a tool reports only through its [`ToolOutcome`] and the standard streams. A closed
 //! pipe ends it silently.
 
 mod admin_port;
@@ -58,7 +58,7 @@ use arguments::{Invocation, Request};
 
 /// How a tool ended.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum ToolOutcome {
     /// The tool succeeded.
     Done,
     /// The tool failed, and has printed the error.
@@ -93,10 +93,10 @@ fn main() -> ExitCode {
     // Do not wait for tasks: a read of standard input cannot be cancelled.
     runtime.shutdown_background();
     match outcome {
-        Outcome::Done => ExitCode::SUCCESS,
-        Outcome::Failed => ExitCode::FAILURE,
+        ToolOutcome::Done => ExitCode::SUCCESS,
+        ToolOutcome::Failed => ExitCode::FAILURE,
         // The shell convention for a process that a signal has ended.
-        Outcome::Signalled(number) => {
+        ToolOutcome::Signalled(number) => {
             u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)
         }
     }

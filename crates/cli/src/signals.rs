@@ -7,7 +7,7 @@ use std::{
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::Outcome;
+use crate::ToolOutcome;
 
 /// Once this is created, these signals no longer kill the process. The owner must wait for them.
 #[derive(Debug)]
@@ -35,14 +35,14 @@ impl EndSignals {
     /// Waits for the next signal, and returns the outcome of a tool that this signal stops.
     ///
     /// Cancellation safe.
-    pub(crate) async fn next(&mut self) -> Outcome {
+    pub(crate) async fn next(&mut self) -> ToolOutcome {
         future::poll_fn(|context| self.poll(context)).await
     }
 
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ToolOutcome> {
         for (kind, signal) in &mut self.all {
             if signal.poll_recv(context).is_ready() {
-                return Poll::Ready(Outcome::Signalled(kind.as_raw_value()));
+                return Poll::Ready(ToolOutcome::Signalled(kind.as_raw_value()));
             }
         }
         Poll::Pending

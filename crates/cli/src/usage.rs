@@ -9,7 +9,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-use crate::{Outcome, output};
+use crate::{ToolOutcome, output};
 
 /// The output of `--version`: our version, and the Kafka version whose options we follow.
 pub(crate) const VERSION: &str = concat!(
@@ -19,7 +19,7 @@ pub(crate) const VERSION: &str = concat!(
 
 /// Reads the options of a tool. Help and version go to standard output; a mistake goes to standard
 /// error with the usage.
-pub(crate) fn read<P: Parser>(arguments: &[String]) -> Result<P, Outcome> {
+pub(crate) fn read<P: Parser>(arguments: &[String]) -> Result<P, ToolOutcome> {
     let mut command = completed(P::command());
     let options = command
         .try_get_matches_from_mut(arguments)
@@ -28,10 +28,10 @@ pub(crate) fn read<P: Parser>(arguments: &[String]) -> Result<P, Outcome> {
 }
 
 /// Prints `problem` and the usage, for options that were parsed but do not fit together.
-pub(crate) fn refuse<P: CommandFactory>(problem: &str) -> Outcome {
+pub(crate) fn refuse<P: CommandFactory>(problem: &str) -> ToolOutcome {
     let mut command = completed(P::command());
     complain(problem, &mut command);
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// Adds the settings that all tools share to a command.
@@ -39,19 +39,19 @@ pub(crate) fn completed(command: Command) -> Command {
     command.version(VERSION).infer_long_args(true)
 }
 
-fn tell(error: &clap::Error, command: &mut Command) -> Outcome {
+fn tell(error: &clap::Error, command: &mut Command) -> ToolOutcome {
     match error.kind() {
         ErrorKind::DisplayVersion => {
             output::line(VERSION);
-            Outcome::Done
+            ToolOutcome::Done
         }
         ErrorKind::DisplayHelp => {
             output::line(error.render().to_string().trim_end());
-            Outcome::Done
+            ToolOutcome::Done
         }
         _ => {
             complain(&in_kafkas_words(error), command);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

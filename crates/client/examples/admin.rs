@@ -12,10 +12,10 @@ use odradek_client::{
     },
 };
 
-type Outcome = Result<(), Box<dyn std::error::Error>>;
+type ExampleResult = Result<(), Box<dyn std::error::Error>>;
 
 #[tokio::main]
-async fn main() -> Outcome {
+async fn main() -> ExampleResult {
     let mut arguments = std::env::args().skip(1);
     let (Some(servers), Some(topic)) = (arguments.next(), arguments.next()) else {
         return Err("usage: admin HOST:PORT TOPIC".into());
@@ -44,7 +44,7 @@ async fn main() -> Outcome {
     Ok(())
 }
 
-async fn show_cluster(admin: &Admin) -> Outcome {
+async fn show_cluster(admin: &Admin) -> ExampleResult {
     let cluster = admin.describe_cluster().await?;
     say(&format!(
         "cluster {}",
@@ -71,7 +71,7 @@ async fn show_cluster(admin: &Admin) -> Outcome {
 }
 
 /// Validates the changes first, then applies them together in one request.
-async fn change_configs(admin: &Admin, topic: &str) -> Outcome {
+async fn change_configs(admin: &Admin, topic: &str) -> ExampleResult {
     let resource = ConfigResource::Topic(topic.to_owned());
     let changes = [
         ("retention.ms", ConfigChange::Delete),

@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 use odradek_protocol::{
-    TopicPartition, records::control::Outcome, transaction_records::TransactionStatus,
+    TopicPartition, records::control::TransactionOutcome, transaction_records::TransactionStatus,
 };
 
 use super::*;
@@ -11,7 +11,7 @@ const PRODUCER: ProducerIdentity = ProducerIdentity { id: 7, epoch: 0 };
 #[derive(Debug, Clone, Copy)]
 enum Request {
     Add(i32),
-    End(Outcome),
+    End(TransactionOutcome),
 }
 
 /// The fate of one request of the client.
@@ -37,7 +37,7 @@ struct World {
     connection: Connection,
     delayed: Vec<(Request, Connection)>,
     /// The outcome and the partitions of each transaction that has ended.
-    ended: Vec<(Outcome, Vec<i32>)>,
+    ended: Vec<(TransactionOutcome, Vec<i32>)>,
 }
 
 impl World {
@@ -123,7 +123,7 @@ impl World {
 /// The first order of events after which the transactions are not those of the client.
 fn counterexample(is_ordered: bool) -> Option<Vec<Event>> {
     use Event::{Arrival, Delay, DelayAndDetour, Detour, Nothing};
-    use Outcome::{Abort, Commit};
+    use TransactionOutcome::{Abort, Commit};
     const EVENTS: [Event; 5] = [Nothing, Delay, Detour, DelayAndDetour, Arrival];
     for (first, second) in [(Commit, Abort), (Abort, Commit), (Commit, Commit)] {
         let [add, end] = [

@@ -33,7 +33,7 @@ pub struct Rebalance {
     /// The membership changes since the previous generation.
     pub changes: Changes,
     /// How it ended.
-    pub outcome: Outcome,
+    pub outcome: RebalanceOutcome,
     /// The generation or group epoch that it led to.
     pub generation: i32,
     /// The number of members in that generation.
@@ -51,7 +51,7 @@ pub struct Rebalance {
 /// How a rebalance ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub enum RebalanceOutcome {
     /// Every member has its assignment.
     Stable,
     /// No member is left.
@@ -133,9 +133,11 @@ impl fmt::Display for Rebalance {
     /// One line for the log, without the group's name.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.outcome {
-            Outcome::Stable => write!(f, "generation {} is stable", self.generation)?,
-            Outcome::Empty => write!(f, "generation {} is empty", self.generation)?,
-            Outcome::Interrupted => write!(f, "generation {} was interrupted", self.generation)?,
+            RebalanceOutcome::Stable => write!(f, "generation {} is stable", self.generation)?,
+            RebalanceOutcome::Empty => write!(f, "generation {} is empty", self.generation)?,
+            RebalanceOutcome::Interrupted => {
+                write!(f, "generation {} was interrupted", self.generation)?;
+            }
         }
         let joining = self.joining_ms;
         let assigning = self.assigning_ms;
@@ -239,7 +241,7 @@ mod tests {
             began_ms: 0,
             reason: "a test".to_owned(),
             changes: Changes::default(),
-            outcome: Outcome::Stable,
+            outcome: RebalanceOutcome::Stable,
             generation,
             members: 1,
             leader: None,

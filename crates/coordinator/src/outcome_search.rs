@@ -8,7 +8,7 @@
 //! **Invariant:** the search has a result only if no record between these two is missing.
 
 use odradek_protocol::{
-    TopicPartition, records::control::Outcome, transaction_records::TransactionStatus,
+    TopicPartition, records::control::TransactionOutcome, transaction_records::TransactionStatus,
 };
 
 use crate::transaction::{ProducerIdentity, Transaction, TransactionVersion};
@@ -32,7 +32,7 @@ pub struct OutcomeSearch {
     last_epoch: Option<i16>,
     /// Whether the next decision with this partition is the one that is looked for.
     is_next: bool,
-    outcome: Option<Outcome>,
+    outcome: Option<TransactionOutcome>,
 }
 
 impl OutcomeSearch {
@@ -58,7 +58,7 @@ impl OutcomeSearch {
             return;
         }
         if self.is_committed_by_epoch(state) {
-            self.outcome = Some(Outcome::Commit);
+            self.outcome = Some(TransactionOutcome::Commit);
             return;
         }
         let has_same_epoch = state.producer.epoch == self.producer.epoch;
@@ -79,7 +79,7 @@ impl OutcomeSearch {
             self.outcome = Some(decision);
         } else if self.is_next {
             // The coordinator has fenced the producer.
-            self.outcome = Some(Outcome::Abort);
+            self.outcome = Some(TransactionOutcome::Abort);
         }
     }
 
@@ -90,7 +90,7 @@ impl OutcomeSearch {
     }
 
     /// `None` if the log does not say how the transaction ended.
-    pub const fn outcome(&self) -> Option<Outcome> {
+    pub const fn outcome(&self) -> Option<TransactionOutcome> {
         self.outcome
     }
 
@@ -113,7 +113,7 @@ mod tests {
         producer: ProducerIdentity,
         partition: TopicPartition,
         position: Position,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         /// The number of records up to and including its decision.
         decided_within: usize,
     }
@@ -139,7 +139,8 @@ mod tests {
             let added = idle.add(producer, std::slice::from_ref(&partition), version, now_ms);
             let open = written(added.unwrap());
             let is_fenced = random.u8(..8) == 0;
-            let outcome = [Outcome::Commit, Outcome::Abort][random.usize(..2)];
+            let outcome =
+                [TransactionOutcome::Commit, TransactionOutcome::Abort][random.usize(..2)];
             let decided = if is_fenced {
                 open.abandon(None, now_ms).unwrap()
             } else {
@@ -165,7 +166,11 @@ mod tests {
         (log, ended)
     }
 
-    fn search(open: &Ended, log: &[Transaction], missing: Option<usize>) -> Option<Outcome> {
+    fn search(
+        open: &Ended,
+        log: &[Transaction],
+        missing: Option<usize>,
+    ) -> Option<TransactionOutcome> {
         let mut search = OutcomeSearch::new(open.producer, open.partition.clone(), open.position);
         for (index, state) in log.iter().enumerate() {
             if Some(index) == missing {
@@ -184,9 +189,14 @@ mod tests {
                 let (log, ended) = history(seed, version);
                 for open in &ended {
                     for len in 0..=log.len() {
-                        let is_due = open.outcome == Outcome::Commit && open.decided_within <= len;
+                        let is_due = open.outcome == TransactionOutcome::Commit
+                            && open.decided_within <= len;
                         let found = search(open, &log[..len], None);
-                        assert_eq!(found == Some(Outcome::Commit), is_due, "{seed}, {len}");
+                        assert_eq!(
+                            found == Some(TransactionOutcome::Commit),
+                            is_due,
+                            "{seed}, {len}"
+                        );
                     }
                 }
             }
@@ -198,10 +208,13 @@ mod tests {
         for seed in 0..10 {
             for version in [TransactionVersion::Older, TransactionVersion::Newer] {
                 let (log, ended) = history(seed, version);
-                for open in ended.iter().filter(|it| it.outcome == Outcome::Abort) {
+                for open in ended
+                    .iter()
+                    .filter(|it| it.outcome == TransactionOutcome::Abort)
+                {
                     for missing in 0..log.len() {
                         let found = search(open, &log, Some(missing));
-                        assert_ne!(found, Some(Outcome::Commit), "{seed}, {missing}");
+                        assert_ne!(found, Some(TransactionOutcome::Commit), "{seed}, {missing}");
                     }
                 }
             }

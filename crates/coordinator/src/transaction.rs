@@ -21,7 +21,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use odradek_protocol::{
     TopicPartition,
-    records::control::Outcome,
+    records::control::TransactionOutcome,
     topic_partition::by_topic,
     transaction_records::{PartitionsSchema, TransactionStatus, TransactionValue},
 };
@@ -208,7 +208,7 @@ impl Transaction {
     pub fn end(
         &self,
         producer: ProducerIdentity,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         version: TransactionVersion,
         fresh_id: Option<i64>,
         now_ms: i64,
@@ -246,7 +246,7 @@ impl Transaction {
     /// which fences its requests in flight.
     fn end_nothing(
         &self,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         is_retry: bool,
         fresh_id: Option<i64>,
         now_ms: i64,
@@ -255,8 +255,8 @@ impl Transaction {
             _ if is_retry && self.ended_with(outcome) => Ok(Decision::Answer(self.producer)),
             _ if is_retry && self.status == TransactionStatus::Empty => Err(Refusal::Fenced),
             // The coordinator has aborted it. Kafka Streams recovers only from this error.
-            Outcome::Commit if is_retry => Err(Refusal::Fenced),
-            Outcome::Abort if !is_retry => {
+            TransactionOutcome::Commit if is_retry => Err(Refusal::Fenced),
+            TransactionOutcome::Abort if !is_retry => {
                 let next = self.successor(fresh_id)?;
                 let aborted = Self {
                     status: TransactionStatus::CompleteAbort,
@@ -267,7 +267,7 @@ impl Transaction {
                 };
                 Ok(Decision::Write(aborted, next))
             }
-            Outcome::Abort | Outcome::Commit => Err(Refusal::InvalidState),
+            TransactionOutcome::Abort | TransactionOutcome::Commit => Err(Refusal::InvalidState),
         }
     }
 
@@ -277,7 +277,7 @@ impl Transaction {
             return Err(Refusal::InvalidState);
         }
         let next = self.successor(fresh_id)?;
-        Ok(self.decide(Outcome::Abort, self.raised(), next, now_ms))
+        Ok(self.decide(TransactionOutcome::Abort, self.raised(), next, now_ms))
     }
 
     /// Completes the decision in `marked`, after every partition has its marker. Refused if the
@@ -310,7 +310,8 @@ impl Transaction {
     /// producer may have begun other transactions since, and in the older protocol a marker would
     /// end one of those.
     pub fn outlives_loss(&self) -> bool {
-        self.decision() == Some(Outcome::Commit) && self.version == TransactionVersion::Newer
+        self.decision() == Some(TransactionOutcome::Commit)
+            && self.version == TransactionVersion::Newer
     }
 
     /// Gives the next transaction this producer id. The lost records may have used later epochs of
@@ -323,10 +324,10 @@ impl Transaction {
     }
 
     /// Commit or abort, if the transaction is decided but not yet complete.
-    pub fn decision(&self) -> Option<Outcome> {
+    pub fn decision(&self) -> Option<TransactionOutcome> {
         match self.status {
-            TransactionStatus::PrepareCommit => Some(Outcome::Commit),
-            TransactionStatus::PrepareAbort => Some(Outcome::Abort),
+            TransactionStatus::PrepareCommit => Some(TransactionOutcome::Commit),
+            TransactionStatus::PrepareAbort => Some(TransactionOutcome::Abort),
             _ => None,
         }
     }
@@ -355,11 +356,11 @@ impl Transaction {
         self.decision().is_some()
     }
 
-    fn ended_with(&self, outcome: Outcome) -> bool {
+    fn ended_with(&self, outcome: TransactionOutcome) -> bool {
         self.status
             == match outcome {
-                Outcome::Commit => TransactionStatus::CompleteCommit,
-                Outcome::Abort => TransactionStatus::CompleteAbort,
+                TransactionOutcome::Commit => TransactionStatus::CompleteCommit,
+                TransactionOutcome::Abort => TransactionStatus::CompleteAbort,
             }
     }
 
@@ -379,7 +380,7 @@ impl Transaction {
     /// producer asked for it, or its transaction was aborted in the newer protocol.
     fn was_raised_for(&self, producer: ProducerIdentity) -> bool {
         let was_aborted =
-            self.version == TransactionVersion::Newer && self.ended_with(Outcome::Abort);
+            self.version == TransactionVersion::Newer && self.ended_with(TransactionOutcome::Abort);
         self.renewed_for == Some(producer) || was_aborted && self.follows(producer)
     }
 
@@ -412,7 +413,7 @@ impl Transaction {
 
     fn decide(
         &self,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         producer: ProducerIdentity,
         next: ProducerIdentity,
         now_ms: i64,
@@ -421,8 +422,8 @@ impl Transaction {
             producer,
             next: (next != producer).then_some(next),
             status: match outcome {
-                Outcome::Commit => TransactionStatus::PrepareCommit,
-                Outcome::Abort => TransactionStatus::PrepareAbort,
+                TransactionOutcome::Commit => TransactionStatus::PrepareCommit,
+                TransactionOutcome::Abort => TransactionStatus::PrepareAbort,
             },
             updated_ms: now_ms,
             renewed_for: None,

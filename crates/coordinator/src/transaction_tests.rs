@@ -36,7 +36,7 @@ fn ongoing(epoch: i16, version: TransactionVersion) -> Transaction {
 }
 
 /// A transaction that has ended, at epoch 5.
-fn ended(outcome: Outcome, version: TransactionVersion) -> Transaction {
+fn ended(outcome: TransactionOutcome, version: TransactionVersion) -> Transaction {
     let epoch = if version == Newer { 4 } else { 5 };
     let open = ongoing(epoch, version);
     let decided = open.end(producer(7, epoch), outcome, version, None, 20);
@@ -66,12 +66,12 @@ fn partitions_begin_a_transaction_and_known_ones_are_not_written_again() {
 #[test]
 fn in_the_older_protocol_a_transaction_ends_in_its_own_epoch() {
     let (decided, next) =
-        written(ongoing(5, Older).end(producer(7, 5), Outcome::Commit, Older, None, 20));
+        written(ongoing(5, Older).end(producer(7, 5), TransactionOutcome::Commit, Older, None, 20));
     assert_eq!((decided.producer, next), (producer(7, 5), producer(7, 5)));
-    assert_eq!(decided.decision(), Some(Outcome::Commit));
+    assert_eq!(decided.decision(), Some(TransactionOutcome::Commit));
     // Other requests are refused until every partition has the marker.
     let refused = Err(Refusal::Concurrent);
-    let again = decided.end(producer(7, 5), Outcome::Commit, Older, None, 21);
+    let again = decided.end(producer(7, 5), TransactionOutcome::Commit, Older, None, 21);
     assert_eq!(again, refused);
     assert_eq!(
         decided.add(producer(7, 5), &[partition(0)], Older, 21),
@@ -82,21 +82,25 @@ fn in_the_older_protocol_a_transaction_ends_in_its_own_epoch() {
     assert_eq!((ended.status, ended.partitions.len()), (CompleteCommit, 0));
     // A retry gets the same response. The opposite outcome is refused.
     let end = |outcome| ended.end(producer(7, 5), outcome, Older, None, 23);
-    assert_eq!(end(Outcome::Commit), Ok(Decision::Answer(producer(7, 5))));
-    assert_eq!(end(Outcome::Abort), Err(Refusal::InvalidState));
+    assert_eq!(
+        end(TransactionOutcome::Commit),
+        Ok(Decision::Answer(producer(7, 5)))
+    );
+    assert_eq!(end(TransactionOutcome::Abort), Err(Refusal::InvalidState));
 }
 
 #[test]
 fn in_the_newer_protocol_each_transaction_has_an_epoch_of_its_own() {
     let open = ongoing(5, Newer);
-    let (decided, next) = written(open.end(producer(7, 5), Outcome::Abort, Newer, None, 20));
+    let (decided, next) =
+        written(open.end(producer(7, 5), TransactionOutcome::Abort, Newer, None, 20));
     assert_eq!((decided.producer, next), (producer(7, 6), producer(7, 6)));
     let ended = decided.complete(21).unwrap();
     // A late request, from a leader or the client, does not affect the next transaction.
     let late = ended.add(producer(7, 5), &[partition(0)], Newer, 22);
     assert_eq!(late, Err(Refusal::Fenced));
     let (begun, ()) = written(ended.add(next, &[partition(0)], Newer, 22));
-    let late = begun.end(producer(7, 5), Outcome::Commit, Newer, None, 23);
+    let late = begun.end(producer(7, 5), TransactionOutcome::Commit, Newer, None, 23);
     assert_eq!(late, Err(Refusal::Fenced));
 }
 
@@ -105,19 +109,19 @@ fn in_the_newer_protocol_each_transaction_has_an_epoch_of_its_own() {
 fn without_an_open_transaction_an_end_is_a_retry_a_precaution_or_a_mistake() {
     let mut empty = at_epoch(5);
     empty.status = Empty;
-    let committed = ended(Outcome::Commit, Newer);
-    let aborted = ended(Outcome::Abort, Newer);
+    let committed = ended(TransactionOutcome::Commit, Newer);
+    let aborted = ended(TransactionOutcome::Abort, Newer);
     let fenced = Err(Refusal::Fenced);
     let invalid = Err(Refusal::InvalidState);
     let unchanged = Ok(Some(producer(7, 5)));
     let raised = Ok(None);
     for (state, outcome, retried, current) in [
-        (&empty, Outcome::Abort, fenced, raised),
-        (&empty, Outcome::Commit, fenced, invalid),
-        (&aborted, Outcome::Abort, unchanged, raised),
-        (&aborted, Outcome::Commit, fenced, invalid),
-        (&committed, Outcome::Abort, invalid, raised),
-        (&committed, Outcome::Commit, unchanged, invalid),
+        (&empty, TransactionOutcome::Abort, fenced, raised),
+        (&empty, TransactionOutcome::Commit, fenced, invalid),
+        (&aborted, TransactionOutcome::Abort, unchanged, raised),
+        (&aborted, TransactionOutcome::Commit, fenced, invalid),
+        (&committed, TransactionOutcome::Abort, invalid, raised),
+        (&committed, TransactionOutcome::Commit, unchanged, invalid),
     ] {
         for (epoch, expected) in [(4, retried), (5, current)] {
             let found = state.end(producer(7, epoch), outcome, Newer, None, 40);
@@ -145,7 +149,13 @@ fn a_producer_that_begins_anew_has_the_open_transaction_aborted_first() {
         let (renewed, answer) = written(aborted.renew(None, 2000, None, 22));
         assert_eq!(answer, Some(producer(7, 7)));
         assert_eq!((renewed.status, renewed.timeout_ms), (Empty, 2000));
-        let zombie = renewed.end(producer(7, 5), Outcome::Commit, version, None, 23);
+        let zombie = renewed.end(
+            producer(7, 5),
+            TransactionOutcome::Commit,
+            version,
+            None,
+            23,
+        );
         assert_eq!(zombie, Err(Refusal::Fenced));
     }
 }
@@ -184,11 +194,22 @@ fn a_producer_whose_epochs_are_used_up_gets_another_id() {
     assert_eq!(aborting.producer, producer(7, i16::MAX));
     let aborted = aborting.complete(21).unwrap();
     assert_eq!(aborted.producer, producer(900, 0));
-    let late = aborted.end(producer(7, last), Outcome::Abort, Newer, None, 22);
+    let late = aborted.end(
+        producer(7, last),
+        TransactionOutcome::Abort,
+        Newer,
+        None,
+        22,
+    );
     assert_eq!(late, Ok(Decision::Answer(producer(900, 0))));
 
-    let (committing, next) =
-        written(open.end(producer(7, last), Outcome::Commit, Newer, FRESH, 20));
+    let (committing, next) = written(open.end(
+        producer(7, last),
+        TransactionOutcome::Commit,
+        Newer,
+        FRESH,
+        20,
+    ));
     assert_eq!(next, producer(900, 0));
     // The client is faster than the markers.
     let early = committing.add(next, &[partition(0)], Newer, 21);
@@ -205,7 +226,7 @@ fn a_transaction_is_overdue_whether_or_not_it_has_data() {
     open.start_timeout(5500);
     assert!(!open.is_overdue(5999) && open.is_overdue(6000));
     assert!(!open.has_expired(Duration::from_millis(0), i64::MAX));
-    let ended = ended(Outcome::Abort, Older);
+    let ended = ended(TransactionOutcome::Abort, Older);
     assert!(!ended.is_overdue(i64::MAX));
     assert!(
         !ended.has_expired(Duration::from_millis(100), 129)
@@ -216,13 +237,14 @@ fn a_transaction_is_overdue_whether_or_not_it_has_data() {
 #[test]
 fn every_state_is_restored_from_its_record() {
     let open = ongoing(5, Newer);
-    let (decided, _) = written(open.end(producer(7, 5), Outcome::Commit, Newer, None, 20));
+    let (decided, _) =
+        written(open.end(producer(7, 5), TransactionOutcome::Commit, Newer, None, 20));
     let states = [
         at_epoch(3),
         open,
         decided,
-        ended(Outcome::Commit, Older),
-        ended(Outcome::Abort, Newer),
+        ended(TransactionOutcome::Commit, Older),
+        ended(TransactionOutcome::Abort, Newer),
     ];
     for state in states {
         assert_eq!(Transaction::from_value(state.to_value()), Some(state));
@@ -237,10 +259,11 @@ fn every_state_is_restored_from_its_record() {
 #[test]
 fn a_repeated_completion_does_not_complete_the_next_transaction() {
     let me = producer(7, 5);
-    let (first, _) = written(ongoing(5, Older).end(me, Outcome::Commit, Older, None, 20));
+    let (first, _) =
+        written(ongoing(5, Older).end(me, TransactionOutcome::Commit, Older, None, 20));
     let ended = first.markers_written(&first, 21).unwrap();
     let (open, ()) = written(ended.add(me, &[partition(0)], Older, 6000));
-    let (second, _) = written(open.end(me, Outcome::Commit, Older, None, 6001));
+    let (second, _) = written(open.end(me, TransactionOutcome::Commit, Older, None, 6001));
     assert_eq!(
         second.markers_written(&first, 6002),
         Err(Refusal::InvalidState)
@@ -259,7 +282,10 @@ fn a_producer_may_go_on_after_a_time_out_but_not_after_a_commit_that_it_missed()
         renew(&timed_out),
         Ok(Decision::Answer(Some(producer(7, 5))))
     );
-    assert_eq!(renew(&ended(Outcome::Commit, Newer)), Err(Refusal::Fenced));
+    assert_eq!(
+        renew(&ended(TransactionOutcome::Commit, Newer)),
+        Err(Refusal::Fenced)
+    );
 }
 
 /// KAFKA-20090.
@@ -267,8 +293,9 @@ fn a_producer_may_go_on_after_a_time_out_but_not_after_a_commit_that_it_missed()
 fn a_time_out_a_new_producer_and_a_late_abort_in_the_last_epoch_leave_nothing_stuck() {
     for version in [Older, Newer] {
         let open = ongoing(EPOCH_MAX, version);
-        let late_abort =
-            |state: &Transaction| state.end(open.producer, Outcome::Abort, version, None, 21);
+        let late_abort = |state: &Transaction| {
+            state.end(open.producer, TransactionOutcome::Abort, version, None, 21)
+        };
         let by_time_out = open.abandon(FRESH, 20).unwrap();
         let (by_new_producer, _) = written(open.renew(None, 1000, FRESH, 20));
         for aborting in [by_time_out, by_new_producer] {

@@ -42,7 +42,7 @@ wire_enum! {
 wire_enum! {
     /// A step in the life of a loss.
     #[derive(Copy, Default)]
-    pub enum Step {
+    pub enum LossStep {
         /// The leader adds the offsets.
         #[default]
         Settle = 0,
@@ -83,7 +83,7 @@ message! {
         /// The partition.
         pub partition: i32;
         /// The change.
-        pub step: Step;
+        pub step: LossStep;
         /// The loss, as the broker knows it.
         pub loss: Loss;
     }

@@ -23,7 +23,7 @@ use odradek_mirror::coordinator::{
     findings::{Findings, problem},
     lag::Lags,
     observation::{Observation, SourcePartition, SourceTopic, StoredMirror},
-    promotion::{QUIET_TIME, QuietTimer, Step, finish, planned},
+    promotion::{PromotionStep, QUIET_TIME, QuietTimer, finish, planned},
     recopy, status,
 };
 use odradek_protocol::messages::{
@@ -387,12 +387,12 @@ impl World {
             planned(&seen, &[topic], &mut quiet, now + QUIET_TIME)
         };
         match step {
-            Step::Wait(_) => None,
-            Step::Stop | Step::Resume => self.change(Change::Stop {
+            PromotionStep::Wait(_) => None,
+            PromotionStep::Stop | PromotionStep::Resume => self.change(Change::Stop {
                 promotion_id,
-                is_stopped: step == Step::Stop,
+                is_stopped: step == PromotionStep::Stop,
             }),
-            Step::Promote(topics) => {
+            PromotionStep::Promote(topics) => {
                 assert!(
                     is_forced || self.there == Some(self.here),
                     "a planned promotion loses records"

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use odradek_protocol::records::control::{EndTransactionMarker, Outcome};
+use odradek_protocol::records::control::{EndTransactionMarker, TransactionOutcome};
 use odradek_protocol::records::{
     BatchHeader, BatchRecords, Batches, Compression, RecordBatch, RecordRules, RecordStats,
     validate_records,
@@ -117,6 +117,12 @@ fn a_brokers_transaction_markers_are_understood() {
             )
         })
         .collect();
-    assert_eq!(outcomes, [(1, Outcome::Commit), (3, Outcome::Abort)]);
+    assert_eq!(
+        outcomes,
+        [
+            (1, TransactionOutcome::Commit),
+            (3, TransactionOutcome::Abort)
+        ]
+    );
     assert_eq!(batches.len(), 4);
 }

@@ -46,7 +46,7 @@ struct Content {
 
 /// One call: its disk events, and the log's content before and after it.
 #[derive(Debug)]
-struct Step {
+struct LogCall {
     events: Range<usize>,
     before: Content,
     after: Content,
@@ -76,7 +76,7 @@ struct Workload {
     log: Option<QuorumLog>,
     now: Content,
     epoch: u64,
-    steps: Vec<Step>,
+    steps: Vec<LogCall>,
 }
 
 impl Workload {
@@ -112,7 +112,7 @@ impl Workload {
         let after = content(self.log.as_ref().unwrap()).unwrap();
         let before = std::mem::replace(&mut self.now, after.clone());
         let events = start..self.disk.event_count();
-        self.steps.push(Step {
+        self.steps.push(LogCall {
             events,
             before,
             after,
@@ -242,11 +242,11 @@ fn sync_caller() -> String {
 }
 
 /// Checks one crashed disk against the step that was in progress. The error describes the mismatch.
-fn check(log: Result<QuorumLog, LogError>, step: &Step, finished: bool) -> Result<(), String> {
+fn check(log: Result<QuorumLog, LogError>, step: &LogCall, finished: bool) -> Result<(), String> {
     let found = log
         .and_then(|log| content(&log))
         .map_err(|error| format!("open: {error}"))?;
-    let Step { before, after, .. } = step;
+    let LogCall { before, after, .. } = step;
     if finished {
         return if found == *after {
             Ok(())
@@ -298,7 +298,7 @@ fn sweep(
         .history()
         .for_each_point(ignored_site, |point| {
             let events = point.events();
-            let is_under_way = |step: &&Step| {
+            let is_under_way = |step: &&LogCall| {
                 from <= events && step.events.start <= events && events <= step.events.end
             };
             for step in workload.steps.iter().filter(is_under_way) {

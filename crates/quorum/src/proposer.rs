@@ -16,7 +16,7 @@ use crate::{
     error::LogError,
     health::QuorumHealth,
     log::ENTRY_BYTES_MAX,
-    raft::{Outcome, Payload, Raft, TypeConfig, convert::id_from_raft},
+    raft::{EntryOutcome, Payload, Raft, TypeConfig, convert::id_from_raft},
     room::{NoRoom, Room},
     state_file::ReplicaKey,
     view::QuorumView,
@@ -168,7 +168,9 @@ impl Proposer {
 /// The result of one entry.
 fn of_outcome(outcome: WriteResult<TypeConfig>, epoch: u64) -> Result<LogId, ProposeError> {
     match outcome {
-        Ok(written) if written.response == Outcome::Applied => Ok(id_from_raft(&written.log_id)),
+        Ok(written) if written.response == EntryOutcome::Applied => {
+            Ok(id_from_raft(&written.log_id))
+        }
         Ok(_) => Err(ProposeError::NotLeader {
             epoch,
             leader: None,

@@ -4,7 +4,7 @@ use bytes::BytesMut;
 use odradek_protocol::records::{
     BatchBuilder, BatchHeader, HEADER_LEN,
     batch::{Attributes, LENGTH_PREFIX_LEN, NO_PRODUCER_ID, NO_TIMESTAMP},
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 use odradek_storage::producer_state::ProducerSummary;
 
@@ -13,7 +13,7 @@ pub fn aborts(open: &[ProducerSummary], offset: i64, epoch: i32, now_ms: i64) ->
     let mut batches = BytesMut::new();
     for (offset, producer) in (offset..).zip(open) {
         let marker = EndTransactionMarker {
-            outcome: Outcome::Abort,
+            outcome: TransactionOutcome::Abort,
             coordinator_epoch: producer.coordinator_epoch.max(0),
         };
         let batch =

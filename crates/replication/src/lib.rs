@@ -28,6 +28,6 @@ pub mod state;
 pub mod trust;
 
 pub use state::{
-    Effect, Failure, ReplicaState,
+    Effect, LogFailure, ReplicaState,
     gate::{Purpose, Unserved},
 };

@@ -84,7 +84,7 @@ fn attribute(attribute: &AttributeTypeAndValue) -> x509_cert::der::Result<String
     let number = attribute.oid.to_string();
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == number);
     let (Some((_, keyword)), Some(text)) = (keyword, text_of(attribute)) else {
-        let name = keyword.map_or_else(|| number.to_string(), |(_, it)| it.to_string());
+        let name = keyword.map_or(number.as_str(), |(_, it)| it);
         return Ok(format!(
             "{name}=#{}",
             hex::encode(attribute.value.to_der()?)

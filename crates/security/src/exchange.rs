@@ -44,7 +44,7 @@ enum State {
 
 /// The state after a message.
 #[derive(Debug)]
-pub enum Step {
+pub enum ExchangeStep {
     /// The client must send another message.
     Continue(Exchange),
     /// The client is authenticated.
@@ -123,14 +123,14 @@ impl Exchange {
         message: &[u8],
         nonce: &str,
         accounts: &impl Accounts,
-    ) -> Result<(Step, Vec<u8>), LoginFailure> {
+    ) -> Result<(ExchangeStep, Vec<u8>), LoginFailure> {
         let mechanism = self.mechanism();
         let of_scram = |error| match error {
             ScramError::ForSomebodyElse => LoginFailure::ForSomebodyElse,
             ScramError::DelegationToken => LoginFailure::DelegationToken,
             _ => LoginFailure::Credentials(mechanism),
         };
-        let done = |user| Step::Done {
+        let done = |user| ExchangeStep::Done {
             user,
             groups: Vec::new(),
             expires_at_ms: None,
@@ -150,7 +150,7 @@ impl Exchange {
                 let (challenge, reply) =
                     Challenge::begin(hash, message, nonce, find, decoy).map_err(of_scram)?;
                 let next = Self(State::Challenged(hash, Box::new(challenge)));
-                Ok((Step::Continue(next), reply))
+                Ok((ExchangeStep::Continue(next), reply))
             }
             State::Challenged(hash, mut challenge) => {
                 challenge.recheck(|user| accounts.credential(hash, user));
@@ -176,20 +176,23 @@ fn check_password(message: &[u8], accounts: &impl Accounts) -> Result<String, Lo
     }
 }
 
-fn check_token(message: &[u8], accounts: &impl Accounts) -> Result<(Step, Vec<u8>), LoginFailure> {
+fn check_token(
+    message: &[u8],
+    accounts: &impl Accounts,
+) -> Result<(ExchangeStep, Vec<u8>), LoginFailure> {
     let malformed = LoginFailure::Credentials(Mechanism::OAuthBearer);
     let login = oauth::Login::decode(message).ok_or(malformed)?;
     let claims = match accounts.verify(login.token.reveal()) {
         Ok(claims) => claims,
         Err(error) => {
             let next = Exchange(State::TokenRefused(error));
-            return Ok((Step::Continue(next), oauth::INVALID_TOKEN.into()));
+            return Ok((ExchangeStep::Continue(next), oauth::INVALID_TOKEN.into()));
         }
     };
     if login.act_for.is_some_and(|user| user != claims.subject) {
         return Err(LoginFailure::ForSomebodyElse);
     }
-    let done = Step::Done {
+    let done = ExchangeStep::Done {
         user: claims.subject,
         groups: claims.groups,
         expires_at_ms: Some(claims.expires_at_ms),

@@ -26,7 +26,7 @@ use std::{
     path::Path,
 };
 
-use odradek_protocol::records::control::Outcome;
+use odradek_protocol::records::control::TransactionOutcome;
 
 use crate::{
     disk::{DirEntry, Disk, OpenMode, read_file, replace_file},
@@ -117,7 +117,7 @@ impl Content {
 impl AbortedTransactions {
     /// Notes a transaction that ended, if it was aborted.
     pub(crate) fn note(&mut self, ended: &EndedTransaction) {
-        if ended.outcome == Outcome::Abort {
+        if ended.outcome == TransactionOutcome::Abort {
             match self
                 .block_starts
                 .get_mut(self.entries.len() / BLOCK_ENTRIES)

@@ -42,7 +42,7 @@ fn write(log: &mut Log, producer_id: i64, sequence: i32) -> i64 {
     )
 }
 
-fn end(log: &mut Log, producer_id: i64, outcome: Outcome) -> i64 {
+fn end(log: &mut Log, producer_id: i64, outcome: TransactionOutcome) -> i64 {
     let marker = EndTransactionMarker {
         outcome,
         coordinator_epoch: 0,
@@ -70,11 +70,11 @@ fn aborted(log: &Log, offsets: Range<i64>) -> Vec<(i64, i64)> {
 fn fill(log: &mut Log) {
     assert_eq!(write(log, 1, 0), 0);
     assert_eq!(write(log, 2, 0), 1);
-    assert_eq!(end(log, 1, Outcome::Abort), 2);
+    assert_eq!(end(log, 1, TransactionOutcome::Abort), 2);
     assert_eq!(append(log, batch(0, 1, 10)).base_offset, 3);
-    assert_eq!(end(log, 2, Outcome::Commit), 4);
+    assert_eq!(end(log, 2, TransactionOutcome::Commit), 4);
     assert_eq!(write(log, 1, 1), 5);
-    assert_eq!(end(log, 1, Outcome::Abort), 6);
+    assert_eq!(end(log, 1, TransactionOutcome::Abort), 6);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_log_that_begins_with_a_marker_lets_the_producer_continue_its_sequence() {
     for is_reopened in [false, true] {
         let place = LogFixture::new(small_segments());
         let mut log = place.open();
-        end(&mut log, 1, Outcome::Commit);
+        end(&mut log, 1, TransactionOutcome::Commit);
         if is_reopened {
             log.close_clean(NOW_MS).unwrap();
             log = place.open();
@@ -139,7 +139,7 @@ fn they_are_known_after_every_kind_of_stop() {
                 log.flusher().flush(NOW_MS).unwrap();
             }
             assert_eq!(write(&mut log, 3, 0), 7);
-            assert_eq!(end(&mut log, 3, Outcome::Abort), 8);
+            assert_eq!(end(&mut log, 3, TransactionOutcome::Abort), 8);
             assert_eq!(write(&mut log, 3, 1), 9);
             if stop == PreviousStop::Clean {
                 log.close_clean(NOW_MS).unwrap();
@@ -152,7 +152,7 @@ fn they_are_known_after_every_kind_of_stop() {
             assert_eq!(aborted(&log, 0..10), [(0, 2), (5, 6), (7, 8)], "{stop:?}");
             assert_eq!(log.view().first_unstable_offset(10), Some(9));
             // The transaction that was open can still be ended.
-            assert_eq!(end(&mut log, 3, Outcome::Abort), 10);
+            assert_eq!(end(&mut log, 3, TransactionOutcome::Abort), 10);
             assert_eq!(aborted(&log, 9..11), [(9, 10)]);
         }
     }
@@ -208,7 +208,7 @@ fn what_is_cut_off_the_log_is_forgotten_here_too() {
     log.truncate_to(Offset(6), NOW_MS).unwrap();
     assert_eq!(aborted(&log, 0..7), [(0, 2)]);
     assert_eq!(log.view().first_unstable_offset(6), Some(5));
-    assert_eq!(end(&mut log, 1, Outcome::Commit), 6);
+    assert_eq!(end(&mut log, 1, TransactionOutcome::Commit), 6);
     append(&mut log, batch(0, 1, 10));
     log.close_clean(NOW_MS).unwrap();
     let mut log = place.open();
@@ -225,7 +225,7 @@ fn an_index_goes_with_its_segment() {
     fill(&mut log);
     log.roll(NOW_MS).unwrap();
     assert_eq!(write(&mut log, 1, 2), 7);
-    assert_eq!(end(&mut log, 1, Outcome::Abort), 8);
+    assert_eq!(end(&mut log, 1, TransactionOutcome::Abort), 8);
     log.flusher().flush(NOW_MS).unwrap();
     assert_eq!(place.file_names(".txnindex").len(), 2);
     let slices = [0, 7].map(|offset| slice_of(log.view(), offset..9));
@@ -247,7 +247,7 @@ fn a_marker_that_raises_the_epoch_does_not_outdate_the_confirmation_of_the_next_
     write(&mut log, 1, 0);
     let asked_at = log.view().log_end_offset();
     let commit = EndTransactionMarker {
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch: 0,
     };
     let marker = BatchBuilder::end_transaction(1, 1, commit, NOW_MS);
@@ -286,7 +286,7 @@ fn open_in_memory(place: &LogFixture, previous_stop: PreviousStop) -> Log {
 
 fn abort_one(log: &mut Log, sequence: i32) {
     write(log, 1, sequence);
-    end(log, 1, Outcome::Abort);
+    end(log, 1, TransactionOutcome::Abort);
 }
 
 #[test]
@@ -380,7 +380,7 @@ fn within_a_long_transaction(count: i64) -> AbortedTransactions {
             producer_id: first_offset,
             first_offset,
             last_offset,
-            outcome: Outcome::Abort,
+            outcome: TransactionOutcome::Abort,
             last_stable_offset,
         });
     }
@@ -418,11 +418,11 @@ fn a_hole_that_is_written_off_gets_its_abort_markers_back() {
     write(&mut log, 1, 0);
     log.roll(NOW_MS).unwrap();
     write(&mut log, 1, 1);
-    end(&mut log, 1, Outcome::Abort);
+    end(&mut log, 1, TransactionOutcome::Abort);
     write(&mut log, 2, 0);
     log.roll(NOW_MS).unwrap();
     write(&mut log, 1, 2);
-    end(&mut log, 1, Outcome::Commit);
+    end(&mut log, 1, TransactionOutcome::Commit);
     log.close_clean(NOW_MS).unwrap();
     std::fs::remove_file(place.file("00000000000000000001.log")).unwrap();
 
@@ -433,7 +433,10 @@ fn a_hole_that_is_written_off_gets_its_abort_markers_back() {
     let bytes = crate::test_support::bytes_of(&slice_of(log.view(), 2..3));
     let batch = odradek_protocol::records::RecordBatch::parse(&bytes).unwrap();
     let marker = crate::replay::transaction_marker(&batch).unwrap();
-    assert_eq!((marker.producer_id, marker.outcome), (1, Outcome::Abort));
+    assert_eq!(
+        (marker.producer_id, marker.outcome),
+        (1, TransactionOutcome::Abort)
+    );
 }
 
 #[test]
@@ -445,11 +448,11 @@ fn a_hole_that_is_written_off_gets_the_commit_markers_of_earlier_records_back() 
     }
     log.roll(NOW_MS).unwrap();
     write(&mut log, 1, 1);
-    end(&mut log, 1, Outcome::Commit);
+    end(&mut log, 1, TransactionOutcome::Commit);
     log.roll(NOW_MS).unwrap();
     write(&mut log, 1, 2);
-    end(&mut log, 1, Outcome::Abort);
-    end(&mut log, 2, Outcome::Abort);
+    end(&mut log, 1, TransactionOutcome::Abort);
+    end(&mut log, 2, TransactionOutcome::Abort);
     log.close_clean(NOW_MS).unwrap();
     std::fs::remove_file(place.file("00000000000000000003.log")).unwrap();
 
@@ -460,5 +463,5 @@ fn a_hole_that_is_written_off_gets_the_commit_markers_of_earlier_records_back() 
         let batch = odradek_protocol::records::RecordBatch::parse(&bytes).unwrap();
         crate::replay::transaction_marker(&batch).map(|it| (it.producer_id, it.outcome))
     });
-    assert_eq!(markers, [Some((1, Outcome::Commit)), None]);
+    assert_eq!(markers, [Some((1, TransactionOutcome::Commit)), None]);
 }

@@ -9,7 +9,7 @@ use odradek_protocol::{
     Offset,
     records::{
         BatchBuilder, BatchHeader, RecordBatch,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -96,9 +96,21 @@ impl Log {
             let epoch = epoch.map_or(-1, |it| it.0);
             let next_abort = aborted.iter().find(|it| offset <= it.last_offset);
             let batch = if let Some(abort) = next_abort.filter(|it| it.last_offset == offset) {
-                marker(Outcome::Abort, abort.producer_id, offset, epoch, timestamp)
+                marker(
+                    TransactionOutcome::Abort,
+                    abort.producer_id,
+                    offset,
+                    epoch,
+                    timestamp,
+                )
             } else if let Some(producer_id) = committed.pop() {
-                marker(Outcome::Commit, producer_id, offset, epoch, timestamp)
+                marker(
+                    TransactionOutcome::Commit,
+                    producer_id,
+                    offset,
+                    epoch,
+                    timestamp,
+                )
             } else {
                 let next = next_abort.map_or(next, |it| it.last_offset.min(next));
                 empty_batch(&(offset..next), epoch, timestamp)
@@ -150,7 +162,7 @@ fn empty_batch(offsets: &Range<i64>, epoch: i32, timestamp: i64) -> RecordBatch 
 /// Without its marker, consumers or new replicas would join a transaction to the producer's next
 /// one. They look at no producer epoch in it.
 fn marker(
-    outcome: Outcome,
+    outcome: TransactionOutcome,
     producer_id: i64,
     offset: i64,
     epoch: i32,

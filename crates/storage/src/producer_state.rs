@@ -21,7 +21,7 @@ mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use odradek_protocol::records::{BatchHeader, control::Outcome};
+use odradek_protocol::records::{BatchHeader, control::TransactionOutcome};
 use smallvec::SmallVec;
 use thiserror::Error;
 
@@ -320,7 +320,7 @@ pub struct EndedTransaction {
     /// The offset of the marker that ended it.
     pub last_offset: i64,
     /// How it ended.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// The last stable offset just after the marker.
     pub last_stable_offset: i64,
 }

@@ -38,7 +38,7 @@ use self::{
     accounts::Accounts,
     loads::Loads,
     mirrors::Mirrors,
-    topics::{Existing, Step},
+    topics::{Existing, TopicStep},
 };
 use crate::credentials::access::Access;
 
@@ -277,7 +277,7 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
     fn carry_out(
         &self,
         bootstrap: &str,
-        steps: BTreeMap<String, Step>,
+        steps: BTreeMap<String, TopicStep>,
     ) -> impl Future<Output = Result<BTreeMap<String, Error>, Error>> + Send;
 
     /// Deletes the topics with these ids. Returns the brokers' errors by topic.

@@ -96,7 +96,7 @@ impl Existing {
 
 /// The next step for the topic of one resource.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Step {
+pub enum TopicStep {
     /// The topic is as specified.
     Nothing,
     /// Create the topic.
@@ -145,7 +145,7 @@ pub enum Step {
     },
 }
 
-impl Step {
+impl TopicStep {
     /// A problem that a person must solve.
     pub fn stall(reason: &'static str, message: String) -> Self {
         Self::Stall { reason, message }

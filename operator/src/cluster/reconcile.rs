@@ -27,7 +27,7 @@ use super::{
         vintage,
         write::Write,
     },
-    status::{conditions::StatusInput, outcome::Outcome, publish},
+    status::{conditions::StatusInput, outcome::PassOutcome, publish},
     survey::survey,
     upkeep,
 };
@@ -126,12 +126,12 @@ async fn converge<B: Brokers>(
         observed,
         now: (context.now)(),
     };
-    let publish = |mut outcome: Outcome| {
+    let publish = |mut outcome: PassOutcome| {
         outcome.obstacles.splice(..0, protection.obstacles.clone());
         publish::outcome(context, &status, security, outcome)
     };
     if let Some(wait) = &gathered.recreating {
-        return publish(Outcome::invalid(observed, wait.clone())).await;
+        return publish(PassOutcome::invalid(observed, wait.clone())).await;
     }
     let (cluster, plan, awaited) = match checked_decision(context, resource, gathered).await? {
         Ok(it) => (it.cluster, it.plan, it.awaited),
@@ -139,7 +139,7 @@ async fn converge<B: Brokers>(
             gate::open(client, names, observed).await?;
             return match halt {
                 Halt::Paused => publish::paused(context, &status, security).await,
-                Halt::Blocked(obstacle) => publish(Outcome::invalid(observed, obstacle)).await,
+                Halt::Blocked(obstacle) => publish(PassOutcome::invalid(observed, obstacle)).await,
             };
         }
     };
@@ -205,12 +205,12 @@ async fn work_on_brokers<B: Brokers>(
     plan: &Plan,
     is_written: bool,
     protection: &Protection,
-) -> Result<Outcome, ReconcileError> {
-    let mut outcome = Outcome {
+) -> Result<PassOutcome, ReconcileError> {
+    let mut outcome = PassOutcome {
         replicas: plan.roster.nodes().len(),
         has_written: !plan.writes.is_empty(),
         obstacles: plan.obstacles.clone(),
-        ..Outcome::default()
+        ..PassOutcome::default()
     };
     if !protection.is_rebinding {
         let (quorum, obstacles) = quorum::step(input).await?;
@@ -225,7 +225,7 @@ async fn work_on_brokers<B: Brokers>(
     let has_written_sets = is_written && updated.any(|(kind, _)| kind == Kind::StatefulSet);
     let (report, features) = operate::step(input, has_written_sets).await?;
     outcome.obstacles.extend(report.obstacles);
-    Ok(Outcome {
+    Ok(PassOutcome {
         upkeep: Some(Box::pin(upkeep::step(input, report.activity.as_ref())).await),
         activity: report.activity,
         features,

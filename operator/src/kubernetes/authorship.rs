@@ -24,7 +24,7 @@ pub enum Author {
 
 /// One step of the way to a field.
 #[derive(Debug, Clone, Copy)]
-pub enum Step<'a> {
+pub enum PathStep<'a> {
     /// The member of an object.
     Field(&'a str),
     /// The item with this `name`, in a list whose key is that field.
@@ -32,7 +32,7 @@ pub enum Step<'a> {
 }
 
 /// The author of the field at the end of `path`, which begins at the root of the resource.
-pub fn author<K>(stored: &Stored<K>, path: &[Step<'_>]) -> Author {
+pub fn author<K>(stored: &Stored<K>, path: &[PathStep<'_>]) -> Author {
     let annotations = stored.metadata.annotations.as_ref();
     let applied = annotations.and_then(|it| it.get(LAST_APPLIED)?.parse::<Value>().ok());
     if applied.as_ref().is_some_and(|it| has(it, path)) {
@@ -59,20 +59,20 @@ pub fn author<K>(stored: &Stored<K>, path: &[Step<'_>]) -> Author {
     Author::Unknown
 }
 
-fn has(manifest: &Value, path: &[Step<'_>]) -> bool {
+fn has(manifest: &Value, path: &[PathStep<'_>]) -> bool {
     let found = path.iter().try_fold(manifest, |value, step| match step {
-        Step::Field(name) => value.get(name),
-        Step::Named(name) => value.as_array()?.iter().find(|it| it["name"] == *name),
+        PathStep::Field(name) => value.get(name),
+        PathStep::Named(name) => value.as_array()?.iter().find(|it| it["name"] == *name),
     });
     found.is_some_and(|it| !it.is_null())
 }
 
 /// The fields that an entry of `managedFields` owns below this path.
-fn owned<'a>(manager: &'a Value, path: &[Step<'_>]) -> Option<&'a Value> {
+fn owned<'a>(manager: &'a Value, path: &[PathStep<'_>]) -> Option<&'a Value> {
     path.iter().try_fold(&manager["fieldsV1"], |fields, step| {
         fields.get(match step {
-            Step::Field(name) => format!("f:{name}"),
-            Step::Named(name) => format!("k:{}", json!({ "name": name })),
+            PathStep::Field(name) => format!("f:{name}"),
+            PathStep::Named(name) => format!("k:{}", json!({ "name": name })),
         })
     })
 }
@@ -85,7 +85,7 @@ mod tests {
         json!({ "manager": manager, "operation": operation, "fieldsV1": { "f:spec": spec } })
     }
 
-    fn author_of(managers: &[&Value], applied: Option<Value>, path: &[Step<'_>]) -> Author {
+    fn author_of(managers: &[&Value], applied: Option<Value>, path: &[PathStep<'_>]) -> Author {
         let mut metadata = json!({ "managedFields": managers });
         if let Some(spec) = applied {
             metadata["annotations"][LAST_APPLIED] = json!({ "spec": spec }).to_string().into();
@@ -117,7 +117,7 @@ mod tests {
             (vec![&status], None, Author::Unknown),
             (vec![], None, Author::Unknown),
         ] {
-            let found = author_of(&managers, applied, &["spec", "flag"].map(Step::Field));
+            let found = author_of(&managers, applied, &["spec", "flag"].map(PathStep::Field));
             assert_eq!(found, expected, "{managers:?}");
         }
     }
@@ -127,8 +127,8 @@ mod tests {
         let pools = json!({ "f:pools": { r#"k:{"name":"a"}"#: { ".": {}, "f:flag": {} } } });
         let manager = entry("kubectl", "Apply", &pools);
         for (name, expected) in [("a", Author::User), ("b", Author::ApiServer)] {
-            let [spec, pools, flag] = ["spec", "pools", "flag"].map(Step::Field);
-            let path = [spec, pools, Step::Named(name), flag];
+            let [spec, pools, flag] = ["spec", "pools", "flag"].map(PathStep::Field);
+            let path = [spec, pools, PathStep::Named(name), flag];
             assert_eq!(author_of(&[&manager], None, &path), expected);
         }
     }

@@ -16,7 +16,7 @@ use super::{
     owners::{Owners, Room},
 };
 use crate::{
-    brokers::topics::{Existing, Step},
+    brokers::topics::{Existing, TopicStep},
     cluster::model::names::Names,
     crd::namespaces::AllowedNamespaces,
 };
@@ -78,7 +78,7 @@ impl<'a> Claims<'a> {
     }
 
     /// Makes a resource the manager of its topic. The error is the reason why it cannot be.
-    pub(super) fn claim(&mut self, declared: &'a Declared) -> Result<(), Step> {
+    pub(super) fn claim(&mut self, declared: &'a Declared) -> Result<(), TopicStep> {
         let name = declared.topic();
         let namespace = declared.namespace();
         let key = collision_key(name);
@@ -89,7 +89,7 @@ impl<'a> Claims<'a> {
                 "names that begin with '__' belong to the brokers, and Kafka takes '.' for '_': \
                  create a KafkaTopic for another name than {name}"
             );
-            return Err(Step::stall("InvalidName", message));
+            return Err(TopicStep::stall("InvalidName", message));
         }
         let topic = self.existing.topics.get(name);
         if let Some(other) = self.topics.get(&key).filter(|_| topic.is_none()) {
@@ -123,13 +123,13 @@ impl<'a> Claims<'a> {
                  remove the names of deleted topics from the ConfigMap {}",
                 self.names.topic_owners()
             );
-            return Err(Step::stall("TooManyTopics", message));
+            return Err(TopicStep::stall("TooManyTopics", message));
         }
         self.managers.insert(key, declared);
         Ok(())
     }
 
-    fn taken(&self, declared: &Declared, owner: &str) -> Step {
+    fn taken(&self, declared: &Declared, owner: &str) -> TopicStep {
         let fact = if declared.namespace() == self.names.namespace() {
             format!("belongs to the namespace {owner}")
         } else {
@@ -138,7 +138,7 @@ impl<'a> Claims<'a> {
         self.not_yours(declared, &fact)
     }
 
-    fn not_yours(&self, declared: &Declared, fact: &str) -> Step {
+    fn not_yours(&self, declared: &Declared, fact: &str) -> TopicStep {
         let name = declared.topic();
         let namespace = declared.namespace();
         let home = self.names.namespace();
@@ -148,10 +148,10 @@ impl<'a> Claims<'a> {
              namespace: kubectl patch configmap {record} --namespace {home} --patch \
              '{{\"data\": {{\"{name}\": \"{namespace}\"}}}}'"
         );
-        Step::stall(CONFLICT, message)
+        TopicStep::stall(CONFLICT, message)
     }
 
-    fn managed(&self, declared: &Declared, manager: &Declared) -> Step {
+    fn managed(&self, declared: &Declared, manager: &Declared) -> TopicStep {
         let name = declared.topic();
         let other = manager.resource.name_any();
         if manager.namespace() != declared.namespace() {
@@ -162,16 +162,16 @@ impl<'a> Claims<'a> {
         }
         let message =
             format!("the topic {name} belongs to the KafkaTopic {other}: delete one of the two");
-        Step::stall(CONFLICT, message)
+        TopicStep::stall(CONFLICT, message)
     }
 }
 
 const CONFLICT: &str = "Conflict";
 
-fn collision(name: &str, other: &str) -> Step {
+fn collision(name: &str, other: &str) -> TopicStep {
     let message = format!(
         "the name {name} differs from {other} only in '.' and '_', which Kafka does not allow: use \
          another name"
     );
-    Step::stall(CONFLICT, message)
+    TopicStep::stall(CONFLICT, message)
 }

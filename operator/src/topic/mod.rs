@@ -59,12 +59,12 @@ use self::{
     queue::Deletion,
     record::Record,
     state::State,
-    status::Failure,
+    status::TopicFailure,
 };
 use crate::{
     brokers::{
         Brokers,
-        topics::{Existing, Step},
+        topics::{Existing, TopicStep},
     },
     cluster::model::names::{ADMIN_PORT, Names},
     crd::{cluster::KafkaCluster, conditions::Progress},
@@ -204,7 +204,7 @@ impl<B: Brokers> Sync<'_, B> {
             failures = self.carry_out(&plan, &mut record).await?;
             let mut untried = plan;
             untried.retain(|_, it| {
-                it.manages && matches!(it.step, Step::Wait { .. } | Step::Stall { .. })
+                it.manages && matches!(it.step, TopicStep::Wait { .. } | TopicStep::Stall { .. })
             });
             (existing, plan) = self.survey(&mut record).await?;
             // A change that only the second plan has room for was not sent to the brokers.
@@ -216,7 +216,7 @@ impl<B: Brokers> Sync<'_, B> {
         existing.relays_through_backup = self.relays_through_backup();
         let pending = self
             .planned(&plan)
-            .filter(|(_, it)| it.step == Step::Restore);
+            .filter(|(_, it)| it.step == TopicStep::Restore);
         let pending = pending.map(|(declared, _)| declared).collect();
         let mut restores = restore::advance(self, pending, &existing, &mut record).await;
         let saved = save(&mut record).await;
@@ -226,7 +226,7 @@ impl<B: Brokers> Sync<'_, B> {
         let mut described = Vec::new();
         let mut is_waiting = false;
         for (declared, planned) in self.planned(&plan) {
-            let is_mirrored = matches!(planned.step, Step::Mirrored { .. });
+            let is_mirrored = matches!(planned.step, TopicStep::Mirrored { .. });
             if planned.manages || is_mirrored || declared.restore_status().is_some() {
                 described.push(declared.topic());
             }
@@ -239,9 +239,9 @@ impl<B: Brokers> Sync<'_, B> {
                 continue;
             }
             let failure = failures.get(declared.topic()).filter(|_| planned.manages);
-            is_waiting |= !matches!(planned.step, Step::Nothing | Step::Stall { .. })
+            is_waiting |= !matches!(planned.step, TopicStep::Nothing | TopicStep::Stall { .. })
                 && !is_mirrored
-                && !matches!(failure, Some(Failure::Refused(_)));
+                && !matches!(failure, Some(TopicFailure::Refused(_)));
             let status = status::status(declared, planned, failure, &existing, self.publisher.now);
             statuses.push((declared, status));
         }
@@ -383,13 +383,13 @@ impl<B: Brokers> Sync<'_, B> {
         &self,
         plan: &Plan,
         record: &mut Record,
-    ) -> Result<BTreeMap<String, Failure>, SyncError> {
+    ) -> Result<BTreeMap<String, TopicFailure>, SyncError> {
         let home = self.cluster.namespace().unwrap_or_default();
         let mut steps = BTreeMap::new();
         let mut creations = Vec::new();
         for (declared, planned) in self.planned(plan).filter(|(_, it)| it.step.is_change()) {
             steps.insert(declared.topic().to_owned(), planned.step.clone());
-            if matches!(planned.step, Step::Create { .. }) && declared.namespace() != home {
+            if matches!(planned.step, TopicStep::Create { .. }) && declared.namespace() != home {
                 creations.push(declared);
             }
         }
@@ -405,7 +405,7 @@ impl<B: Brokers> Sync<'_, B> {
         if let Err(error) = save(record).await {
             for name in creations.iter().map(|it| it.topic()) {
                 steps.remove(name);
-                failures.insert(name.to_owned(), Failure::Kubernetes(error.to_string()));
+                failures.insert(name.to_owned(), TopicFailure::Kubernetes(error.to_string()));
             }
         }
         let errors = self.brokers.carry_out(self.bootstrap, steps).await?;
@@ -448,15 +448,15 @@ fn is_refusal(error: &Error) -> bool {
     }
 }
 
-fn failure(error: &Error) -> Failure {
+fn failure(error: &Error) -> TopicFailure {
     if error.code() == Some(ErrorCode::PolicyViolation) {
-        Failure::Refused(format!(
+        TopicFailure::Refused(format!(
             "{}. Change the KafkaTopic, or ask the cluster's owner to change spec.topicPolicy",
             error.to_string().trim_end_matches('.')
         ))
     } else if is_refusal(error) {
-        Failure::Refused(error.to_string())
+        TopicFailure::Refused(error.to_string())
     } else {
-        Failure::Brokers(error.to_string())
+        TopicFailure::Brokers(error.to_string())
     }
 }

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     brokers::{
         dynamic_configs::THROTTLED_REPLICAS,
-        topics::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, Step},
+        topics::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, TopicStep},
     },
     cluster::model::names::Names,
     crd::namespaces::AllowedNamespaces,
@@ -37,7 +37,7 @@ const PARTITIONS_PER_PASS: usize = 50_000;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Planned {
     /// The step.
-    pub step: Step,
+    pub step: TopicStep,
     /// Whether the resource manages the topic. If not, its status must not describe the topic.
     pub manages: bool,
 }
@@ -109,30 +109,30 @@ struct Planner<'a> {
 impl Planner<'_> {
     /// The next step for a resource that has claimed its topic. The error is the reason why it does
     /// not adopt the topic.
-    fn step(&mut self, declared: &Declared) -> Result<Step, Step> {
+    fn step(&mut self, declared: &Declared) -> Result<TopicStep, TopicStep> {
         let name = declared.topic();
         let existing = self.existing;
         let topic = existing.topics.get(name);
         let is_known = topic.is_some_and(|topic| declared.knows(topic));
         if let Some(mistake) = &declared.mistake {
-            let stall = Step::stall("InvalidSpecification", mistake.clone());
+            let stall = TopicStep::stall("InvalidSpecification", mistake.clone());
             return if is_known { Ok(stall) } else { Err(stall) };
         }
         if restore_rules::is_pending(declared, existing) {
             return if is_known {
-                Ok(Step::Restore)
+                Ok(TopicStep::Restore)
             } else {
-                Err(Step::Restore)
+                Err(TopicStep::Restore)
             };
         }
         if let Some(message) = existing.mirrored.get(name).cloned() {
-            return Err(Step::Mirrored { message });
+            return Err(TopicStep::Mirrored { message });
         }
         let Some(topic) = topic else {
             return Ok(self.create(declared));
         };
         if is_as_described(declared, existing) {
-            return Ok(Step::Nothing);
+            return Ok(TopicStep::Nothing);
         }
         if is_known {
             return Ok(self.change(declared, topic));
@@ -146,7 +146,7 @@ impl Planner<'_> {
              exactly these into the spec, and change them when the KafkaTopic is ready: {}",
             settings(topic, existing)
         );
-        Err(Step::stall("TopicDiffers", message))
+        Err(TopicStep::stall("TopicDiffers", message))
     }
 
     fn missing_partitions(&self, declared: &Declared) -> usize {
@@ -157,7 +157,7 @@ impl Planner<'_> {
         }
     }
 
-    fn create(&mut self, declared: &Declared) -> Step {
+    fn create(&mut self, declared: &Declared) -> TopicStep {
         let spec = &declared.resource.spec;
         let defaults = self.defaults;
         let replicas = spec.replication_factor;
@@ -169,7 +169,7 @@ impl Planner<'_> {
             leader_racks: LeaderRacks::of(config.get(LeaderRacks::KEY)),
         };
         match self.place(declared, new) {
-            Ok(assignments) => Step::Create {
+            Ok(assignments) => TopicStep::Create {
                 assignments,
                 config,
             },
@@ -177,7 +177,7 @@ impl Planner<'_> {
         }
     }
 
-    fn change(&mut self, declared: &Declared, topic: &Topic) -> Step {
+    fn change(&mut self, declared: &Declared, topic: &Topic) -> TopicStep {
         let present = topic.partitions.len();
         let wanted = declared.resource.spec.partitions.map_or(present, count);
         if wanted < present {
@@ -185,7 +185,7 @@ impl Planner<'_> {
                 "the topic has {present} partitions, and Kafka cannot remove any: set \
                  spec.partitions to {present}"
             );
-            return Step::stall("TooManyPartitions", message);
+            return TopicStep::stall("TooManyPartitions", message);
         }
         let changes = changes(declared, self.existing);
         if let Some(wanted) = other_replicas(declared, topic) {
@@ -198,11 +198,11 @@ impl Planner<'_> {
         } else if present < wanted {
             return self.grow(declared, topic, wanted);
         }
-        Step::Configure { changes }
+        TopicStep::Configure { changes }
     }
 
     /// Adds partitions with as many replicas as the others have.
-    fn grow(&mut self, declared: &Declared, topic: &Topic, wanted: usize) -> Step {
+    fn grow(&mut self, declared: &Declared, topic: &Topic, wanted: usize) -> TopicStep {
         let partitions = topic.partitions.values();
         let existing: Vec<_> = partitions.map(|it| it.replicas.clone()).collect();
         let config = declared.config();
@@ -213,7 +213,7 @@ impl Planner<'_> {
             leader_racks: LeaderRacks::of(config.get(LeaderRacks::KEY)),
         };
         match self.place(declared, new) {
-            Ok(assignments) => Step::Grow {
+            Ok(assignments) => TopicStep::Grow {
                 total: i32::try_from(wanted).unwrap_or(i32::MAX),
                 assignments,
             },
@@ -226,7 +226,7 @@ impl Planner<'_> {
         &mut self,
         declared: &Declared,
         new: NewPartitions<'_>,
-    ) -> Result<Vec<Vec<i32>>, Step> {
+    ) -> Result<Vec<Vec<i32>>, TopicStep> {
         if PARTITIONS_PER_PASS <= self.placed {
             return Err(postponed(declared));
         }
@@ -243,7 +243,7 @@ impl Planner<'_> {
     }
 
     /// Gives the partitions of a topic more replicas or fewer, some partitions at a time.
-    fn change_replicas(&self, topic: &Topic, wanted: usize, racks: LeaderRacks<'_>) -> Step {
+    fn change_replicas(&self, topic: &Topic, wanted: usize, racks: LeaderRacks<'_>) -> TopicStep {
         let name = &*topic.name;
         let existing = self.existing;
         let least = existing.min_in_sync.get(name).copied().unwrap_or(1);
@@ -253,7 +253,7 @@ impl Planner<'_> {
                  spec.minInSyncReplicas to {}",
                 wanted.saturating_sub(1).max(1)
             );
-            return Step::stall("BelowMinInSyncReplicas", message);
+            return TopicStep::stall("BelowMinInSyncReplicas", message);
         }
         // The plan would move the replicas of a restarting broker, perhaps out of a listed rack.
         let mut holders = topic.partitions.values().flat_map(|it| &it.replicas);
@@ -262,7 +262,7 @@ impl Planner<'_> {
             && let Some(id) = holders.find(is_away)
         {
             let message = format!("the broker {id} has replicas of this topic, and is not ready");
-            return Step::Wait { message };
+            return TopicStep::Wait { message };
         }
         let staying = existing.brokers.iter();
         let staying = staying.filter(|(id, _)| self.defaults.stays(**id));
@@ -305,12 +305,12 @@ impl Planner<'_> {
         if targets.is_empty() {
             return wait_for_moves(existing);
         }
-        Step::Move { targets }
+        TopicStep::Move { targets }
     }
 }
 
 /// Refuses to adopt a restored topic whose records the specification could delete.
-fn check_restored(declared: &Declared, existing: &Existing) -> Result<(), Step> {
+fn check_restored(declared: &Declared, existing: &Existing) -> Result<(), TopicStep> {
     let present = existing.configs.get(declared.topic());
     let corrections = restore_rules::corrections(&changes(declared, existing), present);
     if corrections.is_empty() {
@@ -321,14 +321,14 @@ fn check_restored(declared: &Declared, existing: &Existing) -> Result<(), Step> 
          is not applied: {}. You can change that when the KafkaTopic is ready",
         corrections.join(", ")
     );
-    Err(Step::stall("TopicDiffers", message))
+    Err(TopicStep::stall("TopicDiffers", message))
 }
 
 /// The step of a topic for which the pass has no partitions left. A refusal stays in its status.
-fn postponed(declared: &Declared) -> Step {
+fn postponed(declared: &Declared) -> TopicStep {
     match refusal::message(declared) {
-        Some(message) => Step::stall(refusal::REFUSED, message.to_owned()),
-        None => Step::Wait {
+        Some(message) => TopicStep::stall(refusal::REFUSED, message.to_owned()),
+        None => TopicStep::Wait {
             message: format!(
                 "the brokers get about {PARTITIONS_PER_PASS} new partitions at a time, and other \
                  topics come first"
@@ -338,7 +338,7 @@ fn postponed(declared: &Declared) -> Step {
 }
 
 /// A move ends by itself only while its brokers run.
-fn wait_for_moves(existing: &Existing) -> Step {
+fn wait_for_moves(existing: &Existing) -> TopicStep {
     let partition = |at: &TopicPartition| {
         let topic = existing.topics.get(&*at.topic)?;
         topic.partitions.get(&at.partition)
@@ -346,10 +346,10 @@ fn wait_for_moves(existing: &Existing) -> Step {
     let moving = existing.moving.iter().filter_map(partition);
     let mut targets = moving.flat_map(|partition| &partition.replicas);
     match targets.find(|id| !existing.brokers.contains_key(id)) {
-        Some(id) => Step::Wait {
+        Some(id) => TopicStep::Wait {
             message: format!("partitions are moving to the broker {id}, which is not ready"),
         },
-        None => Step::Move {
+        None => TopicStep::Move {
             targets: BTreeMap::new(),
         },
     }
@@ -377,10 +377,10 @@ fn has_replicas(topic: &Topic, replicas: usize) -> bool {
 
 /// If `all` brokers are enough but some are stopped, waits for them, and does not create fewer
 /// replicas.
-fn too_few_brokers(error: TooFewBrokers, all: usize) -> Step {
+fn too_few_brokers(error: TooFewBrokers, all: usize) -> TopicStep {
     let wanted = error.replication_factor;
     if wanted <= all {
-        return Step::Wait {
+        return TopicStep::Wait {
             message: format!(
                 "the replication factor is {wanted}, but only {} of {all} brokers are ready",
                 error.brokers
@@ -391,7 +391,7 @@ fn too_few_brokers(error: TooFewBrokers, all: usize) -> Step {
         "the replication factor is {wanted}, but the cluster is set to {all} broker(s): lower \
          spec.replicationFactor, or add brokers to the cluster"
     );
-    Step::stall("TooFewBrokers", message)
+    TopicStep::stall("TooFewBrokers", message)
 }
 
 /// The configs of a topic that its resource defines. A throttle belongs to the move that set it.

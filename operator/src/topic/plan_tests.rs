@@ -38,7 +38,7 @@ fn plan(
     resources: &[&Declared],
     existing: &Existing,
     defaults: &Defaults,
-) -> BTreeMap<String, Step> {
+) -> BTreeMap<String, TopicStep> {
     let names = Names::new("demo", "default");
     let owners = Owners::default();
     let plan = super::plan(resources, &names, None, &owners, existing, defaults).into_iter();
@@ -70,15 +70,15 @@ fn existing() -> Existing {
     }
 }
 
-fn step_of(resource: &Declared) -> Step {
+fn step_of(resource: &Declared) -> TopicStep {
     plan(&[resource], &existing(), DEFAULTS)
         .remove(&resource.key().1)
         .unwrap()
 }
 
-fn reason(step: &Step) -> &str {
+fn reason(step: &TopicStep) -> &str {
     match step {
-        Step::Stall { reason, .. } => reason,
+        TopicStep::Stall { reason, .. } => reason,
         _ => "",
     }
 }
@@ -86,7 +86,7 @@ fn reason(step: &Step) -> &str {
 #[test]
 fn a_topic_that_is_missing_is_created_where_there_is_room() {
     let config = json!({ "partitions": 2, "minInSyncReplicas": 1, "config": { "a": 1 } });
-    let Step::Create {
+    let TopicStep::Create {
         assignments,
         config,
     } = step_of(&resource("new", 0, None, config))
@@ -114,8 +114,8 @@ fn a_topic_waits_for_a_broker_that_starts_again() {
     let grown = resource("orders", 0, Some(7), grown);
     let steps = plan(&[&new, &grown], &existing, DEFAULTS);
     let message = "the replication factor is 3, but only 2 of 3 brokers are ready".to_owned();
-    assert_eq!(steps["new"], Step::Wait { message });
-    assert!(matches!(steps["orders"], Step::Grow { .. }));
+    assert_eq!(steps["new"], TopicStep::Wait { message });
+    assert!(matches!(steps["orders"], TopicStep::Grow { .. }));
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn a_topic_of_somebody_else_is_taken_over_only_as_it_is() {
     let same = json!({ "partitions": 2, "config": { "retention.ms": 5 } });
     assert_eq!(
         step_of(&resource("orders", 0, None, same.clone())),
-        Step::Nothing
+        TopicStep::Nothing
     );
     let more = json!({ "partitions": 3, "config": { "retention.ms": 5 } });
     for other_id in [None, Some(8)] {
@@ -139,13 +139,13 @@ fn a_topic_of_ours_follows_its_resource() {
     let ours = |spec| step_of(&resource("orders", 0, Some(7), spec));
     let same = json!({ "retention.ms": 5 });
     let grown = ours(json!({ "partitions": 3, "config": same }));
-    assert!(matches!(grown, Step::Grow { total: 3, assignments } if assignments.len() == 1));
+    assert!(matches!(grown, TopicStep::Grow { total: 3, assignments } if assignments.len() == 1));
     let changed = ours(json!({ "config": { "cleanup.policy": "compact" } }));
     let changes = [("cleanup.policy", Some("compact")), ("retention.ms", None)];
     let changes = changes.map(|(key, value)| (key.to_owned(), value.map(str::to_owned)));
     assert_eq!(
         changed,
-        Step::Configure {
+        TopicStep::Configure {
             changes: changes.into()
         }
     );
@@ -164,7 +164,7 @@ fn a_topic_gets_more_replicas_where_its_partitions_are_and_on_other_brokers() {
     let resource = resource("orders", 0, Some(7), json!({ "replicationFactor": 2 }));
     let mut existing = existing();
     let step = |existing: &Existing| plan(&[&resource], existing, DEFAULTS).remove("orders");
-    let Some(Step::Move { targets }) = step(&existing) else {
+    let Some(TopicStep::Move { targets }) = step(&existing) else {
         panic!("{:?}", step(&existing));
     };
     assert_eq!(targets.len(), 2);
@@ -174,7 +174,7 @@ fn a_topic_gets_more_replicas_where_its_partitions_are_and_on_other_brokers() {
         topic.partitions.get_mut(&index).unwrap().replicas = brokers;
     }
     // Only the configuration still differs.
-    assert!(matches!(step(&existing), Some(Step::Configure { .. })));
+    assert!(matches!(step(&existing), Some(TopicStep::Configure { .. })));
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn a_value_that_the_brokers_write_in_their_own_way_is_no_change() {
     let spec = json!({ "config": { "retention.ms": "+5" } });
     assert_eq!(
         step_of(&resource("orders", 0, Some(7), spec)),
-        Step::Nothing
+        TopicStep::Nothing
     );
 }
 
@@ -208,7 +208,7 @@ fn of_two_resources_for_one_topic_the_older_has_it() {
     let older = resource("z", 1, None, json!({ "topicName": "events" }));
     let younger = resource("events", 2, None, json!({}));
     let steps = plan(&[&younger, &older], &existing(), DEFAULTS);
-    assert!(matches!(steps["z"], Step::Create { .. }));
+    assert!(matches!(steps["z"], TopicStep::Create { .. }));
     assert_eq!(reason(&steps["events"]), "Conflict");
 }
 
@@ -217,7 +217,7 @@ fn a_resource_that_has_its_topic_keeps_it_against_an_older_one() {
     let older = resource("a", 1, None, json!({ "topicName": "orders" }));
     let holder = resource("orders", 2, Some(7), json!({}));
     let steps = plan(&[&older, &holder], &existing(), DEFAULTS);
-    assert!(matches!(steps["orders"], Step::Configure { .. }));
+    assert!(matches!(steps["orders"], TopicStep::Configure { .. }));
     assert_eq!(reason(&steps["a"]), "Conflict");
 }
 
@@ -231,7 +231,7 @@ fn leaving_brokers_get_a_new_topic_only_if_it_needs_them() {
     for (replicas, highest) in [(2, 1), (3, 2)] {
         let spec = json!({ "partitions": 6, "replicationFactor": replicas });
         let steps = plan(&[&resource("new", 0, None, spec)], &existing(), shrinking);
-        let Step::Create { assignments, .. } = &steps["new"] else {
+        let TopicStep::Create { assignments, .. } = &steps["new"] else {
             panic!("{steps:?}");
         };
         assert_eq!(assignments.iter().flatten().max(), Some(&highest));
@@ -243,9 +243,9 @@ fn a_move_to_a_stopped_broker_is_a_wait_for_that_broker() {
     let mut existing = existing();
     existing.moving.insert(TopicPartition::new("orders", 0));
     assert!(!wait_for_moves(&existing).is_change());
-    assert!(matches!(wait_for_moves(&existing), Step::Move { .. }));
+    assert!(matches!(wait_for_moves(&existing), TopicStep::Move { .. }));
     existing.brokers.remove(&0);
-    assert!(matches!(wait_for_moves(&existing), Step::Wait { .. }));
+    assert!(matches!(wait_for_moves(&existing), TopicStep::Wait { .. }));
 }
 
 #[test]
@@ -295,16 +295,16 @@ fn large_topics_of_one_namespace_leave_room_for_a_thousand_of_another() {
         own.filter(|(_, step)| step.is_change()).count()
     };
     assert_eq!((created("bank"), created("shop")), (4, 1_000));
-    assert!(matches!(steps["bank-99"], Step::Wait { .. }));
+    assert!(matches!(steps["bank-99"], TopicStep::Wait { .. }));
 }
 
 #[test]
 fn refused_topics_come_last_and_keep_their_message() {
     let spec = json!({ "partitions": 10_000 });
-    let failure = status::Failure::Refused("no such config".to_owned());
+    let failure = status::TopicFailure::Refused("no such config".to_owned());
     let refused = |nth: u32| {
         let mut topic = resource(&format!("old-{nth}"), nth, None, spec.clone());
-        let step = Step::Configure {
+        let step = TopicStep::Configure {
             changes: BTreeMap::new(),
         };
         let planned = Planned {
@@ -321,5 +321,5 @@ fn refused_topics_come_last_and_keep_their_message() {
     let steps = plan(&all.iter().collect::<Vec<_>>(), &existing(), DEFAULTS);
     assert!(steps["new"].is_change() && steps["old-3"].is_change());
     let message = "the brokers refuse the change: no such config".to_owned();
-    assert_eq!(steps["old-4"], Step::stall("Refused", message));
+    assert_eq!(steps["old-4"], TopicStep::stall("Refused", message));
 }

@@ -18,7 +18,7 @@ use super::{
     zones,
 };
 use crate::{
-    brokers::topics::{Existing, MIN_IN_SYNC, Step},
+    brokers::topics::{Existing, MIN_IN_SYNC, TopicStep},
     cluster::model::names::Names,
     crd::{
         cluster::KafkaCluster,
@@ -32,7 +32,7 @@ use crate::{
 
 /// Why a step was not carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Failure {
+pub enum TopicFailure {
     /// The brokers will refuse it again.
     Refused(String),
     /// The brokers may accept it later.
@@ -46,7 +46,7 @@ pub enum Failure {
 pub fn status(
     declared: &Declared,
     planned: &Planned,
-    failure: Option<&Failure>,
+    failure: Option<&TopicFailure>,
     existing: &Existing,
     now: Timestamp,
 ) -> KafkaTopicStatus {
@@ -282,7 +282,7 @@ fn offline(topic: &Topic) -> usize {
         .count()
 }
 
-fn progress(topic: Option<&Topic>, step: &Step, failure: Option<&Failure>) -> Progress {
+fn progress(topic: Option<&Topic>, step: &TopicStep, failure: Option<&TopicFailure>) -> Progress {
     let offline = topic.map_or(0, offline);
     let serving = topic.is_some() && offline == 0;
     let underway = |reason, message: &str| Progress::Underway {
@@ -290,39 +290,41 @@ fn progress(topic: Option<&Topic>, step: &Step, failure: Option<&Failure>) -> Pr
         message: message.to_owned(),
     };
     match (step, failure) {
-        (Step::Stall { reason, message }, _) => Progress::Stalled {
+        (TopicStep::Stall { reason, message }, _) => Progress::Stalled {
             reason,
             message: message.clone(),
             serving,
         },
-        (Step::Wait { message }, _) => underway("WaitingForBrokers", message),
-        (Step::Mirrored { message }, _) => underway("WaitingForMirror", message),
-        (Step::Restore, _) => underway("Restoring", "the topic comes from the backup"),
-        (Step::Nothing, _) if serving => Progress::Done {
+        (TopicStep::Wait { message }, _) => underway("WaitingForBrokers", message),
+        (TopicStep::Mirrored { message }, _) => underway("WaitingForMirror", message),
+        (TopicStep::Restore, _) => underway("Restoring", "the topic comes from the backup"),
+        (TopicStep::Nothing, _) if serving => Progress::Done {
             reason: "TopicReady",
             message: "the topic is as specified, and every partition has a leader".to_owned(),
         },
-        (Step::Nothing, _) => {
+        (TopicStep::Nothing, _) => {
             let message = format!("{offline} partitions have no leader");
             underway("PartitionsOffline", &message)
         }
-        (_, Some(Failure::Refused(error))) => Progress::Stalled {
+        (_, Some(TopicFailure::Refused(error))) => Progress::Stalled {
             reason: REFUSED,
             message: format!("the brokers refuse the change: {error}"),
             serving,
         },
-        (_, Some(Failure::Brokers(error))) => {
+        (_, Some(TopicFailure::Brokers(error))) => {
             let message = format!("the brokers have not accepted the change yet: {error}");
             underway("BrokersUnreachable", &message)
         }
-        (_, Some(Failure::Kubernetes(error))) => underway("RequestFailed", error),
-        (Step::Move { .. }, None) => underway(
+        (_, Some(TopicFailure::Kubernetes(error))) => underway("RequestFailed", error),
+        (TopicStep::Move { .. }, None) => underway(
             "MovingPartitions",
             "partitions are getting their new number of replicas",
         ),
-        (Step::Create { .. } | Step::Grow { .. } | Step::Configure { .. }, None) => underway(
-            "ChangingTopic",
-            "the brokers have accepted a change, but do not report the topic as specified yet",
-        ),
+        (TopicStep::Create { .. } | TopicStep::Grow { .. } | TopicStep::Configure { .. }, None) => {
+            underway(
+                "ChangingTopic",
+                "the brokers have accepted a change, but do not report the topic as specified yet",
+            )
+        }
     }
 }

@@ -24,7 +24,7 @@ use odradek_operator::{
     brokers::{
         Brokers, Holdups, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
         accounts::{Account, Change},
-        topics::{Existing, Step},
+        topics::{Existing, TopicStep},
     },
     credentials::access::Access,
 };
@@ -449,7 +449,7 @@ impl Brokers for MemoryBrokers {
     async fn carry_out(
         &self,
         _: &str,
-        steps: BTreeMap<String, Step>,
+        steps: BTreeMap<String, TopicStep>,
     ) -> Result<BTreeMap<String, Error>, Error> {
         self.count_write()?;
         let inherited = self.min_in_sync();

@@ -6,7 +6,7 @@ use odradek_client::{
     Error, ErrorCode,
     admin::restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
 };
-use odradek_operator::brokers::{Backups, topics::Step};
+use odradek_operator::brokers::{Backups, topics::TopicStep};
 
 use super::{brokers::MemoryBrokers, memory_topics};
 
@@ -72,7 +72,7 @@ impl Backups for MemoryBrokers {
     ) -> Result<TopicRestore, Error> {
         self.count_write()?;
         let source = self.find_backup("", source).await?;
-        let step = Step::Create {
+        let step = TopicStep::Create {
             assignments: vec![vec![0, 1, 2]; source.partitions as usize],
             config: source.configs.clone(),
         };

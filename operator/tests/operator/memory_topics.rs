@@ -10,7 +10,7 @@ use std::{
 };
 
 use odradek_client::{Error, ErrorCode, Uuid, cluster::image::Topic};
-use odradek_operator::brokers::topics::{Existing, MIN_IN_SYNC, Step};
+use odradek_operator::brokers::topics::{Existing, MIN_IN_SYNC, TopicStep};
 
 use super::brokers::partitions;
 
@@ -56,21 +56,21 @@ pub(crate) fn read(stored: &Existing, names: &[String], inherited: usize) -> Exi
 pub(crate) fn carry_out(
     existing: &mut Existing,
     name: &str,
-    step: Step,
+    step: TopicStep,
     inherited: usize,
 ) -> Result<(), Error> {
     let least = min_in_sync(existing, name, inherited);
     match step {
-        Step::Create {
+        TopicStep::Create {
             assignments,
             config,
         } => return create(existing, name, assignments, config),
-        Step::Grow { assignments, .. } => {
+        TopicStep::Grow { assignments, .. } => {
             let topic = existing.topics.get_mut(name).expect("it exists");
             let first = topic.partitions.len();
             topic.partitions.extend(partitions(assignments, first));
         }
-        Step::Move { targets } => {
+        TopicStep::Move { targets } => {
             let topic = existing.topics.get_mut(name).expect("it exists");
             for (index, brokers) in targets {
                 let partition = topic.partitions.get_mut(&index).expect("it exists");
@@ -81,7 +81,7 @@ pub(crate) fn carry_out(
                 partition.replicas = brokers;
             }
         }
-        Step::Configure { changes } => {
+        TopicStep::Configure { changes } => {
             let mut config = existing.configs.get(name).cloned().unwrap_or_default();
             for (key, value) in changes {
                 match value {

@@ -9,7 +9,7 @@ use kube::runtime::watcher::Event;
 use odradek_operator::{
     brokers::{
         Brokers,
-        topics::{Existing, Step},
+        topics::{Existing, TopicStep},
     },
     crd::{cluster::KafkaCluster, topic::KafkaTopic},
     kubernetes::{definition::QUIET_PERIOD, stored::Stored},
@@ -223,7 +223,7 @@ impl<B: Brokers> World<B> {
         let config = config
             .iter()
             .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
-        let step = Step::Create {
+        let step = TopicStep::Create {
             assignments: vec![vec![0, 1, 2]],
             config: config.collect(),
         };

@@ -13,7 +13,7 @@ use odradek_protocol::{
     },
     records::{
         BatchBuilder, Compression, HEADER_LEN,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -180,7 +180,7 @@ async fn batches_that_lie_are_refused_with_kafkas_codes_and_leave_no_trace() {
         batch
     };
     let commit = EndTransactionMarker {
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch: 0,
     };
     let oversized = bytes(BatchBuilder::new().record(1, None, Some(&vec![7; 1_000_001])));

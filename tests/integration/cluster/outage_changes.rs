@@ -155,7 +155,9 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
     let options = format!("--command-config {}", config.path().display());
 
     let down: &[_] = if outage == Outage::None { &[] } else { &[2, 3] };
-    down.iter().for_each(|it| cluster.broker_mut(*it).kill());
+    for it in down.iter() {
+        cluster.broker_mut(*it).kill();
+    }
     wait::until("the quorum is missed", || {
         (outage != Outage::Known || visitor.get("/topics").body.contains("no metadata quorum"))
             .then_some(())
@@ -170,10 +172,12 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
             _ => Vec::from_iter(asking).into_iter().map(end).collect(),
         }
     });
-    down.iter()
-        .for_each(|it| cluster.broker_mut(*it).launch_again());
-    down.iter()
-        .for_each(|it| cluster.broker_mut(*it).wait_until_ready());
+    for it in down.iter() {
+        cluster.broker_mut(*it).launch_again();
+    }
+    for it in down.iter() {
+        cluster.broker_mut(*it).wait_until_ready();
+    }
     wait::until("all replicas are in sync", || {
         let (code, output, _) = said(cluster.broker(1), DESCRIBE_BEHIND, "");
         (code == 0 && output.is_empty()).then_some(())

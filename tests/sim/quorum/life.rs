@@ -33,7 +33,7 @@ const TROUBLE: Duration = Duration::from_secs(12);
 const HEALING_MAX: Duration = Duration::from_secs(30);
 
 /// The result of one seed.
-pub(crate) struct Outcome {
+pub(crate) struct SeedOutcome {
     /// The violated invariant, if any.
     pub(crate) problem: Option<String>,
     /// The hash of the trace. It is equal for two runs of the same seed.
@@ -112,7 +112,7 @@ impl Machines {
 }
 
 /// Runs one seed. The same seed gives the same outcome.
-pub(crate) fn live(seed: u64, plant: Option<Plant>) -> Outcome {
+pub(crate) fn live(seed: u64, plant: Option<Plant>) -> SeedOutcome {
     let runtime = Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -136,7 +136,7 @@ pub(crate) fn live(seed: u64, plant: Option<Plant>) -> Outcome {
             around.checks.fail(format!("unexpected ERROR: {line}"));
         }
         let (trace, counts) = trace.end();
-        Outcome {
+        SeedOutcome {
             problem: around.checks.problem(),
             trace,
             counts,

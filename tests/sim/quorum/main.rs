@@ -35,7 +35,7 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use life::{Outcome, live};
+use life::{SeedOutcome, live};
 
 /// Runs seeds until one violates an invariant.
 #[derive(Parser)]
@@ -182,7 +182,12 @@ fn check_events(counts: &BTreeMap<&str, u64>, allow_missing: bool) -> anyhow::Re
     Ok(())
 }
 
-fn problem_of(seed: u64, outcome: &Outcome, twice: bool, plant: Option<Plant>) -> Option<String> {
+fn problem_of(
+    seed: u64,
+    outcome: &SeedOutcome,
+    twice: bool,
+    plant: Option<Plant>,
+) -> Option<String> {
     if HAS_PANICKED.take() {
         return Some("a task panicked".to_owned());
     }

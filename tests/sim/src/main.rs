@@ -74,7 +74,7 @@ use parking_lot::Mutex;
 
 use cluster::{Cluster, blackouts, elections, mirror, relay, sick_disk, slow_disk, slow_store};
 use faults::{AccidentKind, Event, RelayEvent};
-use outcome::Outcome;
+use outcome::RunOutcome;
 use simulation::Simulation;
 use trace::Trace;
 use workloads::Workload;
@@ -349,7 +349,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
 }
 
 #[allow(clippy::disallowed_methods)]
-fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
+fn live(arguments: &Arguments, seed: u64, trace: Trace) -> RunOutcome {
     // A task that never waits stops the virtual clock, so no virtual deadline notices it.
     let (_running, end) = mpsc::channel::<()>();
     let replay = replay(arguments, seed);

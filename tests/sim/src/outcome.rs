@@ -6,7 +6,7 @@ use crate::{clients::World, faults::Event, trace::Trace};
 
 /// See the module's documentation.
 #[derive(Debug)]
-pub(crate) struct Outcome {
+pub(crate) struct RunOutcome {
     /// The violated invariant, if any, with the time.
     pub(crate) problem: Option<String>,
     /// How often each event happened.
@@ -14,7 +14,7 @@ pub(crate) struct Outcome {
     pub(crate) trace: Trace,
 }
 
-impl Outcome {
+impl RunOutcome {
     pub(crate) fn new(result: Result<(), String>, world: World, trace: Trace) -> Self {
         let now_ms = world.now_ms;
         let problem = result.err();

@@ -19,7 +19,7 @@ use crate::{
     host::{Host, News},
     invariants::{PartitionId, acknowledged_records, error_lines, offset_order},
     logged,
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::{Interrupted, Peer},
     trace::Trace,
@@ -95,9 +95,9 @@ impl Simulation {
     }
 
     /// Runs the seed to its end, or until a check fails.
-    pub(crate) fn run(mut self) -> Outcome {
+    pub(crate) fn run(mut self) -> RunOutcome {
         let result = self.go_through();
-        Outcome::new(result, self.world, self.trace)
+        RunOutcome::new(result, self.world, self.trace)
     }
 
     fn go_through(&mut self) -> Result<(), String> {

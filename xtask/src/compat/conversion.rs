@@ -11,7 +11,7 @@ use odradek_harness::cluster::Cluster;
 
 use super::{
     client::Program,
-    execution::Outcome,
+    execution::CaseOutcome,
     mixed::{
         CONVERSIONS,
         Change::{self, Joins, Leaves},
@@ -43,14 +43,14 @@ pub(super) fn run(
     programs: &BTreeMap<&'static str, Program>,
     mut cluster: Cluster,
     logs: &Path,
-) -> anyhow::Result<Vec<Outcome>> {
+) -> anyhow::Result<Vec<CaseOutcome>> {
     let bootstrap = cluster.bootstrap_servers();
     let mut outcomes = Vec::new();
     for (_, assignor) in CONVERSIONS {
         let group = Group::new(programs, &bootstrap, logs, assignor)?;
         outcomes.push(match play(group, &mut cluster) {
-            Ok(()) => Outcome::Passed,
-            Err(error) => Outcome::Failed(format!("{error:#}")),
+            Ok(()) => CaseOutcome::Passed,
+            Err(error) => CaseOutcome::Failed(format!("{error:#}")),
         });
     }
     cluster.check_logs()?;

@@ -28,7 +28,7 @@ pub(super) const CANNOT: i32 = 77;
 
 /// The result of a case.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum CaseOutcome {
     Passed,
     /// The client does not support the case. Holds the program's message.
     Cannot(String),
@@ -55,7 +55,7 @@ pub(super) fn run_all(
     program: &Program,
     place: &CaseContext<'_>,
     cases: &[&'static Case],
-) -> anyhow::Result<Vec<Outcome>> {
+) -> anyhow::Result<Vec<CaseOutcome>> {
     let next = AtomicUsize::new(0);
     let finished = Mutex::new(Vec::new());
     thread::scope(|scope| {
@@ -110,22 +110,22 @@ pub(super) fn finish(
     child: Child,
     place: &CaseContext<'_>,
     case: &Case,
-) -> anyhow::Result<Outcome> {
+) -> anyhow::Result<CaseOutcome> {
     let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let status = wait_at_most(child, CASE_LIMIT)?;
     let said = |ending: &str| last_line(&fs::read_to_string(log(ending)).unwrap_or_default());
     Ok(match status {
         Some(status) => judge(status, said("out"), said("err")),
-        None => Outcome::Failed(format!("timed out after {} s", CASE_LIMIT.as_secs())),
+        None => CaseOutcome::Failed(format!("timed out after {} s", CASE_LIMIT.as_secs())),
     })
 }
 
-fn judge(status: ExitStatus, output: Option<String>, errors: Option<String>) -> Outcome {
+fn judge(status: ExitStatus, output: Option<String>, errors: Option<String>) -> CaseOutcome {
     let silent = || "no reason given".to_owned();
     match status.code() {
-        Some(0) => Outcome::Passed,
-        Some(CANNOT) => Outcome::Cannot(output.unwrap_or_else(silent)),
-        _ => Outcome::Failed(errors.or(output).unwrap_or_else(|| status.to_string())),
+        Some(0) => CaseOutcome::Passed,
+        Some(CANNOT) => CaseOutcome::Cannot(output.unwrap_or_else(silent)),
+        _ => CaseOutcome::Failed(errors.or(output).unwrap_or_else(|| status.to_string())),
     }
 }
 
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    fn check(code: i32, output: &str, errors: &str) -> Outcome {
+    fn check(code: i32, output: &str, errors: &str) -> CaseOutcome {
         judge(
             ExitStatus::from_raw(code << 8),
             last_line(output),
@@ -145,11 +145,11 @@ mod tests {
 
     #[test]
     fn the_exit_code_and_the_last_line_tell_how_it_went() {
-        assert_eq!(check(0, "a", "b"), Outcome::Passed);
-        assert_eq!(check(77, "a", "b"), Outcome::Cannot("a".to_owned()));
-        assert_eq!(check(1, "a", "b"), Outcome::Failed("b".to_owned()));
-        assert_eq!(check(1, "a", ""), Outcome::Failed("a".to_owned()));
-        let status = Outcome::Failed("exit status: 3".to_owned());
+        assert_eq!(check(0, "a", "b"), CaseOutcome::Passed);
+        assert_eq!(check(77, "a", "b"), CaseOutcome::Cannot("a".to_owned()));
+        assert_eq!(check(1, "a", "b"), CaseOutcome::Failed("b".to_owned()));
+        assert_eq!(check(1, "a", ""), CaseOutcome::Failed("a".to_owned()));
+        let status = CaseOutcome::Failed("exit status: 3".to_owned());
         assert_eq!(check(3, "", ""), status);
     }
 }

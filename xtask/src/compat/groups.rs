@@ -11,7 +11,7 @@ use super::{
     Arguments, Run, Subject,
     cases::{self, BEYOND_KAFKA, Case},
     client::{self, Build, Program},
-    execution::{self, CaseContext, Outcome},
+    execution::{self, CaseContext, CaseOutcome},
     report::{Column, Results},
 };
 use crate::{peer::Peer, tools::Tools, workspace};
@@ -134,7 +134,7 @@ impl Suite {
             let flags = ["--bootstrap-server", bootstrap, "--list"];
             let listing = workspace::output(tools.command("groups")?.args(flags))?;
             for (case, outcome) in cases.iter().zip(&mut outcomes) {
-                if *outcome == Outcome::Passed && case.name != DELETES_ITS_GROUP {
+                if *outcome == CaseOutcome::Passed && case.name != DELETES_ITS_GROUP {
                     let prefix = execution::prefix(&place, case);
                     *outcome = check_type(&listing, &prefix, self.group_type);
                 }
@@ -146,16 +146,16 @@ impl Suite {
 }
 
 /// Passes if the listing has groups with that prefix, and all of them have the expected type.
-fn check_type(listing: &str, prefix: &str, expected: &str) -> Outcome {
+fn check_type(listing: &str, prefix: &str, expected: &str) -> CaseOutcome {
     let lines = listing.lines().filter(|line| line.starts_with(prefix));
     let mut types: Vec<_> = lines
         .filter_map(|it| it.split_whitespace().nth(1))
         .collect();
     types.dedup();
     if types == [expected] {
-        Outcome::Passed
+        CaseOutcome::Passed
     } else {
-        Outcome::Failed(format!("the groups have the types {types:?}"))
+        CaseOutcome::Failed(format!("the groups have the types {types:?}"))
     }
 }
 
@@ -167,7 +167,7 @@ mod tests {
     fn a_classic_or_missing_group_fails_its_case() {
         let listing = "GROUP TYPE PROTOCOL\na-1 Consumer consumer\na-2 Consumer consumer\n\
                        b-1 Consumer consumer\nb-2 Classic consumer\n";
-        let passes = |prefix| check_type(listing, prefix, "Consumer") == Outcome::Passed;
+        let passes = |prefix| check_type(listing, prefix, "Consumer") == CaseOutcome::Passed;
         assert_eq!(["a", "b", "c"].map(passes), [true, false, false]);
     }
 }

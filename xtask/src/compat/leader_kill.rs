@@ -26,7 +26,7 @@ use serde_json::json;
 use super::{
     cases::Case,
     client::Program,
-    execution::{self, CaseContext, Outcome},
+    execution::{self, CaseContext, CaseOutcome},
     nemesis::ABSENCE,
 };
 use crate::{layout::Layout, workspace};
@@ -96,7 +96,7 @@ pub(super) fn run_all(
     program: &Program,
     place: &CaseContext<'_>,
     cases: &[&'static Case],
-) -> anyhow::Result<Vec<Outcome>> {
+) -> anyhow::Result<Vec<CaseOutcome>> {
     let victims = cluster.ids();
     let mut killer = Killer {
         cluster,
@@ -122,11 +122,13 @@ pub(super) fn run_all(
             let folders = killer.partition_folders()?;
             let has_topic = folders.iter().any(|it| is_of(&started.prefix, &it.0));
             match outcome {
-                Outcome::Cannot(_) => {}
+                CaseOutcome::Cannot(_) => {}
                 _ if started.has_lost_leader => hit += 1,
                 _ if !has_topic || WITHOUT_TOPIC.contains(&case.name) => leaderless.push(case.name),
-                Outcome::Passed if run < RUNS_MAX => waiting.push_back(Turn { case, run: run + 1 }),
-                Outcome::Passed | Outcome::Failed(_) => missed.push(case.name),
+                CaseOutcome::Passed if run < RUNS_MAX => {
+                    waiting.push_back(Turn { case, run: run + 1 });
+                }
+                CaseOutcome::Passed | CaseOutcome::Failed(_) => missed.push(case.name),
             }
             outcomes.insert(case.name, outcome);
         }

@@ -23,7 +23,7 @@ use odradek_harness::process::wait_at_most;
 
 use super::{
     client::{GROUP_PROTOCOL, Program},
-    execution::Outcome,
+    execution::CaseOutcome,
 };
 use crate::workspace;
 
@@ -88,15 +88,15 @@ pub(super) fn run(
     programs: &BTreeMap<&'static str, Program>,
     bootstrap: &str,
     logs: &Path,
-) -> Vec<Outcome> {
+) -> Vec<CaseOutcome> {
     thread::scope(|scope| {
         let runs = ASSIGNORS.map(|assignor| {
             scope.spawn(move || Group::new(programs, bootstrap, logs, assignor)?.play())
         });
         let outcomes = runs.into_iter().map(|run| match run.join() {
-            Ok(Ok(())) => Outcome::Passed,
-            Ok(Err(error)) => Outcome::Failed(format!("{error:#}")),
-            Err(_) => Outcome::Failed("it panicked".to_owned()),
+            Ok(Ok(())) => CaseOutcome::Passed,
+            Ok(Err(error)) => CaseOutcome::Failed(format!("{error:#}")),
+            Err(_) => CaseOutcome::Failed("it panicked".to_owned()),
         });
         outcomes.collect()
     })

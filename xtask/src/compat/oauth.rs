@@ -17,7 +17,7 @@ use regex::Regex;
 use super::{
     Arguments, STOP_LIMIT, cases,
     client::{self, Build, Program},
-    execution::{self, CaseContext, Outcome},
+    execution::{self, CaseContext, CaseOutcome},
 };
 use crate::workspace;
 
@@ -144,8 +144,8 @@ fn check(program: &Program, client: &str, folder: &Path, port: u16) -> anyhow::R
         };
         let outcome = execution::finish(execution::start(program, &place, case)?, &place, case)?;
         let is_expected = match (&outcome, error) {
-            (Outcome::Passed, None) => true,
-            (Outcome::Failed(said), Some(pattern)) => Regex::new(pattern)?.is_match(said),
+            (CaseOutcome::Passed, None) => true,
+            (CaseOutcome::Failed(said), Some(pattern)) => Regex::new(pattern)?.is_match(said),
             _ => false,
         };
         ensure!(

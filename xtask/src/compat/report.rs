@@ -8,7 +8,7 @@ use super::{
     Findings, Subject,
     cases::Case,
     client::Client,
-    execution::Outcome,
+    execution::CaseOutcome,
     matrix::{Exception, Mark, Matrix, Table, Tested},
     mixed,
 };
@@ -29,7 +29,7 @@ pub(super) struct Column {
     /// The reason why the client did not run.
     skipped: Option<String>,
     /// In the order of the cases.
-    pub(super) outcomes: Vec<(Subject, Vec<Outcome>)>,
+    pub(super) outcomes: Vec<(Subject, Vec<CaseOutcome>)>,
 }
 
 impl Column {
@@ -48,7 +48,7 @@ impl Column {
         }
     }
 
-    fn outcome(&self, subject: Subject, number: usize) -> Option<&Outcome> {
+    fn outcome(&self, subject: Subject, number: usize) -> Option<&CaseOutcome> {
         let (_, outcomes) = self.outcomes.iter().find(|(s, _)| *s == subject)?;
         outcomes.get(number)
     }
@@ -76,7 +76,7 @@ impl Results {
         let outcomes = self.columns.iter().flat_map(|column| &column.outcomes);
         outcomes
             .flat_map(|(_, outcomes)| outcomes)
-            .filter(|outcome| matches!(outcome, Outcome::Failed(_)))
+            .filter(|outcome| matches!(outcome, CaseOutcome::Failed(_)))
             .count()
     }
 
@@ -86,9 +86,9 @@ impl Results {
         let marks: Vec<_> = outcomes
             .flatten()
             .map(|outcome| match outcome {
-                Outcome::Passed => "ok",
-                Outcome::Failed(_) => "FAIL",
-                Outcome::Cannot(_) => "-",
+                CaseOutcome::Passed => "ok",
+                CaseOutcome::Failed(_) => "FAIL",
+                CaseOutcome::Cannot(_) => "-",
             })
             .collect();
         marks.join(" ")
@@ -162,11 +162,11 @@ pub(super) enum MixedResults {
     /// The group did not run, for this reason.
     Skipped(String),
     /// The outcomes for each broker and assignor.
-    Played(Vec<(Subject, Vec<Outcome>)>),
+    Played(Vec<(Subject, Vec<CaseOutcome>)>),
 }
 
 impl MixedResults {
-    fn played(&self) -> &[(Subject, Vec<Outcome>)] {
+    fn played(&self) -> &[(Subject, Vec<CaseOutcome>)] {
         match self {
             Self::Skipped(_) => &[],
             Self::Played(outcomes) => outcomes,
@@ -179,7 +179,7 @@ impl MixedResults {
 
     pub(super) fn failures(&self) -> usize {
         let outcomes = self.played().iter().flat_map(|(_, outcomes)| outcomes);
-        outcomes.filter(|it| **it != Outcome::Passed).count()
+        outcomes.filter(|it| **it != CaseOutcome::Passed).count()
     }
 
     /// The text for a terminal.
@@ -191,8 +191,8 @@ impl MixedResults {
         for (subject, outcomes) in self.played() {
             for (assignor, outcome) in mixed::cases().iter().zip(outcomes) {
                 let outcome = match outcome {
-                    Outcome::Passed => "ok",
-                    Outcome::Failed(reason) | Outcome::Cannot(reason) => reason,
+                    CaseOutcome::Passed => "ok",
+                    CaseOutcome::Failed(reason) | CaseOutcome::Cannot(reason) => reason,
                 };
                 lines.push(format!(
                     "mixed group, {assignor}, {}: {outcome}",
@@ -220,14 +220,14 @@ fn not_run(cases: &[&str], reason: &str) -> Vec<Exception> {
 }
 
 /// Groups the cases that did not pass by their reasons.
-fn exceptions(cases: &[&str], outcomes: &[(Subject, Vec<Outcome>)]) -> Vec<Exception> {
+fn exceptions(cases: &[&str], outcomes: &[(Subject, Vec<CaseOutcome>)]) -> Vec<Exception> {
     let mut found: Vec<Exception> = Vec::new();
     for (subject, outcomes) in outcomes {
         for (case, outcome) in cases.iter().map(ToString::to_string).zip(outcomes) {
             let (mark, reason) = match outcome {
-                Outcome::Passed => continue,
-                Outcome::Cannot(reason) => (Mark::Unsupported, reason.clone()),
-                Outcome::Failed(reason) => (Mark::FailedOn(*subject), reason.clone()),
+                CaseOutcome::Passed => continue,
+                CaseOutcome::Cannot(reason) => (Mark::Unsupported, reason.clone()),
+                CaseOutcome::Failed(reason) => (Mark::FailedOn(*subject), reason.clone()),
             };
             match found
                 .iter_mut()
@@ -287,7 +287,7 @@ mod tests {
     use super::*;
     use crate::compat::{cases, client, matrix::cell};
 
-    fn results(ours: &Outcome, theirs: &Outcome) -> Results {
+    fn results(ours: &CaseOutcome, theirs: &CaseOutcome) -> Results {
         let client = client::find(&["kcat".to_owned()]).expect("kcat is there");
         let cases = cases::named(&["seek".to_owned()]).expect("seek is a case");
         let mut results = Results::new(cases, vec![Subject::Odradek, Subject::Kafka]);
@@ -302,8 +302,8 @@ mod tests {
 
     #[test]
     fn a_row_has_our_mark_and_then_kafkas() {
-        let failed = Outcome::Failed("no record".to_owned());
-        let results = results(&failed, &Outcome::Passed);
+        let failed = CaseOutcome::Failed("no record".to_owned());
+        let results = results(&failed, &CaseOutcome::Passed);
         let table = results.table();
         let row = table.lines().last().unwrap_or_default();
         assert_eq!(
@@ -320,7 +320,7 @@ mod tests {
 
     #[test]
     fn what_a_client_cannot_do_is_said_once_and_is_no_failure() {
-        let cannot = Outcome::Cannot("no such call".to_owned());
+        let cannot = CaseOutcome::Cannot("no such call".to_owned());
         let results = results(&cannot, &cannot);
         assert_eq!(results.remarks(), ["kcat: seek: no such call"]);
         assert_eq!(cell(&results.tested()[0].exceptions, "seek"), "– –");

@@ -17,7 +17,7 @@ use super::{
     Arguments, Run, STOP_LIMIT, Subject,
     cases::{self, Case},
     client::{self, Build, Client, Program},
-    execution::{self, CaseContext, Outcome},
+    execution::{self, CaseContext, CaseOutcome},
     remove,
 };
 use crate::{
@@ -155,11 +155,14 @@ impl Ground<'_> {
             environment: &self.environment(access)?,
         };
         let outcomes = execution::run_all(program, &place, &self.cases)?;
-        let passed = outcomes.iter().filter(|it| **it == Outcome::Passed).count();
+        let passed = outcomes
+            .iter()
+            .filter(|it| **it == CaseOutcome::Passed)
+            .count();
         println!("{name}: {passed} passed");
         counts.passed += passed;
         for (case, outcome) in self.cases.iter().zip(outcomes) {
-            if let Outcome::Failed(reason) = outcome {
+            if let CaseOutcome::Failed(reason) = outcome {
                 println!("{name}: {} failed: {reason}", case.name);
                 counts.failed += 1;
             }

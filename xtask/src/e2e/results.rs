@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use anyhow::ensure;
 
-pub(super) enum Outcome {
+pub(super) enum ScenarioOutcome {
     Passed {
         /// The longest time without an acknowledgement, as the median of all runs with a client.
         longest_gap_ms: Option<f64>,
@@ -13,7 +13,7 @@ pub(super) enum Outcome {
     Failed(anyhow::Error),
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for ScenarioOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Passed { longest_gap_ms } => match longest_gap_ms {
@@ -28,17 +28,17 @@ impl fmt::Display for Outcome {
 
 /// Each scenario with its outcome and its duration. Displayed as a table.
 #[derive(Default)]
-pub(super) struct Results(Vec<(String, Outcome, Duration)>);
+pub(super) struct Results(Vec<(String, ScenarioOutcome, Duration)>);
 
 impl Results {
-    pub(super) fn add(&mut self, scenario: String, outcome: Outcome, duration: Duration) {
+    pub(super) fn add(&mut self, scenario: String, outcome: ScenarioOutcome, duration: Duration) {
         self.0.push((scenario, outcome, duration));
     }
 
     /// Fails if any scenario has failed.
     pub(super) fn verdict(&self) -> anyhow::Result<()> {
         let rows = self.0.iter();
-        let failed = rows.filter(|(_, outcome, _)| matches!(outcome, Outcome::Failed(_)));
+        let failed = rows.filter(|(_, outcome, _)| matches!(outcome, ScenarioOutcome::Failed(_)));
         let names: Vec<&str> = failed.map(|(scenario, ..)| scenario.as_str()).collect();
         ensure!(names.is_empty(), "failed scenarios: {}", names.join(" "));
         Ok(())
@@ -64,11 +64,19 @@ mod tests {
     fn all_results_are_listed_and_only_a_failure_fails_the_run() {
         let mut results = Results::default();
         let time = Duration::from_secs(7);
-        results.add("a".into(), Outcome::Skipped("needs jq".into()), time);
+        results.add(
+            "a".into(),
+            ScenarioOutcome::Skipped("needs jq".into()),
+            time,
+        );
         assert!(results.verdict().is_ok());
-        results.add("b".into(), Outcome::Failed(anyhow!("exit status: 1")), time);
+        results.add(
+            "b".into(),
+            ScenarioOutcome::Failed(anyhow!("exit status: 1")),
+            time,
+        );
         let longest_gap_ms = Some(80.0);
-        results.add("c".into(), Outcome::Passed { longest_gap_ms }, time);
+        results.add("c".into(), ScenarioOutcome::Passed { longest_gap_ms }, time);
         assert_eq!(
             results.to_string(),
             "a                         7 s  skipped: needs jq\n\

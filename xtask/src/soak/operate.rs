@@ -66,7 +66,7 @@ const VERBS: [Verb; 7] = [
 #[derive(Debug, Default)]
 pub(super) struct Operator(usize);
 
-struct Step<'a, 'b>(&'a mut Rig<'b>);
+struct OperatorStep<'a, 'b>(&'a mut Rig<'b>);
 
 impl Operator {
     pub(super) fn step(&mut self, rig: &mut Rig<'_>) -> anyhow::Result<()> {
@@ -75,13 +75,13 @@ impl Operator {
         let logs = voters.map(|id| Ok(rig.cluster.data(id)?.join("__quorum")));
         let mark = Mark::set(logs.collect::<anyhow::Result<_>>()?)?;
         let is_killing = rig.random.u32(0..STEPS_PER_KILL) == 0;
-        let verb = Step(rig).choose(self.0);
+        let verb = OperatorStep(rig).choose(self.0);
         self.0 += 1;
         let and_kill = if is_killing { ", and a kill" } else { "" };
         let brokers = rig.cluster.ids();
         rig.monitor
             .note(format!("{verb:?}{and_kill}; brokers {brokers:?}"));
-        Step(rig).run(verb, is_killing)?;
+        OperatorStep(rig).run(verb, is_killing)?;
         if !is_killing {
             rig.heal()?;
             mark.check_in_sync(MIN_IN_SYNC)?;
@@ -90,7 +90,7 @@ impl Operator {
     }
 }
 
-impl Step<'_, '_> {
+impl OperatorStep<'_, '_> {
     /// Chooses each verb once, and then at random, as far as the number of brokers allows.
     fn choose(&mut self, step: usize) -> Verb {
         let first = VERBS.get(step).copied();

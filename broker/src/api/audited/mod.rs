@@ -26,12 +26,12 @@ use super::{
 };
 use crate::audit::{
     change::{Change, NotAudited},
-    event::{Event, Kind, Outcome},
+    event::{Event, EventOutcome, Kind},
 };
 use plan::{Decode, Plan};
 use target::{Results, Target};
 
-type Answered = (ErrorCode, Option<String>);
+type PartResult = (ErrorCode, Option<String>);
 
 /// Like [`route`], with the events of the request's changes.
 pub(super) fn start(
@@ -69,12 +69,12 @@ pub(super) fn start(
             if is_strict || allowed.contains(&target.key) {
                 attempted.push(change);
             } else {
-                change.event.outcome = Outcome::Denied;
+                change.event.outcome = EventOutcome::Denied;
             }
         }
         if ctx.services.audit.attempt(attempted).await.is_err() {
             for (_, change) in &mut changes {
-                change.event.outcome = Outcome::Failure;
+                change.event.outcome = EventOutcome::Failure;
             }
             return refuse(&ctx, request, decode).await;
         }
@@ -118,7 +118,7 @@ fn begin(ctx: &RequestContext, mut target: Target) -> (Target, Change) {
 }
 
 fn finish(changes: Vec<(Target, Change)>, response: &mut dyn Results) {
-    let mut results = BTreeMap::<Option<String>, Vec<Answered>>::new();
+    let mut results = BTreeMap::<Option<String>, Vec<PartResult>>::new();
     response.visit(&mut |key, code, message| {
         results
             .entry(key.map(str::to_owned))
@@ -143,17 +143,20 @@ fn finish(changes: Vec<(Target, Change)>, response: &mut dyn Results) {
 }
 
 /// A change has succeeded if any part of it was made.
-fn end(change: &mut Change, parts: &[Answered]) {
-    let has = |outcome: &Outcome| parts.iter().any(|it| Outcome::of(it.0) == *outcome);
+fn end(change: &mut Change, parts: &[PartResult]) {
+    let has = |outcome: &EventOutcome| parts.iter().any(|it| EventOutcome::of(it.0) == *outcome);
     let ranked = [
-        Outcome::Success,
-        Outcome::Unknown,
-        Outcome::Denied,
-        Outcome::Failure,
+        EventOutcome::Success,
+        EventOutcome::Unknown,
+        EventOutcome::Denied,
+        EventOutcome::Failure,
     ];
-    let outcome = ranked.into_iter().find(has).unwrap_or(Outcome::Unknown);
+    let outcome = ranked
+        .into_iter()
+        .find(has)
+        .unwrap_or(EventOutcome::Unknown);
     // A change that this broker's ACLs deny stays denied, unless the controller says otherwise.
-    if outcome == Outcome::Unknown && change.event.outcome == Outcome::Denied {
+    if outcome == EventOutcome::Unknown && change.event.outcome == EventOutcome::Denied {
         return;
     }
     let failed: Vec<_> = parts.iter().filter(|it| it.0.is_error()).collect();
@@ -170,7 +173,7 @@ fn end(change: &mut Change, parts: &[Answered]) {
 
 /// The guards know how to refuse each request. So it runs without any right, and then gets the
 /// true reason.
-async fn refuse(ctx: &RequestContext, mut request: Request, decode: Decode) -> super::Outcome {
+async fn refuse(ctx: &RequestContext, mut request: Request, decode: Decode) -> super::Answered {
     request.check = Check::DenyAll;
     let denial = start_here(&ctx.services, &ctx.connection, &request)?.await?;
     let Some(mut response) = denial.as_ref().and_then(|it| decode(&request, &it.frame)) else {

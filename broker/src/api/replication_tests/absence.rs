@@ -6,7 +6,7 @@ use odradek_protocol::{
     LeaderEpoch,
     records::{
         BatchBuilder, BatchRecords, Batches,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_storage::{
@@ -67,7 +67,7 @@ async fn begin_transaction(leader: &Arc<Partition>, key: &str, value: &str) {
     append(leader, batch.transactional(), confirmed).await;
 }
 
-async fn end_transaction(leader: &Arc<Partition>, outcome: Outcome) -> i64 {
+async fn end_transaction(leader: &Arc<Partition>, outcome: TransactionOutcome) -> i64 {
     let marker = EndTransactionMarker {
         outcome,
         coordinator_epoch: 0,
@@ -164,12 +164,12 @@ async fn start(replicas: &[i32]) -> (Cluster, Arc<Partition>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_missed_a_purged_marker_is_copied_again() {
-    for outcome in [Outcome::Abort, Outcome::Commit] {
+    for outcome in [TransactionOutcome::Abort, TransactionOutcome::Commit] {
         let (cluster, leader) = start(&ALL).await;
         begin_transaction(&leader, "kept", "bad").await;
         leave(&cluster, 3);
         let marker = end_transaction(&leader, outcome).await;
-        if outcome == Outcome::Commit {
+        if outcome == TransactionOutcome::Commit {
             put(&leader, "kept", Some("good")).await;
         }
         purge(&leader, &leader, marker).await;

@@ -7,7 +7,7 @@ use odradek_protocol::{
     LeaderEpoch,
     records::{
         BatchBuilder,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_replication::Purpose;
@@ -90,7 +90,7 @@ fn in_transaction(offset: i64, producer_epoch: i16, sequence: i32) -> BatchBuild
 
 fn commit(producer_epoch: i16, coordinator_epoch: i32) -> BatchBuilder {
     let marker = EndTransactionMarker {
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch,
     };
     BatchBuilder::end_transaction(PRODUCER, producer_epoch, marker, 1_000_000).leader_epoch(0)

@@ -39,7 +39,7 @@ use crate::api::{
 };
 use crate::audit::{
     change::{Change, NotAudited},
-    event::{Event, Kind, Outcome},
+    event::{Event, EventOutcome, Kind},
 };
 use crate::coordinator::Coordinator;
 
@@ -203,7 +203,7 @@ async fn create_missing(
         let code = outcome
             .as_ref()
             .map_or_else(|it| it.code, |_| ErrorCode::None);
-        change.end(Outcome::of(code), None);
+        change.end(EventOutcome::of(code), None);
     }
     let errors = names
         .into_iter()

@@ -4,7 +4,7 @@
 use odradek_coordinator::{connection_order::OldConnection, transaction::ProducerIdentity};
 use odradek_protocol::{
     messages::end_txn::{EndTxnRequest, EndTxnResponse},
-    records::control::Outcome,
+    records::control::TransactionOutcome,
 };
 
 use crate::{
@@ -29,9 +29,9 @@ pub(in crate::api) async fn handle(
         epoch: request.producer_epoch,
     };
     let outcome = if request.committed {
-        Outcome::Commit
+        TransactionOutcome::Commit
     } else {
-        Outcome::Abort
+        TransactionOutcome::Abort
     };
     let protocol = if EPOCHS_FROM <= ctx.api_version {
         Protocol::Newer

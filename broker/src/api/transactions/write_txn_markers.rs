@@ -10,7 +10,7 @@ use odradek_protocol::{
         WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
         WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
     },
-    records::control::Outcome,
+    records::control::TransactionOutcome,
 };
 
 use crate::{
@@ -80,9 +80,9 @@ fn end_of(marker: &WritableTxnMarker) -> EndOfTransaction {
             epoch: marker.producer_epoch,
         },
         outcome: if marker.transaction_result {
-            Outcome::Commit
+            TransactionOutcome::Commit
         } else {
-            Outcome::Abort
+            TransactionOutcome::Abort
         },
         participants: marker.participants.clone(),
         coordinator_epoch: marker.coordinator_epoch,

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use odradek_protocol::records::control::Outcome;
+use odradek_protocol::records::control::TransactionOutcome;
 
 use super::{CommittedOffset, GroupOffsets};
 
@@ -69,7 +69,7 @@ impl GroupOffsets {
 
     /// Applies a marker of `producer` that the log has stored. Offsets that are still in flight
     /// come after the marker, so it does not apply to them.
-    pub(crate) fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
+    pub(crate) fn end_transaction(&mut self, producer: i64, outcome: TransactionOutcome) {
         for staged in std::mem::take(&mut self.staged) {
             if staged.producer != producer || !staged.is_in_log {
                 self.staged.push(staged);
@@ -81,11 +81,11 @@ impl GroupOffsets {
                 committed,
                 ..
             } = staged;
-            if outcome == Outcome::Commit {
+            if outcome == TransactionOutcome::Commit {
                 // This offset replaces all earlier staged offsets of the partition.
                 self.drop_staged(|it| it.partition == partition && it.topic == topic);
             }
-            let committed = (outcome == Outcome::Commit).then_some(committed);
+            let committed = (outcome == TransactionOutcome::Commit).then_some(committed);
             self.settle(&topic, partition, committed);
         }
     }

@@ -35,9 +35,9 @@ fn a_position_counts_when_its_transaction_is_committed() {
     assert!(offsets.is_staged("t", 0) && !offsets.is_staged("t", 1));
     assert_eq!(offset(&offsets), None);
     assert!(!offsets.is_empty());
-    offsets.end_transaction(2, Outcome::Commit);
+    offsets.end_transaction(2, TransactionOutcome::Commit);
     assert!(offsets.is_staged("t", 0));
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(5));
     assert!(!offsets.is_staged("t", 0) && !offsets.is_in_flight("t", 0));
 }
@@ -45,7 +45,7 @@ fn a_position_counts_when_its_transaction_is_committed() {
 #[test]
 fn nothing_is_left_of_an_aborted_transaction() {
     let (mut offsets, _) = staged(&[(1, 5), (1, 6)]);
-    offsets.end_transaction(1, Outcome::Abort);
+    offsets.end_transaction(1, TransactionOutcome::Abort);
     assert_eq!(offsets, GroupOffsets::default());
 }
 
@@ -54,13 +54,13 @@ fn the_later_record_counts_whichever_transaction_ends_first() {
     for order in [[1, 2], [2, 1]] {
         let (mut offsets, _) = staged(&[(1, 5), (2, 7)]);
         for producer in order {
-            offsets.end_transaction(producer, Outcome::Commit);
+            offsets.end_transaction(producer, TransactionOutcome::Commit);
         }
         assert_eq!(offset(&offsets), Some(7), "{order:?}");
     }
     let (mut offsets, _) = staged(&[(1, 5), (2, 7)]);
-    offsets.end_transaction(2, Outcome::Abort);
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(2, TransactionOutcome::Abort);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(5));
 }
 
@@ -71,9 +71,9 @@ fn a_plain_commit_replaces_what_was_staged_before_it_and_not_what_comes_later() 
     offsets.stage(2, &topic, 0, at(9));
     offsets.end_commit(&topic, 0, Some(at(7)));
     offsets.staged_in_log(2, 1);
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(7));
-    offsets.end_transaction(2, Outcome::Commit);
+    offsets.end_transaction(2, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(9));
     assert!(!offsets.is_in_flight("t", 0));
 }
@@ -82,7 +82,7 @@ fn a_plain_commit_replaces_what_was_staged_before_it_and_not_what_comes_later() 
 fn a_position_that_is_deleted_does_not_come_back() {
     let (mut offsets, _) = staged(&[(1, 5)]);
     offsets.remove("t", 0);
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offsets, GroupOffsets::default());
 }
 
@@ -91,7 +91,7 @@ fn what_the_log_refused_was_never_staged() {
     let (mut offsets, topic) = staged(&[(1, 5)]);
     offsets.stage(1, &topic, 0, at(6));
     offsets.staged_refused(1, 1);
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(5));
 }
 
@@ -99,9 +99,9 @@ fn what_the_log_refused_was_never_staged() {
 fn a_marker_does_not_apply_to_a_position_behind_it() {
     let (mut offsets, topic) = staged(&[(1, 5)]);
     offsets.stage(1, &topic, 0, at(6));
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(5));
     offsets.staged_in_log(1, 1);
-    offsets.end_transaction(1, Outcome::Commit);
+    offsets.end_transaction(1, TransactionOutcome::Commit);
     assert_eq!(offset(&offsets), Some(6));
 }

@@ -13,7 +13,7 @@ use odradek_coordinator::{
     transaction::ProducerIdentity,
 };
 use odradek_protocol::{
-    EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::Outcome,
+    EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::TransactionOutcome,
 };
 use tokio::time::Instant;
 
@@ -115,7 +115,7 @@ impl Coordinator {
         &self,
         partition: i32,
         producer: i64,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         marker: Marker,
     ) -> Result<Appending, GroupError> {
         let shard = self.shards.of_partition(partition);

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     ShareStates,
-    operation::{Key, Operation, Outcome, SharePartitionId, State},
+    operation::{Key, Operation, OperationResult, SharePartitionId, State},
 };
 
 /// How long an operation is repeated while its coordinator is missing or loads.
@@ -113,7 +113,12 @@ impl ShareStates {
 
     /// Carries out one operation. After `CoordinatorNotAvailable`, or if the future is dropped, the
     /// operation may still take effect.
-    pub(crate) async fn call(&self, key: &Key, operation: Operation, asked: &State) -> Outcome {
+    pub(crate) async fn call(
+        &self,
+        key: &Key,
+        operation: Operation,
+        asked: &State,
+    ) -> OperationResult {
         let attempts = async {
             let mut pause = PAUSE_MIN;
             loop {

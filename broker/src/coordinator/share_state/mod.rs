@@ -43,7 +43,7 @@ use crate::{
 };
 pub(crate) use calls::Summary;
 pub(crate) use operation::SharePartitionId;
-use operation::{Key, Operation, Outcome, State};
+use operation::{Key, Operation, OperationResult, State};
 use remote::Remote;
 use shard::ShareShard;
 
@@ -148,7 +148,12 @@ impl ShareStates {
     }
 
     /// Carries out an operation on a state that this broker coordinates.
-    pub(crate) async fn execute(&self, key: &Key, operation: Operation, asked: State) -> Outcome {
+    pub(crate) async fn execute(
+        &self,
+        key: &Key,
+        operation: Operation,
+        asked: State,
+    ) -> OperationResult {
         let shard = self.shards.shard_of(&key.name());
         let shard = shard.ok_or(ErrorCode::NotCoordinator)?;
         if operation == Operation::Initialize && !exists(&self.metadata.image(), key.id) {

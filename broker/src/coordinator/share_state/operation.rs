@@ -76,4 +76,4 @@ impl Default for State {
 }
 
 /// The error is Kafka's code, because it may come from another broker.
-pub(crate) type Outcome = Result<State, ErrorCode>;
+pub(crate) type OperationResult = Result<State, ErrorCode>;

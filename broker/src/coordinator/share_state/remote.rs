@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{
-    operation::{Key, Operation, Outcome, SharePartitionId, State},
+    operation::{Key, Operation, OperationResult, SharePartitionId, State},
     wire::{Delete, Each, Initialize, Read, StateRequest, Summarize, Write},
 };
 use crate::{machine::tasks::Tasks, peer::brokers::BrokerConnections};
@@ -29,7 +29,7 @@ struct Route {
     operation: Operation,
 }
 
-type Waiting = ((SharePartitionId, State), oneshot::Sender<Outcome>);
+type Waiting = ((SharePartitionId, State), oneshot::Sender<OperationResult>);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Remote {
         key: &Key,
         operation: Operation,
         asked: State,
-    ) -> Outcome {
+    ) -> OperationResult {
         let (reply, outcome) = oneshot::channel();
         let route = Route {
             broker,
@@ -120,7 +120,7 @@ impl Remote {
         &self,
         route: &Route,
         asked: Each<State>,
-    ) -> Option<Vec<Outcome>> {
+    ) -> Option<Vec<OperationResult>> {
         let lane = route.group.bytes().fold(0, u8::wrapping_add) % LANES;
         let connection = self.peers.to(route.broker, lane).await.ok()?;
         let response = connection.call(&R::new(&route.group, asked)).await;

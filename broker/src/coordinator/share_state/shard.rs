@@ -11,7 +11,7 @@ use std::{
 
 use odradek_protocol::{
     ErrorCode,
-    records::{BatchRecords, control::Outcome},
+    records::{BatchRecords, control::TransactionOutcome},
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
@@ -217,5 +217,5 @@ impl Replay for Loading {
     }
 
     /// No transaction writes to this topic.
-    fn end_transaction(&mut self, _producer: i64, _outcome: Outcome) {}
+    fn end_transaction(&mut self, _producer: i64, _outcome: TransactionOutcome) {}
 }

@@ -12,7 +12,7 @@ pub(crate) use odradek_protocol::messages::{
 use odradek_protocol::{ErrorCode, messages, request::Request};
 use uuid::Uuid;
 
-use super::operation::{Operation, Outcome, SharePartitionId, State};
+use super::operation::{Operation, OperationResult, SharePartitionId, State};
 
 /// One value for each partition.
 pub(crate) type Each<T> = Vec<(SharePartitionId, T)>;
@@ -26,9 +26,9 @@ pub(crate) trait StateRequest: Request {
     /// Takes the group and the arguments out of the request.
     fn take(&mut self) -> (String, Each<State>);
 
-    fn respond(outcomes: Each<Outcome>) -> Self::Response;
+    fn respond(outcomes: Each<OperationResult>) -> Self::Response;
 
-    fn outcomes(response: Self::Response) -> Vec<Outcome>;
+    fn outcomes(response: Self::Response) -> Vec<OperationResult>;
 }
 
 /// Converts the values, and puts neighbours with the same topic together.
@@ -78,7 +78,7 @@ macro_rules! state_requests {
                 (group_id, asked.collect())
             }
 
-            fn respond(outcomes: Each<Outcome>) -> Self::Response {
+            fn respond(outcomes: Each<OperationResult>) -> Self::Response {
                 use messages::$module::{PartitionResult, $response, $result};
                 let topics = by_topic(outcomes, |SharePartitionId { partition, .. }, outcome| {
                     let error_code = outcome.as_ref().err().copied().unwrap_or(ErrorCode::None);
@@ -89,7 +89,7 @@ macro_rules! state_requests {
                 $response { results: topics.collect() }
             }
 
-            fn outcomes(response: Self::Response) -> Vec<Outcome> {
+            fn outcomes(response: Self::Response) -> Vec<OperationResult> {
                 let results = response.results.into_iter().flat_map(|it| it.partitions);
                 let outcomes = results.map(|it| match it.error_code {
                     ErrorCode::None => Ok(State { $($told: it.$told,)* ..State::default() }),

@@ -17,7 +17,7 @@ use odradek_coordinator::{
 use odradek_protocol::{
     BrokerId, TopicPartition,
     messages::broker_document::{BrokerDocumentRequest, OPEN_TRANSACTIONS},
-    records::{BatchRecords, control::Outcome},
+    records::{BatchRecords, control::TransactionOutcome},
     transaction_records::TransactionStatus,
 };
 use serde::{Deserialize, Serialize};
@@ -98,10 +98,10 @@ impl Search {
 }
 
 impl Answer {
-    pub(super) fn outcome(&self, number: usize) -> Option<Outcome> {
+    pub(super) fn outcome(&self, number: usize) -> Option<TransactionOutcome> {
         match self.is_committed.get(&number)? {
-            true => Some(Outcome::Commit),
-            false => Some(Outcome::Abort),
+            true => Some(TransactionOutcome::Commit),
+            false => Some(TransactionOutcome::Abort),
         }
     }
 
@@ -138,7 +138,7 @@ impl Replay for Searches {
     }
 
     /// No transaction writes to this topic.
-    fn end_transaction(&mut self, _producer: i64, _outcome: Outcome) {}
+    fn end_transaction(&mut self, _producer: i64, _outcome: TransactionOutcome) {}
 }
 
 impl Transactions {
@@ -248,7 +248,7 @@ impl Transactions {
         let found = found.filter_map(|(number, it)| Some((number, it.outcome()?)));
         Some(
             found
-                .map(|(number, it)| (number, it == Outcome::Commit))
+                .map(|(number, it)| (number, it == TransactionOutcome::Commit))
                 .collect(),
         )
     }

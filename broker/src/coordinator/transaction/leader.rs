@@ -19,7 +19,7 @@ use odradek_protocol::{
     LeaderEpoch, TopicPartition,
     records::{
         BatchBuilder,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_storage::{
@@ -50,7 +50,7 @@ const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EndOfTransaction {
     pub(crate) producer: ProducerIdentity,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: TransactionOutcome,
     /// The leader epoch of the coordinator's log.
     pub(crate) coordinator_epoch: i32,
     pub(crate) version: TransactionVersion,
@@ -119,7 +119,7 @@ pub(crate) struct MarkerWriter {
     pub(crate) groups: Arc<Coordinator>,
     pub(crate) clock: Clock,
     /// The outcomes that [`orphans`](super::orphans) has found.
-    pub(super) outcomes: Arc<Mutex<BTreeMap<OpenTransaction, Outcome>>>,
+    pub(super) outcomes: Arc<Mutex<BTreeMap<OpenTransaction, TransactionOutcome>>>,
     pub(super) overdue: Arc<Mutex<OverdueMarkers>>,
 }
 

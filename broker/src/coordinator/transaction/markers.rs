@@ -22,7 +22,7 @@ use odradek_protocol::{
     messages::write_txn_markers::{
         WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
     },
-    records::control::Outcome,
+    records::control::TransactionOutcome,
     topic_partition::by_topic,
 };
 use odradek_storage::producer_state::TransactionError as LogTransactionError;
@@ -144,8 +144,8 @@ impl Markers {
     /// protocol, a leader that has lost records needs the time of each decision.
     fn participants(&self, transaction: &Transaction) -> Option<Bytes> {
         let image = self.metadata.image();
-        let needs_partitions =
-            transaction.decision() == Some(Outcome::Commit) && image.tier.bucket().is_some();
+        let needs_partitions = transaction.decision() == Some(TransactionOutcome::Commit)
+            && image.tier.bucket().is_some();
         let needs_time = transaction.version == TransactionVersion::Older;
         let listed = transaction.partitions.iter().filter(|_| needs_partitions);
         let folders = listed.filter_map(|it| {
@@ -216,7 +216,7 @@ impl Markers {
             markers: vec![WritableTxnMarker {
                 producer_id: end.producer.id,
                 producer_epoch: end.producer.epoch,
-                transaction_result: end.outcome == Outcome::Commit,
+                transaction_result: end.outcome == TransactionOutcome::Commit,
                 topics: topics.collect(),
                 coordinator_epoch: end.coordinator_epoch,
                 transaction_version: end.version as i8,

@@ -34,7 +34,7 @@ use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, LeaderEpoch, TopicPartition,
     messages::peer_hello,
-    records::{Compression, control::Outcome},
+    records::{Compression, control::TransactionOutcome},
 };
 use tokio::time::{Instant, timeout_at};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -361,7 +361,7 @@ impl Transactions {
         &self,
         transactional_id: &str,
         producer: ProducerIdentity,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         protocol: Protocol,
     ) -> Result<ProducerIdentity, TransactionError> {
         let version = protocol.version();

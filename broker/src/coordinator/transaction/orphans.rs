@@ -18,7 +18,7 @@ use odradek_coordinator::{
     transaction::{ProducerIdentity, TransactionVersion},
 };
 use odradek_metadata::{MetadataImage, PartitionImage, TopicImage, loss::Cause};
-use odradek_protocol::{TopicPartition, records::control::Outcome};
+use odradek_protocol::{TopicPartition, records::control::TransactionOutcome};
 use odradek_replication::{Purpose, ReplicaState};
 use odradek_storage::producer_state::ProducerSummary;
 use tokio::time::sleep;
@@ -149,7 +149,7 @@ impl Transactions {
                 _ if is_active && !suspect.is_doubtful => continue,
                 Some(outcome) => outcome,
                 None if !is_active && !is_complete => continue,
-                None if self.report_lost_outcome(suspect).await => Outcome::Abort,
+                None if self.report_lost_outcome(suspect).await => TransactionOutcome::Abort,
                 None => continue,
             };
             let outcomes = &self.markers.writer.outcomes;
@@ -240,7 +240,7 @@ impl Transactions {
     }
 
     /// Writes the marker of an orphan. After a failure, the next round tries again.
-    async fn mark(&self, suspect: &Suspect, outcome: Outcome) {
+    async fn mark(&self, suspect: &Suspect, outcome: TransactionOutcome) {
         let Suspect {
             partition,
             producer,

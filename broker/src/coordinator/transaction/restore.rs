@@ -13,7 +13,7 @@ use bytes::Bytes;
 use odradek_coordinator::transaction::Transaction;
 use odradek_metadata::loss::Loss;
 use odradek_protocol::{
-    records::{BatchRecords, Record, control::Outcome},
+    records::{BatchRecords, Record, control::TransactionOutcome},
     transaction_records::{self, TransactionValue},
 };
 
@@ -88,7 +88,7 @@ impl Replay for Loading {
     }
 
     /// No transaction writes to this topic.
-    fn end_transaction(&mut self, _producer: i64, _outcome: Outcome) {}
+    fn end_transaction(&mut self, _producer: i64, _outcome: TransactionOutcome) {}
 }
 
 #[cfg(test)]

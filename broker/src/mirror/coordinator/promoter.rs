@@ -21,7 +21,7 @@ use super::{
     findings::{ByTopic, Findings, Job, problem},
     observation::{Observation, StoredMirror, Topic},
     observe,
-    promotion::{self, QuietTimer, Step, by_topic},
+    promotion::{self, PromotionStep, QuietTimer, by_topic},
     sync,
 };
 
@@ -121,18 +121,18 @@ impl Running<'_> {
             })
         };
         let done = match step {
-            Step::Wait(blockers) => return self.with_waiting_topics(blockers),
-            Step::Stop => stop(true).await,
-            Step::Resume => stop(false).await,
-            Step::Promote(topics) => self.promote(topics).await,
+            PromotionStep::Wait(blockers) => return self.with_waiting_topics(blockers),
+            PromotionStep::Stop => stop(true).await,
+            PromotionStep::Resume => stop(false).await,
+            PromotionStep::Promote(topics) => self.promote(topics).await,
         };
         done.err().map_or_default(|it| self.for_all(&it))
     }
 
-    async fn forced(&self) -> Step {
+    async fn forced(&self) -> PromotionStep {
         let observation = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
         let mut step = promotion::finish(&observation, &self.topics);
-        if let Step::Promote(topics) = &mut step {
+        if let PromotionStep::Promote(topics) = &mut step {
             // A leader that is new or paused has not seen the source's last records.
             let memory = self.ctx.memory.lock();
             for topic in topics {
@@ -145,25 +145,27 @@ impl Running<'_> {
         step
     }
 
-    async fn planned(&self, history: &mut PromotionHistory) -> Step {
+    async fn planned(&self, history: &mut PromotionHistory) -> PromotionStep {
         if self.stored.mirror.is_paused {
-            return Step::Wait(self.for_all(&problem("Paused", "the mirror is paused; resume it")));
+            return PromotionStep::Wait(
+                self.for_all(&problem("Paused", "the mirror is paused; resume it")),
+            );
         }
         let (step, observation) = self.observe_step(history).await;
-        if !matches!(step, Step::Promote(_)) {
+        if !matches!(step, PromotionStep::Promote(_)) {
             return step;
         }
         match Box::pin(self.last_sync(&observation)).await {
             // The sync takes time, in which the source must not have changed either.
             Ok(blockers) if blockers.is_empty() => self.observe_step(history).await.0,
-            Ok(blockers) => Step::Wait(blockers),
-            Err(problem) => Step::Wait(self.for_all(&problem)),
+            Ok(blockers) => PromotionStep::Wait(blockers),
+            Err(problem) => PromotionStep::Wait(self.for_all(&problem)),
         }
     }
 
     /// Observes both clusters, and decides the next step. Fences the source if the user asked for
     /// it.
-    async fn observe_step(&self, history: &mut PromotionHistory) -> (Step, Observation) {
+    async fn observe_step(&self, history: &mut PromotionHistory) -> (PromotionStep, Observation) {
         let observation = observe::for_promotion(self.ctx, self.stored, &self.topics).await;
         let step = promotion::planned(
             &observation,
@@ -175,12 +177,12 @@ impl Running<'_> {
             return (step, observation);
         }
         // A fence would stop the producers for a promotion that cannot finish.
-        if step != Step::Resume && self.has_known_problem() {
+        if step != PromotionStep::Resume && self.has_known_problem() {
             let blockers = Box::pin(self.sync_settings(&observation)).await;
             let blockers = blockers.unwrap_or_else(|it| self.for_all(&it));
             if !blockers.is_empty() {
                 history.quiet = QuietTimer::default();
-                return (Step::Wait(blockers), observation);
+                return (PromotionStep::Wait(blockers), observation);
             }
         }
         if self.topics.iter().any(|it| {
@@ -200,8 +202,8 @@ impl Running<'_> {
         .await
         {
             history.quiet = QuietTimer::default();
-            if step != Step::Resume {
-                return (Step::Wait(self.for_all(&problem)), observation);
+            if step != PromotionStep::Resume {
+                return (PromotionStep::Wait(self.for_all(&problem)), observation);
             }
         }
         (step, observation)

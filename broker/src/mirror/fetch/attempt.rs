@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::{
     context::{Context, PartitionCopy, is_first_copy, is_verified},
-    problem::{CopyError, Failure, Problem},
+    problem::{CopyError, CopyFailure, Problem},
     rules::{self, FetchAction, FollowUp, GapRule, Requested},
 };
 use crate::{
@@ -45,7 +45,7 @@ pub(super) struct Attempt {
 
 /// The next step after a response.
 #[derive(Debug)]
-pub(super) enum Step {
+pub(super) enum AttemptStep {
     Idle,
     FollowUp(FollowUp),
     Write(Write),
@@ -127,16 +127,16 @@ impl Attempt {
         context: &Context,
         data: &PartitionData,
         is_full: bool,
-    ) -> Result<Step, CopyError> {
+    ) -> Result<AttemptStep, CopyError> {
         let (records, has_gaps) = match rules::decide(&self.requested, data)? {
             FetchAction::Append { records, has_gaps } => (records, has_gaps),
-            FetchAction::FollowUp(kind) => return Ok(Step::FollowUp(kind)),
+            FetchAction::FollowUp(kind) => return Ok(AttemptStep::FollowUp(kind)),
         };
         let position = &self.position;
         let offset = self.requested.offset;
         let (start, end) = (data.log_start_offset, data.high_watermark);
         if !position.is_blank && position.end < start {
-            return Ok(Step::FollowUp(FollowUp::OffsetOutOfRange));
+            return Ok(AttemptStep::FollowUp(FollowUp::OffsetOutOfRange));
         }
         let mut state = self.copy.state.lock();
         state.was_missing = false;
@@ -146,12 +146,12 @@ impl Attempt {
         {
             // The source has offsets again that it had deleted, and our log has no batch to
             // compare.
-            return Err(Failure::Recreated.into());
+            return Err(CopyFailure::Recreated.into());
         }
         if position.end < offset && start < offset {
             // A new leader of the source still has older records.
             state.source_start = start;
-            return Ok(Step::Idle);
+            return Ok(AttemptStep::Idle);
         }
         self.copy
             .partition
@@ -164,16 +164,16 @@ impl Attempt {
         }
         let is_withheld = data.records.is_empty() && offset < end && !is_full;
         if is_withheld && state.stalls(offset, self.began) {
-            return Ok(Step::FollowUp(FollowUp::TrailingGap(end)));
+            return Ok(AttemptStep::FollowUp(FollowUp::TrailingGap(end)));
         }
         if !records.is_empty() || position.start < start {
             let fetched = mirrored(records, data);
-            return Ok(Step::Write(Write::Append { fetched, has_gaps }));
+            return Ok(AttemptStep::Write(Write::Append { fetched, has_gaps }));
         }
         if !is_withheld {
             state.succeeded();
         }
-        Ok(Step::Idle)
+        Ok(AttemptStep::Idle)
     }
 
     /// Changes the log, and notes the result. Blocks.
@@ -237,11 +237,11 @@ impl Attempt {
             MirrorError::Local(error) => Problem::Local(ErrorChain(&error).to_string()).into(),
             MirrorError::Malformed(_) => Problem::Corrupt(self.position.end).into(),
             MirrorError::EpochFell { offset } | MirrorError::Misplaced { offset } => {
-                Failure::Misplaced(offset).into()
+                CopyFailure::Misplaced(offset).into()
             }
-            MirrorError::MissedPurge => Failure::MissedPurge.into(),
+            MirrorError::MissedPurge => CopyFailure::MissedPurge.into(),
             MirrorError::BehindStart { end, log_start } => {
-                Failure::BehindRetention { end, log_start }.into()
+                CopyFailure::BehindRetention { end, log_start }.into()
             }
         })
     }

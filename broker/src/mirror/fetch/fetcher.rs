@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    attempt::{Attempt, Step, Write},
+    attempt::{Attempt, AttemptStep, Write},
     context::Context,
     follow_up::{self, PendingFollowUp},
     overlap::{self, Comparison},
@@ -203,18 +203,18 @@ impl Fetcher<'_> {
             && 0 <= requested.last_epoch
             && copy.state.lock().validated_in != Some(requested.source_epoch);
         let step = if may_have_diverged {
-            Ok(Step::FollowUp(FollowUp::ValidateEpoch))
+            Ok(AttemptStep::FollowUp(FollowUp::ValidateEpoch))
         } else {
             attempt.answered(self.context, data, is_full)
         };
         match step {
-            Ok(Step::Write(write)) => return Some(write),
-            Ok(Step::FollowUp(kind)) => {
+            Ok(AttemptStep::Write(write)) => return Some(write),
+            Ok(AttemptStep::FollowUp(kind)) => {
                 _ = self
                     .follow_ups
                     .try_send(PendingFollowUp::new(attempt, kind)?);
             }
-            Ok(Step::Idle) => {}
+            Ok(AttemptStep::Idle) => {}
             Err(error) => self.context.record_error(copy, error),
         }
         None

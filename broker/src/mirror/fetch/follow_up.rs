@@ -23,7 +23,7 @@ use super::{
     context::{Context, empty_at, is_first_copy},
     divergence,
     overlap::{self, Comparison},
-    problem::{CopyError, Failure, Problem},
+    problem::{CopyError, CopyFailure, Problem},
     reader::{Isolation, Reader},
     routing::Leaders,
     rules::{self, FollowUp, records_of},
@@ -81,10 +81,10 @@ impl PendingFollowUp {
             epoch: self.attempt.requested.source_epoch,
         };
         match self.send_requests(context, &reader).await {
-            Err(CopyError::Fail(Failure::Diverged(at_most))) => {
+            Err(CopyError::Fail(CopyFailure::Diverged(at_most))) => {
                 // The divergence stands even if the source stops answering.
                 let found = Box::pin(divergence::find(&self.attempt, &reader, at_most)).await;
-                Err(Failure::Diverged(found.unwrap_or(at_most)).into())
+                Err(CopyFailure::Diverged(found.unwrap_or(at_most)).into())
             }
             answered => answered,
         }
@@ -127,11 +127,11 @@ impl PendingFollowUp {
             FollowUp::ValidateEpoch => {
                 let (found, end) = reader.end_of_epoch(requested.last_epoch).await?;
                 if found < requested.last_epoch || end < requested.offset {
-                    return Err(Failure::Diverged(requested.offset).into());
+                    return Err(CopyFailure::Diverged(requested.offset).into());
                 }
                 copy.state.lock().validated_in = Some(epoch);
             }
-            FollowUp::FindDivergence(at_most) => return Err(Failure::Diverged(at_most).into()),
+            FollowUp::FindDivergence(at_most) => return Err(CopyFailure::Diverged(at_most).into()),
             FollowUp::CompareLastBatch => {
                 let last = self.attempt.position.end - 1;
                 let found = overlap::compare(&self.attempt, reader, last).await?;
@@ -139,10 +139,10 @@ impl PendingFollowUp {
                     && name.topic_id.is_nil()
                     && copy.state.lock().was_missing
                 {
-                    return Err(Failure::Recreated.into());
+                    return Err(CopyFailure::Recreated.into());
                 } else if found == Comparison::Different {
                     Leaders::ask(connection, &[name]).await?.of(name)?;
-                    return Err(Failure::Diverged(requested.offset - 1).into());
+                    return Err(CopyFailure::Diverged(requested.offset - 1).into());
                 }
                 copy.state.lock().is_compared = true;
             }
@@ -154,7 +154,7 @@ impl PendingFollowUp {
     /// Returns the offsets to skip because the source's log start is beyond our log end. Fails if
     /// retention may have deleted them. Without retention, a client has used DeleteRecords, as
     /// Kafka Streams does in repartition topics as soon as it has read them.
-    fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, Failure> {
+    fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, CopyFailure> {
         let copy = &self.attempt.copy;
         let at = self.attempt.position;
         let image = context.local.metadata.image();
@@ -169,7 +169,7 @@ impl PendingFollowUp {
             noted => at.end.max(noted.unwrap_or(0)),
         };
         if end < log_start && has_retention {
-            return Err(Failure::BehindRetention { end, log_start });
+            return Err(CopyFailure::BehindRetention { end, log_start });
         }
         Ok(end..log_start)
     }

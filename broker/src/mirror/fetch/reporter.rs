@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     context::{Context, PartitionCopy, empty_at, is_first_copy, is_verified},
-    problem::Failure,
+    problem::CopyFailure,
     state::CopyState,
 };
 use crate::replica::MirrorPosition;
@@ -158,10 +158,10 @@ fn empty_change(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
 /// Reports our offsets that the source has lost or replaced, for a forced promotion.
 fn divergence_change(
     copy: &PartitionCopy,
-    failure: Option<&Failure>,
+    failure: Option<&CopyFailure>,
     at: MirrorPosition,
 ) -> Option<Change> {
-    let &Failure::Diverged(start) = failure? else {
+    let &CopyFailure::Diverged(start) = failure? else {
         return None;
     };
     Some(Change::Diverge {

@@ -10,7 +10,7 @@ use odradek_protocol::{
 };
 
 use super::{
-    problem::{CopyError, Failure, Problem},
+    problem::{CopyError, CopyFailure, Problem},
     session::SourcePartition,
 };
 use crate::mirror::source::{Source, metadata_request};
@@ -54,7 +54,7 @@ impl Leaders {
             // A broker with ZooKeeper may learn of a topic before it learns the id.
             let is_known = !topic.topic_id.is_nil();
             return Err(if is_known {
-                Failure::Recreated.into()
+                CopyFailure::Recreated.into()
             } else {
                 UNKNOWN.into()
             });
@@ -111,7 +111,7 @@ mod tests {
             })
         };
         assert_eq!((of(1, 0), of(0, 0)), (Ok((7, 4)), Ok((7, 4))));
-        assert_eq!(of(2, 0), Err(Failure::Recreated.into()));
+        assert_eq!(of(2, 0), Err(CopyFailure::Recreated.into()));
         assert_eq!(
             of(1, 1),
             Err(Problem::Refused(ErrorCode::LeaderNotAvailable).into())

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     context::{Context, PartitionCopy, is_verified},
     last_values::{Chunk, LastValues, Side},
-    problem::{Failure, Problem},
+    problem::{CopyFailure, Problem},
     reader::{Isolation, Reader},
     rules::records_of,
 };
@@ -94,7 +94,9 @@ async fn verify(reader: &Reader<'_>, copy: &PartitionCopy) -> Result<(), Problem
             break;
         };
         if last.replace(offset) == Some(offset) {
-            reader.context.record_error(copy, Failure::Differs(offset));
+            reader
+                .context
+                .record_error(copy, CopyFailure::Differs(offset));
             break;
         }
     }

@@ -56,14 +56,14 @@ const HELD_GROUPS_MAX: usize = 1000;
 const PASSES_MAX: usize = 10_000;
 
 /// `None` while a check runs. Then its end time, and the reason if the group has to wait.
-type Outcome = Option<(Instant, Option<String>)>;
+type GateCheck = Option<(Instant, Option<String>)>;
 
 /// A running or finished check of one group in the source.
 #[derive(Debug, Clone)]
 pub(super) struct Check {
     topics: BTreeSet<Uuid>,
     began: Instant,
-    outcome: watch::Receiver<Outcome>,
+    outcome: watch::Receiver<GateCheck>,
 }
 
 impl Check {
@@ -188,7 +188,7 @@ impl Groups {
         mirror: &Mirror,
         group: &str,
         topics: &Topics,
-    ) -> Option<watch::Receiver<Outcome>> {
+    ) -> Option<watch::Receiver<GateCheck>> {
         let mut checks = mirror.checks.lock();
         let ids = topics.values().map(|it| it.id).collect();
         checks.retain(|_, it| it.is_usable());

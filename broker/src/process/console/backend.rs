@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::documents::Documents;
 use crate::{
-    audit::event::{Actor, Event, Kind, Outcome},
+    audit::event::{Actor, Event, EventOutcome, Kind},
     authentication::certificates::Renewed,
     coordinator::Coordinator,
     process::client_ports::Entrance,
@@ -238,15 +238,15 @@ impl Broker for Backend {
                 .map_err(|it| (ChangeOutcome::NotDone, it.to_string()))?;
             match (documents.brokers.change)(broker, change).await {
                 Ok(()) => {
-                    audited.end(Outcome::Success, None);
+                    audited.end(EventOutcome::Success, None);
                     Ok(())
                 }
                 Err(NotChanged::Refused(reason)) => {
-                    audited.end(Outcome::Failure, Some(&reason));
+                    audited.end(EventOutcome::Failure, Some(&reason));
                     Err((ChangeOutcome::NotDone, reason))
                 }
                 Err(NotChanged::Unavailable(reason)) => {
-                    audited.end(Outcome::Unknown, Some(&reason));
+                    audited.end(EventOutcome::Unknown, Some(&reason));
                     Err((ChangeOutcome::Unknown, reason))
                 }
             }

@@ -10,7 +10,7 @@ use odradek_metadata::{
     MetadataImage, TopicImage, decide::leaderless::is_irreplaceable, loss::Cause,
 };
 use odradek_protocol::TopicPartition;
-use odradek_replication::{Failure, ReplicaState};
+use odradek_replication::{LogFailure, ReplicaState};
 use odradek_storage::retention::PendingDeletion;
 
 use super::{
@@ -211,7 +211,7 @@ impl Applier {
             partitions.retain(|it| {
                 let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
                 is_healthy
-                    && (it.failure() == Some(Failure::Truncation)
+                    && (it.failure() == Some(LogFailure::Truncation)
                         || it.state(ReplicaState::is_in_the_way))
                     || matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
             });
@@ -238,7 +238,7 @@ impl Applier {
         let is_in_the_way = partition.state(ReplicaState::is_in_the_way);
         let reason = if is_in_the_way {
             "the log is set aside until the bucket shows its tiered records".to_owned()
-        } else if partition.failure() == Some(Failure::Truncation) {
+        } else if partition.failure() == Some(LogFailure::Truncation) {
             "a truncation of the log has failed".to_owned()
         } else {
             OpenLogError::Missing.to_string()

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use odradek_protocol::records::{
     BatchBuilder,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 use odradek_storage::{
     append::{Admission, AppendRequest},
@@ -147,7 +147,7 @@ async fn markers_coordinators_and_role_changes_pass_clients_that_wait_for_a_flus
     until(|| broker.replicas().services.parked.count() == 1).await;
 
     let marker = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,
     };
     let marker = BatchBuilder::end_transaction(7, 0, marker, 1_000_000);
@@ -284,7 +284,7 @@ async fn a_nearly_full_disk_takes_markers() {
         assert!(enqueue(&partition, records(&["x"])).await.unwrap().is_err());
     }
     let marker = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,
     };
     let marker = BatchBuilder::end_transaction(7, 0, marker, 1_000_000);

@@ -20,7 +20,7 @@ use odradek_protocol::{
     records::{Batches, RecordBatch},
 };
 use odradek_replication::{
-    Failure, ReplicaState,
+    LogFailure, ReplicaState,
     state::{
         follow::{Following, LeaderOffsets, Source},
         permits::{Cut, TruncationPermit},
@@ -266,7 +266,7 @@ impl Partition {
         let has_restarted =
             truncation.cut() == Cut::RestartAt(log_end) && self.local_start().0 == log_end;
         if log.is_broken() {
-            self.update(|it| it.failed(Failure::Truncation));
+            self.update(|it| it.failed(LogFailure::Truncation));
         }
         if changed.is_ok() || has_restarted && !log.is_broken() {
             let lost = self.update(|it| it.truncated(truncation, log_end));

@@ -2,7 +2,7 @@
 
 use std::{mem, ops::Range};
 
-use odradek_metadata::loss::{Cause, Loss, LossChange, Step};
+use odradek_metadata::loss::{Cause, Loss, LossChange, LossStep};
 use odradek_replication::ReplicaState;
 use odradek_storage::log_dir::PreviousStop;
 use parking_lot::Mutex;
@@ -44,7 +44,7 @@ impl Partition {
         LossChange {
             topic_id: self.identity.topic_id,
             partition: self.identity.index,
-            step: Step::Found,
+            step: LossStep::Found,
             loss: Loss {
                 cause,
                 leader_epoch: self.leader_epoch().0,

@@ -83,7 +83,7 @@ use odradek_metadata::topic_name::is_internal;
 use odradek_mirror::fetch::overshoot::Overshoot;
 use odradek_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use odradek_replication::{
-    Failure, Purpose, ReplicaState, Unserved, assignment::Assignment, leader::RequiredAcks,
+    LogFailure, Purpose, ReplicaState, Unserved, assignment::Assignment, leader::RequiredAcks,
 };
 use odradek_storage::{
     append::{Admission, AppendRequest},
@@ -457,7 +457,7 @@ impl Partition {
     }
 
     /// The failure after which nothing is committed any more, if there was one.
-    pub(super) fn failure(&self) -> Option<Failure> {
+    pub(super) fn failure(&self) -> Option<LogFailure> {
         self.state(ReplicaState::failure)
     }
 

@@ -10,7 +10,7 @@
 
 use std::{mem, sync::Weak};
 
-use odradek_replication::{Failure, ReplicaState};
+use odradek_replication::{LogFailure, ReplicaState};
 use odradek_storage::{
     error::{AppendError as LogAppendError, LogError},
     writeback::DirtyRange,
@@ -147,7 +147,7 @@ impl Partition {
         loop {
             self.update(|it| {
                 if has_failed {
-                    it.failed(Failure::Write);
+                    it.failed(LogFailure::Write);
                 }
                 it.awaits_sync_from(self.view.unsynced_from());
             });

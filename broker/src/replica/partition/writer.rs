@@ -15,7 +15,7 @@ use std::{
 };
 
 use odradek_protocol::LeaderEpoch;
-use odradek_replication::{Failure, ReplicaState, access::Access, state::mirror::Beginning};
+use odradek_replication::{LogFailure, ReplicaState, access::Access, state::mirror::Beginning};
 use odradek_storage::{
     append::{Admission, AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
@@ -191,7 +191,7 @@ impl Partition {
                 partition = %self.identity,
                 "an append panicked (a bug): the partition is offline"
             );
-            self.update(|it| it.failed(Failure::Write));
+            self.update(|it| it.failed(LogFailure::Write));
             self.refuse_appends(&LogAppendError::Offline.into());
             None
         })

@@ -11,7 +11,8 @@
 use std::time::Duration;
 
 use odradek_metadata::{
-    ConfigResource, MetadataImage, Phase, decide::tier::claim::Step, tier_records::BucketRecord,
+    ConfigResource, MetadataImage, Phase, decide::tier::claim::ClaimStep,
+    tier_records::BucketRecord,
 };
 use odradek_tier::{
     formats::{
@@ -176,7 +177,7 @@ async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Resu
         defaults: topic_defaults(tier, image),
         ..Checkpoint::of(image)
     };
-    commit(tier, claim, Step::Attempt(checkpoint.id)).await?;
+    commit(tier, claim, ClaimStep::Attempt(checkpoint.id)).await?;
     match bucket.store().create(&name.key(), seal(&checkpoint)).await {
         Ok(()) => confirm(tier, claim, &checkpoint).await,
         // The next attempt reads it.
@@ -235,7 +236,7 @@ async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Res
     commit(
         tier,
         claim,
-        Step::Written {
+        ClaimStep::Written {
             revision,
             created_ms,
             complete_ms: written.complete_ms,
@@ -251,7 +252,7 @@ async fn has_twin_ahead(tier: &Tier, claim: &BucketRecord) -> Result<bool, TierE
 }
 
 async fn fence(tier: &Tier, claim: &BucketRecord, phase: Phase) -> Result<(), TierError> {
-    commit(tier, claim, Step::Fence(phase)).await?;
+    commit(tier, claim, ClaimStep::Fence(phase)).await?;
     tracing::error!(
         ?phase,
         "another cluster writes to the bucket: this cluster no longer uploads or deletes objects"

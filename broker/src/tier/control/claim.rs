@@ -3,7 +3,7 @@
 //! The controller creates the next [owner object](odradek_tier::owners) with a conditional put.
 //! That object has the id of the cluster's *claim*, the metadata record of its ownership.
 
-use odradek_metadata::{MetadataImage, decide::tier::claim::Step, tier_records::BucketRecord};
+use odradek_metadata::{MetadataImage, decide::tier::claim::ClaimStep, tier_records::BucketRecord};
 use odradek_tier::owners::{self, Owner};
 
 use super::commit;
@@ -32,7 +32,7 @@ pub(super) async fn take_empty(
             create(tier, image, claim, 1).await?
         }
     };
-    commit(tier, claim, Step::Own(generation)).await?;
+    commit(tier, claim, ClaimStep::Own(generation)).await?;
     tracing::info!("the cluster has claimed its prefix in the bucket");
     Ok(())
 }

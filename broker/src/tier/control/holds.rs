@@ -7,7 +7,7 @@
 use odradek_admin_api::bucket::DeletionStatus;
 use odradek_admin_api::bucket::HoldStatus;
 use odradek_metadata::MetadataImage;
-use odradek_metadata::decide::tier::{claim::Step, holds};
+use odradek_metadata::decide::tier::{claim::ClaimStep, holds};
 use tokio::time::sleep;
 
 use super::{commit, now_for_expiry};
@@ -38,7 +38,7 @@ pub(super) async fn run(tier: &Tier) {
             && let Some(now_ms) = now_for_expiry(tier)
             && holds::at(&image, now_ms, hold_ms) != claim.holds
             // The next tick repeats a step that fails.
-            && let Ok(after) = commit(tier, claim, Step::AgeHolds { now_ms, hold_ms }).await
+            && let Ok(after) = commit(tier, claim, ClaimStep::AgeHolds { now_ms, hold_ms }).await
             && holds::of(&after).len() < claim.holds.len()
         {
             tracing::info!("the hold after a restore has ended: retention applies again");
@@ -56,7 +56,7 @@ async fn compare_configs(tier: &Tier, image: &MetadataImage) {
         && claim.controller_configs != configs
     {
         // The next tick repeats a step that fails.
-        let _ = commit(tier, claim, Step::Configure(configs)).await;
+        let _ = commit(tier, claim, ClaimStep::Configure(configs)).await;
     }
     let mismatch = mismatch.map(|it| TierError::Refused(Reason::ConfigMismatch, it));
     tier.note(Work::Config, &mismatch.map_or(Ok(()), Err));

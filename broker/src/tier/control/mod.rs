@@ -22,7 +22,7 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_metadata::{
     MetadataImage, Phase,
-    decide::tier::claim::{ClaimChange, Step},
+    decide::tier::claim::{ClaimChange, ClaimStep},
     tier_records::BucketRecord,
 };
 use odradek_tier::owners::{self, Standing};
@@ -120,7 +120,7 @@ async fn step(
             claim: tier.random.uuid(),
             ..Default::default()
         };
-        return commit(tier, &claim, Step::Begin).await.map(drop);
+        return commit(tier, &claim, ClaimStep::Begin).await.map(drop);
     };
     if tier.config.tier.abandoned_claim == Some(claim.abandon_id())
         && !is_usable(tier, claim).await?
@@ -128,7 +128,7 @@ async fn step(
         tracing::warn!(
             "tier.abandon.claim: the cluster forgets its objects and its tiered records"
         );
-        return commit(tier, claim, Step::Abandon(tier.random.uuid()))
+        return commit(tier, claim, ClaimStep::Abandon(tier.random.uuid()))
             .await
             .map(drop);
     }
@@ -156,7 +156,7 @@ async fn standing(tier: &Tier, claim: &BucketRecord) -> Result<Standing, TierErr
 async fn commit(
     tier: &Tier,
     claim: &BucketRecord,
-    step: Step,
+    step: ClaimStep,
 ) -> Result<Arc<MetadataImage>, TierError> {
     let checkpoint = claim.checkpoint;
     let claim = claim.claim;

@@ -14,7 +14,7 @@ use odradek_config::tier::RestoreConfig;
 use odradek_metadata::{
     MetadataImage, Phase,
     decide::tier::{
-        claim::Step,
+        claim::ClaimStep,
         restore::{Backup, keeps_old_default, notes, take_deletion_keys},
     },
     tier_records::{BucketRecord, Restore},
@@ -150,7 +150,7 @@ pub(super) async fn begin(
     }
     let cluster_id = &wanted.cluster_id;
     let checkpoint = report.checkpoint;
-    commit(tier, claim, Step::Restore(generation, report)).await?;
+    commit(tier, claim, ClaimStep::Restore(generation, report)).await?;
     tracing::info!(
         cluster_id,
         checkpoint,

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_metadata::{
     MetadataImage,
-    decide::tier::{claim::Step, holds},
+    decide::tier::{claim::ClaimStep, holds},
 };
 use odradek_tier::{
     bucket::Bucket,
@@ -76,7 +76,7 @@ async fn sweep(tier: &Tier, sweeper: &mut Sweeper, thinner: &mut Thinner) -> Res
     let image = tier.metadata.image();
     if let Some(base) = choose_base(&checkpoints, &claim, deletion.delay.as_millis() as i64) {
         if claim.swept_to < base.sequence {
-            commit(tier, &claim, Step::Sweep(base.sequence)).await?;
+            commit(tier, &claim, ClaimStep::Sweep(base.sequence)).await?;
         }
         let swept = sweeper
             .sweep(&uncached, &claim, &checkpoints, base, &image)

@@ -14,7 +14,7 @@ use odradek_protocol::{
     messages::topic_restore::{BackupAnswer, GroupOffset},
     records::{
         BatchRecords, Batches, RecordBatch,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_tier::{
@@ -161,7 +161,7 @@ impl Replay {
     /// As in the coordinator, the later record wins, and not the later commit.
     fn end_transaction(&mut self, producer_id: i64, marker: EndTransactionMarker) {
         let mut pending = self.pending.remove(&producer_id).unwrap_or_default();
-        if marker.outcome == Outcome::Commit {
+        if marker.outcome == TransactionOutcome::Commit {
             pending.retain(|key, new| self.committed.get(key).is_none_or(|old| old.0 < new.0));
             self.committed.extend(pending);
         }
@@ -199,12 +199,12 @@ mod tests {
             (commit("t", Some(1)), Some(1)),
             (commit("other", Some(2)), Some(1)),
             (pending(3), Some(1)),
-            (end(Outcome::Abort), Some(1)),
+            (end(TransactionOutcome::Abort), Some(1)),
             (pending(4), Some(1)),
-            (end(Outcome::Commit), Some(4)),
+            (end(TransactionOutcome::Commit), Some(4)),
             (pending(5), Some(4)),
             (commit("t", None), None),
-            (end(Outcome::Commit), None),
+            (end(TransactionOutcome::Commit), None),
         ];
         let mut replay = Replay::default();
         for (position, (batch, expected)) in (0..).zip(steps) {

@@ -15,7 +15,7 @@ use self::{
     rules::Wanted,
 };
 use super::reason;
-use crate::{Outcome, connection::NodeOptions, output, usage};
+use crate::{ToolOutcome, connection::NodeOptions, output, usage};
 
 /// Lists, adds and removes ACLs.
 #[derive(Debug, clap::Parser)]
@@ -93,20 +93,20 @@ pub(crate) struct Options {
     force: bool,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let wanted = match rules::wanted(&options) {
         Ok(wanted) => wanted,
         Err(problem) => return usage::refuse::<Options>(&problem),
     };
     let admin = options.connection.admin("kafka-acls");
     let done = if options.add {
-        add(&admin, wanted).await.map(|()| Outcome::Done)
+        add(&admin, wanted).await.map(|()| ToolOutcome::Done)
     } else if options.remove {
         remove(&admin, wanted, options.force).await
     } else {
         list(&admin, &wanted, &options.principal)
             .await
-            .map(|()| Outcome::Done)
+            .map(|()| ToolOutcome::Done)
     };
     match done {
         Ok(outcome) => outcome,
@@ -115,7 +115,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
                 "Error while executing ACL command: {}",
                 reason(&error)
             ));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
@@ -136,7 +136,7 @@ async fn add(admin: &Admin, wanted: Wanted) -> Result<(), Error> {
     Ok(())
 }
 
-async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<Outcome, Error> {
+async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<ToolOutcome, Error> {
     for (resource, entries) in wanted {
         let about = pattern(&resource);
         let question = if entries.is_empty() {
@@ -156,7 +156,7 @@ async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<Outcome, E
             Some(false) => continue,
             None => {
                 output::error("Nobody has answered, so these ACLs stay. In a script, add --force.");
-                return Ok(Outcome::Failed);
+                return Ok(ToolOutcome::Failed);
             }
         }
         let of_resource = filter_of(&resource);
@@ -174,7 +174,7 @@ async fn remove(admin: &Admin, wanted: Wanted, force: bool) -> Result<Outcome, E
         };
         admin.delete_acls(&filters).await?;
     }
-    Ok(Outcome::Done)
+    Ok(ToolOutcome::Done)
 }
 
 async fn list(admin: &Admin, wanted: &Wanted, principals: &[String]) -> Result<(), Error> {

@@ -11,7 +11,7 @@ use odradek_admin_api::restart_safety::RestartSafety;
 use tokio::time::sleep;
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     admin_port::{AdminOptions, AdminPorts, Problem},
     output,
     progress::ProgressBar,
@@ -132,7 +132,7 @@ fn next(broker: &BrokerDuty) -> Next {
     }
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let done = match options.command {
         Command::Status { place, id } => status(&place, id).await,
         Command::Cordon { place, id } => change(&place, id, Verb::Cordon).await,
@@ -142,7 +142,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     };
     done.unwrap_or_else(|problem| {
         output::error(&problem.to_string());
-        Outcome::Failed
+        ToolOutcome::Failed
     })
 }
 
@@ -150,7 +150,7 @@ fn unknown(id: i32) -> Problem {
     Problem::Refused(format!("There is no broker {id} in this cluster."))
 }
 
-async fn status(place: &AdminOptions, id: Option<i32>) -> Result<Outcome, Problem> {
+async fn status(place: &AdminOptions, id: Option<i32>) -> Result<ToolOutcome, Problem> {
     let mut ports = place.ports("odradek-broker").await?;
     if let Some(id) = id {
         let broker: Option<BrokerDuty> = ports.get(&format!("/v1/brokers/{id}")).await?;
@@ -160,14 +160,14 @@ async fn status(place: &AdminOptions, id: Option<i32>) -> Result<Outcome, Proble
             output::table(&left(&broker.left));
         }
         warn_of_quorum(&broker);
-        return Ok(Outcome::Done);
+        return Ok(ToolOutcome::Done);
     }
     let brokers = all_brokers(&mut ports).await?;
     output::table(&overview(&brokers));
     if let Some(broker) = brokers.last() {
         warn_of_quorum(broker);
     }
-    Ok(Outcome::Done)
+    Ok(ToolOutcome::Done)
 }
 
 async fn all_brokers(ports: &mut AdminPorts) -> Result<Vec<BrokerDuty>, Problem> {
@@ -236,7 +236,7 @@ async fn check_replicas(ports: &mut AdminPorts, id: i32) -> Result<(), Problem> 
 }
 
 /// Requests a change and waits until it is complete.
-async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Problem> {
+async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<ToolOutcome, Problem> {
     let mut ports = place.ports("odradek-broker").await?;
     if verb == (Verb::Drain { force: false }) {
         check_replicas(&mut ports, id).await?;
@@ -253,14 +253,14 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
             Next::Done => {
                 output::line(&broker.message);
                 warn_of_quorum(&broker);
-                return Ok(Outcome::Done);
+                return Ok(ToolOutcome::Done);
             }
             Next::Stuck => {
                 output::error(&format!(
                     "{}\nThe cluster continues when this problem is solved.",
                     broker.message
                 ));
-                return Ok(Outcome::Failed);
+                return Ok(ToolOutcome::Failed);
             }
         }
         progress.tell(all.saturating_sub(verb.left(&broker)), &broker.message);
@@ -280,7 +280,7 @@ async fn change(place: &AdminOptions, id: i32, verb: Verb) -> Result<Outcome, Pr
             if let Some(other) = all_brokers(&mut ports).await?.last() {
                 warn_of_quorum(other);
             }
-            return Ok(Outcome::Done);
+            return Ok(ToolOutcome::Done);
         };
         broker = found;
     }

@@ -9,7 +9,7 @@ use odradek_client::{
 };
 use tokio::{sync::watch, time::sleep};
 
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 /// Prints which APIs and versions each broker serves, and which version this client would use.
 #[derive(Debug, clap::Parser)]
@@ -104,28 +104,28 @@ const APIS: &[(i16, &str)] = &[
     (94, "UnregisterController"),
 ];
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let admin = Admin::beside_broker(options.connection.config("kafka-broker-api-versions"));
     match describe(&admin).await {
         Ok(outcome) => outcome,
         Err(error) => {
             output::error(&error.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
 /// One broker that answers is a success: a health check in a container often reaches no other.
-async fn describe(admin: &Admin) -> Result<Outcome, Error> {
+async fn describe(admin: &Admin) -> Result<ToolOutcome, Error> {
     let brokers = admin.describe_cluster().await?.brokers;
     let has_answer = watch::Sender::new(false);
     let answers = join_all(brokers.keys().map(|id| ask(admin, *id, &has_answer))).await;
-    let mut outcome = Outcome::Failed;
+    let mut outcome = ToolOutcome::Failed;
     for (broker, answer) in brokers.values().zip(answers) {
         let name = name(broker);
         match answer {
             Ok(versions) => {
-                outcome = Outcome::Done;
+                outcome = ToolOutcome::Done;
                 output::line(&format!("{name} -> ("));
                 output::line(&lines(&versions).join(",\n"));
                 output::line(")");

@@ -3,7 +3,7 @@
 use odradek_client::{Admin, Error, admin::cluster::BrokerDescription};
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::NodeOptions,
     output,
     table::{Column, Table},
@@ -54,7 +54,7 @@ enum Command {
     },
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let result = match options.command {
         Command::ClusterId { connection } => {
             let admin = connection.admin("kafka-cluster");
@@ -75,10 +75,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
         }
     };
     match result {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(error) => {
             output::error(&error.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -5,7 +5,7 @@ use clap::Command;
 use clap_complete::Shell;
 
 use super::Tool;
-use crate::{Outcome, output, usage};
+use crate::{ToolOutcome, output, usage};
 
 /// Prints shell completions for odradek and for Kafka's scripts.
 ///
@@ -19,7 +19,7 @@ pub(crate) struct Options {
 }
 
 #[expect(clippy::unused_async, reason = "as every tool is run")]
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let tools = Tool::ALL
         .iter()
         .map(|tool| tool.command().name(tool.name()));
@@ -32,7 +32,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         let name = format!("kafka-{}.sh", tool.name());
         print(options.shell, usage::completed(tool.command()), &name);
     }
-    Outcome::Done
+    ToolOutcome::Done
 }
 
 fn print(shell: Shell, mut command: Command, name: &str) {

@@ -13,7 +13,7 @@ use odradek_client::{Admin, Error};
 use self::{entity::UsageError, names::Names};
 use super::reason;
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::NodeOptions,
     output,
     properties_file::{self, PropertiesFile},
@@ -102,7 +102,7 @@ struct Entities {
 
 /// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ConfigsFailure {
     #[error("{0}")]
     Usage(#[from] UsageError),
     #[error("{}", reason(.0))]
@@ -117,28 +117,28 @@ enum Failure {
     DuplicateKeys,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     if options.describe == options.alter {
         return usage::refuse::<Options>(
             "Command must include exactly one action: --describe, --alter",
         );
     }
     match execute(&options).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
-            if let Failure::Client(_) | Failure::DuplicateKeys = failure {
+            if let ConfigsFailure::Client(_) | ConfigsFailure::DuplicateKeys = failure {
                 output::error(&format!(
                     "Error while executing config command with args '{}'",
                     arguments()
                 ));
             }
             output::error(&failure.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
-async fn execute(options: &Options) -> Result<(), Failure> {
+async fn execute(options: &Options) -> Result<(), ConfigsFailure> {
     match (entity::with_quotas(&options.entities)?, options.alter) {
         (Some(filter), true) => quotas::alter(options, filter).await,
         (Some(filter), false) => quotas::describe(options, &filter).await,

@@ -18,7 +18,7 @@ use odradek_client::{
 
 use self::reading::{Reading, Source, Start};
 use super::printing::options::PrintOptions;
-use crate::{Outcome, connection::ClientOptions, output};
+use crate::{ToolOutcome, connection::ClientOptions, output};
 
 /// A generated group id ends in a random number below this.
 const NAMELESS_GROUPS: u32 = 100_000;
@@ -59,7 +59,7 @@ pub(crate) struct Options {
     print: PrintOptions,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     options.print.warn_of_old_names();
     let config = config(&options);
     let source = source(&options);
@@ -68,7 +68,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(read) => read,
         Err(problem) => {
             output::error(&problem);
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     let admin = Admin::new(config.client.clone());

@@ -30,7 +30,7 @@ use self::{
     line::{LineError, LineFormat},
 };
 use crate::{
-    Outcome,
+    ToolOutcome,
     client_settings::ClientSettings,
     connection::ClientOptions,
     key_value::key_value,
@@ -139,7 +139,7 @@ struct Tuning {
 
 /// Why the tool stopped before the end of its input.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ProducerFailure {
     #[error("{0}")]
     Client(#[from] Error),
     #[error("org.apache.kafka.common.KafkaException: {0}")]
@@ -170,14 +170,14 @@ struct Sending {
     producer: Producer,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     warn_of_old_names(&options);
     let read = config(&options).and_then(|config| Ok((config, format(&options)?)));
     let (config, format) = match read {
         Ok(read) => read,
         Err(problem) => {
             output::error(&problem);
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     let sending = Sending {
@@ -207,23 +207,27 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 impl Sending {
     /// Sends until the input ends or `stop` is notified, then waits for the records in flight.
-    async fn work(&self, stop: &Notify) -> Outcome {
+    async fn work(&self, stop: &Notify) -> ToolOutcome {
         let (sent, under_way) = mpsc::channel(UNDER_WAY_MAX);
         let (read, all_delivered) = tokio::join!(
             self.send_lines(sent, stop),
             tell_failures(&self.topic, under_way)
         );
         match read {
-            Ok(()) if all_delivered => Outcome::Done,
-            Ok(()) => Outcome::Failed,
+            Ok(()) if all_delivered => ToolOutcome::Done,
+            Ok(()) => ToolOutcome::Failed,
             Err(failure) => {
                 output::error(&failure.to_string());
-                Outcome::Failed
+                ToolOutcome::Failed
             }
         }
     }
 
-    async fn send_lines(&self, sent: mpsc::Sender<Sent>, stop: &Notify) -> Result<(), Failure> {
+    async fn send_lines(
+        &self,
+        sent: mpsc::Sender<Sent>,
+        stop: &Notify,
+    ) -> Result<(), ProducerFailure> {
         let read = tokio::select! {
             read = self.read_lines(&sent) => read,
             () = stop.notified() => Ok(()),
@@ -233,7 +237,7 @@ impl Sending {
         read
     }
 
-    async fn read_lines(&self, sent: &mpsc::Sender<Sent>) -> Result<(), Failure> {
+    async fn read_lines(&self, sent: &mpsc::Sender<Sent>) -> Result<(), ProducerFailure> {
         let has_prompt = io::stdin().is_terminal();
         let mut input = tokio::io::stdin();
         let mut buffer = vec![0; INPUT_BYTES];

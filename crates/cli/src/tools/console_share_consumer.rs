@@ -15,7 +15,7 @@ use odradek_client::{
 };
 
 use super::printing::{PrintOutcome, Reader, end_offsets, is_missing, options::PrintOptions};
-use crate::{Outcome, connection::ClientOptions, output, usage};
+use crate::{ToolOutcome, connection::ClientOptions, output, usage};
 
 /// The default of both the group and the client id.
 const NAME: &str = "console-share-consumer";
@@ -46,7 +46,7 @@ pub(crate) struct Options {
     print: PrintOptions,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let Some(topic) = options.topic.clone() else {
         return usage::refuse::<Options>("--topic is a required argument");
     };
@@ -66,7 +66,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(read) => read,
         Err(problem) => {
             output::error(&problem);
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     let admin = Admin::new(config.client.clone());

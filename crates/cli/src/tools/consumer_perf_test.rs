@@ -27,7 +27,7 @@ use self::{
     statistics::{INTERVAL_HEADER, Progress, SUMMARY_HEADER},
 };
 use crate::{
-    Outcome, connection::ClientOptions, key_value::key_value, output, progress::ProgressBar,
+    ToolOutcome, connection::ClientOptions, key_value::key_value, output, progress::ProgressBar,
     signals::EndSignals,
 };
 
@@ -98,7 +98,7 @@ pub(crate) struct Options {
     socket_buffer_size: Option<u32>,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     if options.messages.is_some() {
         output::error("Warning: --messages is deprecated. Use --num-records instead.");
     }
@@ -109,14 +109,14 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(config) => config,
         Err(problem) => {
             output::error(&problem);
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     let mut signals = EndSignals::listen();
     let admin = Admin::new(config.client.clone());
     let mut consumer = Consumer::with_protocol(config, protocol);
     let result = tokio::select! {
-        result = measure(&options, &admin, &mut consumer) => result.map(|()| Outcome::Done),
+        result = measure(&options, &admin, &mut consumer) => result.map(|()| ToolOutcome::Done),
         signal = signals.next() => Ok(signal),
     };
     let closed = tokio::select! {
@@ -128,7 +128,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(outcome) => outcome,
         Err(error) => {
             output::error(&format!("ERROR {error}"));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -9,7 +9,7 @@ use odradek_client::{
 
 use super::reason;
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     json_file::{self, JsonError, JsonFile, Node},
     output,
@@ -30,12 +30,12 @@ pub(crate) struct Options {
     offset_json_file: String,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let wanted = match JsonFile::read(&options.offset_json_file).and_then(|file| parse(&file)) {
         Ok(wanted) => wanted,
         Err(error) => {
             output::error(&error.to_string());
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     output::line("Executing records delete operation");
@@ -44,16 +44,16 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(results) => results,
         Err(error) => {
             output::error(&error.to_string());
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     output::line("Records delete operation completed:");
-    let mut outcome = Outcome::Done;
+    let mut outcome = ToolOutcome::Done;
     for (partition, result) in results {
         let result = match result {
             Ok(low_watermark) => format!("low_watermark: {low_watermark}"),
             Err(error) => {
-                outcome = Outcome::Failed;
+                outcome = ToolOutcome::Failed;
                 format!("error: {}", reason(&error))
             }
         };

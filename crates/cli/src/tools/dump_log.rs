@@ -34,7 +34,7 @@ use std::{
 use decoder::{Decoder, Primitive};
 use odradek_protocol::records::BatchError;
 
-use crate::{Outcome, output};
+use crate::{ToolOutcome, output};
 
 /// Prints what is in the files of a partition: segments, indexes, producer snapshots.
 #[expect(
@@ -136,17 +136,17 @@ impl DumpError {
 }
 
 #[expect(clippy::unused_async, reason = "as every tool is run")]
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     output::only_prints();
     for path in &options.files {
         output::line(&format!("Dumping {}", path.display()));
         if let Err(error) = dump(path, &options) {
             output::flush();
             output::error(&error.to_string());
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     }
-    Outcome::Done
+    ToolOutcome::Done
 }
 
 fn dump(path: &Path, options: &Options) -> Result<(), DumpError> {

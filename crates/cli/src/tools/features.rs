@@ -12,7 +12,7 @@ use odradek_client::{
     },
 };
 
-use crate::{Outcome, connection::NodeOptions, output};
+use crate::{ToolOutcome, connection::NodeOptions, output};
 
 /// The feature whose levels have names.
 pub(super) const METADATA_VERSION: &str = "metadata.version";
@@ -116,7 +116,7 @@ enum Deed {
     Disable,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let admin = options.connection.admin("kafka-features");
     let done = match options.command {
         Command::Describe => match admin.describe_features().await {
@@ -143,10 +143,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
         }
     };
     match done {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(problem) => {
             output::error(&problem);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -10,7 +10,7 @@ use odradek_client::{Admin, TopicPartition, admin::offsets::OffsetSpec};
 
 use self::selection::Selection;
 use super::reason;
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 /// Prints topic:partition:offset of each partition.
 #[derive(Debug, clap::Parser)]
@@ -37,17 +37,17 @@ pub(crate) struct Options {
     exclude_internal_topics: bool,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match print(&options).await {
         Ok(outcome) => outcome,
         Err(problem) => {
             output::error(&format!("Error occurred: {problem}"));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
-async fn print(options: &Options) -> Result<Outcome, String> {
+async fn print(options: &Options) -> Result<ToolOutcome, String> {
     let selection = selection(options)?;
     let spec = spec(&options.time)?;
     let admin = Admin::new(options.connection.config("get-offsets"));
@@ -65,7 +65,7 @@ async fn print(options: &Options) -> Result<Outcome, String> {
     if wanted.is_empty() {
         return Err("Could not match any topic-partitions with the specified filters".to_owned());
     }
-    let mut outcome = Outcome::Done;
+    let mut outcome = ToolOutcome::Done;
     for (at, found) in admin.list_offsets(&wanted).await {
         match found.map(|found| found.offset) {
             Ok(Some(offset)) => output::line(&format!("{}:{}:{offset}", at.topic, at.partition)),
@@ -76,7 +76,7 @@ async fn print(options: &Options) -> Result<Outcome, String> {
                     "Skip getting offsets for topic-partition {at} due to error: {}",
                     reason(&error)
                 ));
-                outcome = Outcome::Failed;
+                outcome = ToolOutcome::Failed;
             }
         }
     }

@@ -11,7 +11,7 @@ use odradek_client::{
 
 use super::{print_listing, reason};
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     output,
     table::{Column, Table},
@@ -51,7 +51,7 @@ pub(crate) struct Options {
     protocol: Option<String>,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     if !options.list {
         return usage::refuse::<Options>("Command must include exactly one action: --list.");
     }
@@ -59,7 +59,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         Ok(listed) => print_listing(listed, |groups| output::table(&table(&groups))),
         Err(error) => {
             output::error(&format!("Error: {}", reason(&error)));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -9,7 +9,7 @@ use odradek_client::{
 
 use super::reason;
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     json_file::{JsonError, JsonFile},
     output, usage,
@@ -56,7 +56,7 @@ enum Scope {
 
 /// Why there was no election.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ElectionFailure {
     #[error(transparent)]
     Client(#[from] Error),
     #[error(transparent)]
@@ -65,16 +65,16 @@ enum Failure {
     NotElected(usize),
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     if let Err(problem) = check(&options) {
         return usage::refuse::<Options>(problem);
     }
     match elect(&options).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
             output::flush();
             output::error(&failure.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
@@ -99,7 +99,7 @@ fn check(options: &Options) -> Result<(), &'static str> {
     }
 }
 
-async fn elect(options: &Options) -> Result<(), Failure> {
+async fn elect(options: &Options) -> Result<(), ElectionFailure> {
     let scope = scope(options)?;
     let (election, name) = match options.election_type {
         Kind::Preferred => (Election::Preferred, "PREFERRED"),
@@ -114,7 +114,7 @@ async fn elect(options: &Options) -> Result<(), Failure> {
     report(name, results)
 }
 
-fn scope(options: &Options) -> Result<Scope, Failure> {
+fn scope(options: &Options) -> Result<Scope, ElectionFailure> {
     if let Some(path) = &options.path_to_json_file {
         return Ok(Scope::Some(parse(&JsonFile::read(path)?)?));
     }
@@ -140,7 +140,7 @@ fn parse(file: &JsonFile) -> Result<BTreeSet<TopicPartition>, JsonError> {
 }
 
 /// Prints the partitions that got a new leader, that needed no election, and that failed.
-fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(), Failure> {
+fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(), ElectionFailure> {
     let mut elected = Vec::new();
     let mut unchanged = Vec::new();
     let mut failed = Vec::new();
@@ -176,7 +176,7 @@ fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(),
     if failed.is_empty() {
         Ok(())
     } else {
-        Err(Failure::NotElected(failed.len()))
+        Err(ElectionFailure::NotElected(failed.len()))
     }
 }
 

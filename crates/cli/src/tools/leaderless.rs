@@ -6,7 +6,7 @@ use std::fmt::Write;
 use odradek_admin_api::cluster::{ClusterStatus, TroubledPartition};
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     admin_port::{AdminOptions, Problem},
     output,
 };
@@ -27,22 +27,22 @@ pub(crate) struct Options {
     admin: AdminOptions,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match ask(&options).await {
         Ok(cluster) if cluster.controller.is_none() && cluster.partitions.offline == 0 => {
             output::error(
                 "It is unknown which partitions have a leader, because there is no controller to \
                  notice a broker that is down.",
             );
-            Outcome::Failed
+            ToolOutcome::Failed
         }
         Ok(cluster) => {
             output::line(&report(&cluster));
-            Outcome::Done
+            ToolOutcome::Done
         }
         Err(problem) => {
             output::error(&problem.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::{Admin, Error, ErrorCode, admin::log_dirs::LogDir};
 use serde::Serialize;
 
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 /// Prints the replicas in the log directories of brokers, as JSON.
 #[derive(Debug, clap::Parser)]
@@ -35,7 +35,7 @@ struct Brokers(BTreeSet<i32>);
 
 /// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum LogDirsFailure {
     #[error("{0}")]
     Client(#[from] Error),
     #[error(
@@ -79,17 +79,17 @@ struct ReplicaReport {
     is_future: bool,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match describe(&options).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
             output::error(&failure.to_string());
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
-async fn describe(options: &Options) -> Result<(), Failure> {
+async fn describe(options: &Options) -> Result<(), LogDirsFailure> {
     debug_assert!(options.describe, "the option is required");
     let admin = Admin::new(options.connection.config("kafka-log-dirs"));
     let existing: BTreeSet<_> = admin
@@ -102,7 +102,7 @@ async fn describe(options: &Options) -> Result<(), Failure> {
     let missing = joined(wanted.difference(&existing));
     if !missing.is_empty() {
         let existing = joined(&existing);
-        return Err(Failure::NoSuchBrokers { missing, existing });
+        return Err(LogDirsFailure::NoSuchBrokers { missing, existing });
     }
     let wanted = if wanted.is_empty() { &existing } else { wanted };
     let topics: BTreeSet<_> = options.topic_list.iter().map(String::as_str).collect();
@@ -128,7 +128,9 @@ async fn describe(options: &Options) -> Result<(), Failure> {
     };
     output::line(&serde_json::to_string(&report).expect("names and numbers are always JSON"));
     if answered.len() < wanted.len() {
-        return Err(Failure::Unreachable(joined(wanted.difference(&answered))));
+        return Err(LogDirsFailure::Unreachable(joined(
+            wanted.difference(&answered),
+        )));
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use odradek_admin_api::lost_records::{LossReport, LostRecords};
 
 use super::plural;
 use crate::{
-    Outcome,
+    ToolOutcome,
     admin_port::{AdminOptions, Problem},
     output,
 };
@@ -44,12 +44,12 @@ fn topic_name(name: &str) -> Result<String, &'static str> {
     Ok(name.to_owned())
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let reports = match ask(&options).await {
         Ok(reports) => reports,
         Err(problem) => {
             output::error(&problem.to_string());
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     for report in &reports {
@@ -66,7 +66,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         (_, true) => format!("Dismissed {count} report{}.", plural(count)),
         (_, false) => format!("\n{ADVICE}"),
     });
-    Outcome::Done
+    ToolOutcome::Done
 }
 
 async fn ask(options: &Options) -> Result<Vec<LossReport>, Problem> {

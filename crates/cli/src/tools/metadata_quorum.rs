@@ -13,7 +13,7 @@ use odradek_client::{
 };
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     client_settings::ClientSettings,
     connection::{self, Bootstrap},
     output,
@@ -88,12 +88,12 @@ enum Command {
     },
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match carry_out(&options.connection, options.command).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(problem) => {
             output::error(&problem);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -54,7 +54,7 @@ use odradek_client::{
     admin::listing::{Gap, Listing},
 };
 
-use crate::{Outcome, output, usage};
+use crate::{ToolOutcome, output, usage};
 
 macro_rules! tools {
     ($( $variant:ident = $name:literal, $module:ident; )*) => {
@@ -82,7 +82,7 @@ macro_rules! tools {
             }
 
             /// Runs it.
-            pub(crate) async fn run(self, arguments: Vec<String>) -> Outcome {
+            pub(crate) async fn run(self, arguments: Vec<String>) -> ToolOutcome {
                 match self {
                     $( Self::$variant => match usage::read(&arguments) {
                         Ok(options) => $module::run(options).await,
@@ -182,15 +182,15 @@ const fn plural(count: usize) -> &'static str {
 }
 
 /// Prints the known part of a list, and then its gaps on standard error.
-fn print_listing<T>(listing: Listing<T>, print: impl FnOnce(T)) -> Outcome {
+fn print_listing<T>(listing: Listing<T>, print: impl FnOnce(T)) -> ToolOutcome {
     print(listing.known);
     for gap in &listing.gaps {
         let verb = if gap.is_certain() { "is" } else { "may be" };
         output::error(&format!("The list {verb} incomplete: {gap}."));
     }
     if listing.gaps.iter().any(Gap::is_certain) {
-        Outcome::Failed
+        ToolOutcome::Failed
     } else {
-        Outcome::Done
+        ToolOutcome::Done
     }
 }

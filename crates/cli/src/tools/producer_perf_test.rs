@@ -25,7 +25,7 @@ use tokio::{
 
 use self::{payload::Payload, statistics::Statistics};
 use crate::{
-    Outcome,
+    ToolOutcome,
     client_settings::ClientSettings,
     key_value::key_value,
     output,
@@ -120,16 +120,16 @@ impl Throughput {
     }
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match measure(&options).await {
-        Ok(0) => Outcome::Done,
+        Ok(0) => ToolOutcome::Done,
         Ok(failed) => {
             output::error(&format!("ERROR {failed} records were not acknowledged"));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
         Err(problem) => {
             output::error(&problem);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

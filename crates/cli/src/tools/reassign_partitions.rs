@@ -23,7 +23,7 @@ use odradek_client::{
 
 use super::{joined, log_dirs, plural, reason, throttle};
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::NodeOptions,
     json_file::{self, JsonError, JsonFile},
     output, usage,
@@ -98,7 +98,7 @@ enum Action {
 
 /// Why the action failed.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ReassignFailure {
     #[error("{}", reason(.0))]
     Client(#[from] Error),
     #[error(transparent)]
@@ -138,14 +138,14 @@ enum Failure {
     },
 }
 
-impl Failure {
+impl ReassignFailure {
     /// Kafka's tool prints "Error: " only before unexpected failures.
     const fn is_foreseen(&self) -> bool {
         matches!(self, Self::Existing | Self::Refused { .. })
     }
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let action = match action(&options) {
         Ok(action) => action,
         Err(problem) => return usage::refuse::<Options>(&problem),
@@ -158,11 +158,11 @@ pub(crate) async fn run(options: Options) -> Outcome {
         );
     }
     match carry_out(action, &options).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
             let prefix = if failure.is_foreseen() { "" } else { "Error: " };
             output::line(&format!("{prefix}{failure}"));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
@@ -244,7 +244,7 @@ fn action(options: &Options) -> Result<Action, String> {
     }
 }
 
-async fn carry_out(action: Action, options: &Options) -> Result<(), Failure> {
+async fn carry_out(action: Action, options: &Options) -> Result<(), ReassignFailure> {
     let admin = options.connection.admin("kafka-reassign-partitions");
     match action {
         Action::Generate => generate(&admin, options).await,
@@ -257,7 +257,7 @@ async fn carry_out(action: Action, options: &Options) -> Result<(), Failure> {
     }
 }
 
-fn plan(options: &Options) -> Result<Plan, Failure> {
+fn plan(options: &Options) -> Result<Plan, ReassignFailure> {
     let path = options
         .reassignment_json_file
         .as_deref()
@@ -265,10 +265,10 @@ fn plan(options: &Options) -> Result<Plan, Failure> {
     Ok(Plan::parse(&JsonFile::read(path)?)?)
 }
 
-async fn generate(admin: &Admin, options: &Options) -> Result<(), Failure> {
+async fn generate(admin: &Admin, options: &Options) -> Result<(), ReassignFailure> {
     let duplicates = json_file::duplicates(&options.broker_list);
     if !duplicates.is_empty() {
-        return Err(Failure::DuplicateBrokers(joined(duplicates)));
+        return Err(ReassignFailure::DuplicateBrokers(joined(duplicates)));
     }
     let path = options
         .topics_to_move_json_file
@@ -281,7 +281,7 @@ async fn generate(admin: &Admin, options: &Options) -> Result<(), Failure> {
         .iter()
         .find(|id| !cluster.brokers.contains_key(*id));
     if let Some(unknown) = unknown {
-        return Err(Failure::UnknownBroker(*unknown));
+        return Err(ReassignFailure::UnknownBroker(*unknown));
     }
     let current = replicas_of_topics(admin, &topics).await?;
     let pinned = odradek_rebalance::leader_racks(admin, topics.into_iter().collect()).await?;
@@ -303,11 +303,11 @@ async fn generate(admin: &Admin, options: &Options) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn execute(admin: &Admin, options: &Options) -> Result<(), Failure> {
+async fn execute(admin: &Admin, options: &Options) -> Result<(), ReassignFailure> {
     let plan = plan(options)?;
     plan.check()?;
     if !options.additional && !admin.list_reassignments(None).await?.is_empty() {
-        return Err(Failure::Existing);
+        return Err(ReassignFailure::Existing);
     }
     // A plan may keep replicas on a broker that is down.
     let cluster = admin.describe_registered_brokers().await?;
@@ -316,7 +316,7 @@ async fn execute(admin: &Admin, options: &Options) -> Result<(), Failure> {
         .into_iter()
         .find(|id| !cluster.brokers.contains_key(id));
     if let Some(unknown) = unknown {
-        return Err(Failure::UnknownBroker(unknown));
+        return Err(ReassignFailure::UnknownBroker(unknown));
     }
     let current = replicas_of(admin, &plan).await?;
     let before = with_directories(admin, current.clone()).await?;
@@ -371,7 +371,11 @@ async fn execute(admin: &Admin, options: &Options) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn cancel(admin: &Admin, plan: &Plan, preserve_throttles: bool) -> Result<(), Failure> {
+async fn cancel(
+    admin: &Admin,
+    plan: &Plan,
+    preserve_throttles: bool,
+) -> Result<(), ReassignFailure> {
     plan.check()?;
     let named: BTreeSet<_> = plan.partitions.keys().cloned().collect();
     let ongoing = admin.list_reassignments(Some(&named)).await?;
@@ -398,7 +402,7 @@ async fn cancel(admin: &Admin, plan: &Plan, preserve_throttles: bool) -> Result<
 async fn replicas_of_topics(
     admin: &Admin,
     topics: &BTreeSet<String>,
-) -> Result<ByPartition<Vec<i32>>, Failure> {
+) -> Result<ByPartition<Vec<i32>>, ReassignFailure> {
     let names: Vec<_> = topics.iter().cloned().collect();
     let mut replicas = BTreeMap::new();
     if names.is_empty() {
@@ -406,7 +410,7 @@ async fn replicas_of_topics(
     }
     for (name, topic) in admin.describe_topics(&names).await? {
         let topic = topic.map_err(|error| match error.code() {
-            Some(ErrorCode::UnknownTopicOrPartition) => Failure::NoTopic(name.clone()),
+            Some(ErrorCode::UnknownTopicOrPartition) => ReassignFailure::NoTopic(name.clone()),
             _ => error.into(),
         })?;
         let partitions = topic.partitions.into_values();
@@ -418,18 +422,21 @@ async fn replicas_of_topics(
 }
 
 /// The replicas of the partitions of a plan.
-async fn replicas_of(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>, Failure> {
+async fn replicas_of(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>, ReassignFailure> {
     let mut all = replicas_of_topics(admin, &plan.topics()).await?;
     let each = plan.partitions.keys().map(|partition| {
         let replicas = all.remove(partition);
-        let missing = || Failure::NoPartition(partition.to_string());
+        let missing = || ReassignFailure::NoPartition(partition.to_string());
         Ok((partition.clone(), replicas.ok_or_else(missing)?))
     });
     each.collect()
 }
 
 /// Adds the log directory of each replica, if its broker reports it.
-async fn with_directories(admin: &Admin, replicas: ByPartition<Vec<i32>>) -> Result<Plan, Failure> {
+async fn with_directories(
+    admin: &Admin,
+    replicas: ByPartition<Vec<i32>>,
+) -> Result<Plan, ReassignFailure> {
     let brokers: BTreeSet<_> = replicas.values().flatten().copied().collect();
     let mut directories = BTreeMap::new();
     for (broker, described) in log_dirs::of_reachable(admin, brokers).await {
@@ -456,7 +463,11 @@ async fn with_directories(admin: &Admin, replicas: ByPartition<Vec<i32>>) -> Res
 }
 
 /// A plan may name only the replica's current directory, or the only directory of its broker.
-async fn check_directories(admin: &Admin, plan: &Plan, before: &Plan) -> Result<(), Failure> {
+async fn check_directories(
+    admin: &Admin,
+    plan: &Plan,
+    before: &Plan,
+) -> Result<(), ReassignFailure> {
     if plan
         .partitions
         .values()
@@ -476,7 +487,7 @@ async fn check_directories(admin: &Admin, plan: &Plan, before: &Plan) -> Result<
         for (broker, wanted) in planned.replicas.iter().zip(&planned.log_dirs) {
             let is_there = present.is_some_and(|present| present.is_in(*broker, wanted));
             if wanted != ANY_DIRECTORY && !is_there && !has_only(broker, wanted) {
-                return Err(Failure::Directory {
+                return Err(ReassignFailure::Directory {
                     partition: partition.to_string(),
                     broker: *broker,
                     wanted: wanted.clone(),
@@ -487,7 +498,7 @@ async fn check_directories(admin: &Admin, plan: &Plan, before: &Plan) -> Result<
     Ok(())
 }
 
-fn check_factors(plan: &Plan, current: &ByPartition<Vec<i32>>) -> Result<(), Failure> {
+fn check_factors(plan: &Plan, current: &ByPartition<Vec<i32>>) -> Result<(), ReassignFailure> {
     let changed = plan.partitions.iter().filter_map(|(partition, planned)| {
         let before = current.get(partition)?.len();
         let after = planned.replicas.len();
@@ -499,13 +510,16 @@ fn check_factors(plan: &Plan, current: &ByPartition<Vec<i32>>) -> Result<(), Fai
     if reasons.is_empty() {
         return Ok(());
     }
-    Err(Failure::Refused {
+    Err(ReassignFailure::Refused {
         doing: "reassigning partition(s)",
         reasons: reasons.join("\n"),
     })
 }
 
-fn refused(doing: &'static str, results: &ByPartition<Result<(), Error>>) -> Result<(), Failure> {
+fn refused(
+    doing: &'static str,
+    results: &ByPartition<Result<(), Error>>,
+) -> Result<(), ReassignFailure> {
     let reasons = results.iter().filter_map(|(partition, result)| {
         let error = result.as_ref().err()?;
         Some(format!("{partition}: {}", reason(error)))
@@ -514,7 +528,7 @@ fn refused(doing: &'static str, results: &ByPartition<Result<(), Error>>) -> Res
     if reasons.is_empty() {
         return Ok(());
     }
-    Err(Failure::Refused {
+    Err(ReassignFailure::Refused {
         doing,
         reasons: reasons.join("\n"),
     })

@@ -21,8 +21,8 @@ use odradek_placement::{load::Cluster, moves::Move};
 use tokio::time::{Instant, sleep};
 
 use super::{reason, throttle};
-use crate::{Outcome, connection::ConnectionOptions, output};
-use wish::{Failure, Wish};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
+use wish::{RebalanceFailure, Wish};
 
 /// Several times the pause between two steps of an execution.
 const QUIET: Duration = Duration::from_secs(2);
@@ -56,7 +56,7 @@ pub(crate) struct Options {
     concurrent_moves: u16,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let mut config = options.connection.config("odradek-rebalance");
     // A broker may begin to hang during a long run. Each call needs time to ask another broker.
     config.request_timeout = config.request_timeout.min(config.api_timeout / 2);
@@ -69,11 +69,11 @@ pub(crate) async fn run(options: Options) -> Outcome {
     done.unwrap_or_else(|failure| {
         output::flush();
         output::error(&failure.to_string());
-        Outcome::Failed
+        ToolOutcome::Failed
     })
 }
 
-async fn rebalance(admin: &Admin, options: &Options) -> Result<Outcome, Failure> {
+async fn rebalance(admin: &Admin, options: &Options) -> Result<ToolOutcome, RebalanceFailure> {
     let wish = Wish::new(&options.goal)?;
     let observed = wish.observe(admin).await?;
     let moves = wish.plan(&observed)?;
@@ -83,14 +83,14 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<Outcome, Failure>
         if options.execute && options.throttle.is_some() {
             clear_throttles(admin, BTreeSet::new()).await?;
         }
-        return Ok(Outcome::Done);
+        return Ok(ToolOutcome::Done);
     }
     if !options.execute {
         output::line("Nothing was changed. Add --execute to run this plan.");
-        return Ok(Outcome::Done);
+        return Ok(ToolOutcome::Done);
     }
     let outcome = carry_out(admin, options, &observed, &moves).await?;
-    if !matches!(outcome, Outcome::Done) {
+    if !matches!(outcome, ToolOutcome::Done) {
         return Ok(outcome);
     }
     if wish.is_postponed(&observed) {
@@ -103,7 +103,7 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<Outcome, Failure>
         output::error(&format!(
             "{left} partition(s) still have to move: run the same command again."
         ));
-        return Ok(Outcome::Failed);
+        return Ok(ToolOutcome::Failed);
     }
     output::line("All partitions are in place.");
     Ok(outcome)
@@ -150,7 +150,7 @@ async fn carry_out(
     options: &Options,
     observed: &Cluster,
     moves: &[Move<'_>],
-) -> Result<Outcome, Failure> {
+) -> Result<ToolOutcome, RebalanceFailure> {
     let under_way = observed.under_way();
     let all = || under_way.iter().chain(moves);
     if let Some(bytes_per_second) = options.throttle {
@@ -163,7 +163,7 @@ async fn carry_out(
     }
     let most = usize::from(options.concurrent_moves);
     let outcome = execution::carry_out(admin, observed, moves.to_vec(), most).await?;
-    if matches!(outcome, Outcome::Signalled(_)) {
+    if matches!(outcome, ToolOutcome::Signalled(_)) {
         return Ok(outcome);
     }
     if options.throttle.is_some() {
@@ -175,13 +175,13 @@ async fn carry_out(
 
 /// Cancels reassignments until no partition has moved for [`QUIET`]. A running `--execute` has no
 /// move between two of its steps, and stops only when it finds one of its moves cancelled.
-async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
+async fn cancel(admin: &Admin) -> Result<ToolOutcome, RebalanceFailure> {
     let mut topics = BTreeSet::new();
-    let mut outcome = Outcome::Done;
+    let mut outcome = ToolOutcome::Done;
     let began = Instant::now();
     let mut quiet_since = began;
     let mut placed = replicas(admin).await?;
-    while matches!(outcome, Outcome::Done) {
+    while matches!(outcome, ToolOutcome::Done) {
         // A small move may begin and end between two looks.
         if QUIET < quiet_since.elapsed() {
             let now = replicas(admin).await?;
@@ -196,7 +196,7 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
         }
         if CANCEL_TIME_MAX < began.elapsed() {
             output::error("new moves keep beginning: stop the program that starts them.");
-            return Ok(Outcome::Failed);
+            return Ok(ToolOutcome::Failed);
         }
         let under_way = admin.list_reassignments(None).await?;
         if under_way.is_empty() {
@@ -211,7 +211,7 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
                 Err(error) if error.code() == Some(ErrorCode::NoReassignmentInProgress) => {}
                 Err(error) => {
                     output::error(&format!("{at}: cannot cancel the move: {}", reason(&error)));
-                    outcome = Outcome::Failed;
+                    outcome = ToolOutcome::Failed;
                 }
             }
         }
@@ -225,7 +225,7 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
 }
 
 /// The replicas of each partition.
-async fn replicas(admin: &Admin) -> Result<ByPartition<Vec<i32>>, Failure> {
+async fn replicas(admin: &Admin) -> Result<ByPartition<Vec<i32>>, RebalanceFailure> {
     let topics = admin.list_topics().await?.into_values();
     let each = topics.flat_map(|topic| {
         let partitions = topic.partitions.into_values();
@@ -240,7 +240,10 @@ async fn replicas(admin: &Admin) -> Result<ByPartition<Vec<i32>>, Failure> {
 }
 
 /// Removes the throttles of these topics, and those that an interrupted run has left.
-async fn clear_throttles(admin: &Admin, mut topics: BTreeSet<String>) -> Result<(), Failure> {
+async fn clear_throttles(
+    admin: &Admin,
+    mut topics: BTreeSet<String>,
+) -> Result<(), RebalanceFailure> {
     topics.extend(odradek_rebalance::throttle::listing_topics(admin).await?);
     if !topics.is_empty() {
         throttle::clear(admin, &topics).await?;

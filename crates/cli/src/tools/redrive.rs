@@ -13,7 +13,7 @@ use odradek_client::{
 
 use super::plural;
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     output,
     signals::EndSignals,
@@ -49,7 +49,7 @@ pub(crate) struct Options {
     execute: bool,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let admin = Admin::new(options.connection.config("odradek-redrive"));
     let mut redrive = Redrive::new(&options.topic, &options.source_topic);
     redrive.group = options.progress_group.unwrap_or(redrive.group);
@@ -68,17 +68,17 @@ pub(crate) async fn run(options: Options) -> Outcome {
         return execute(&admin, &redrive, &preview).await;
     }
     output::line("This is a preview. Add --execute to send.");
-    Outcome::Done
+    ToolOutcome::Done
 }
 
 /// A signal ends the run after the next commit, so that no letter is repeated.
-async fn execute(admin: &Admin, redrive: &Redrive, preview: &Report) -> Outcome {
+async fn execute(admin: &Admin, redrive: &Redrive, preview: &Report) -> ToolOutcome {
     let mut signals = EndSignals::listen();
     let must_stop = AtomicBool::new(false);
     output::flush();
     let mut sending = pin!(redrive.execute(admin, &preview.extent, || must_stop.load(Relaxed)));
     let (outcome, (report, result)) = tokio::select! {
-        done = &mut sending => (Outcome::Done, done),
+        done = &mut sending => (ToolOutcome::Done, done),
         signalled = signals.next() => {
             must_stop.store(true, Relaxed);
             (signalled, sending.await)
@@ -144,12 +144,12 @@ fn letters(count: usize) -> String {
     format!("{count} letter{}", plural(count))
 }
 
-fn fail(error: &RedriveError) -> Outcome {
+fn fail(error: &RedriveError) -> ToolOutcome {
     let hint = match error {
         RedriveError::Recreated(_) => " (--if-recreated)",
         RedriveError::Progress(..) => " (see --progress-group)",
         _ => "",
     };
     output::error(&format!("Error: {error}{hint}"));
-    Outcome::Failed
+    ToolOutcome::Failed
 }

@@ -11,7 +11,7 @@ use std::{
 
 use tokio::time::{Instant, sleep};
 
-use crate::{Outcome, broker_program, output, started_brokers::StartedBrokers};
+use crate::{ToolOutcome, broker_program, output, started_brokers::StartedBrokers};
 
 /// A crash may leave much to read. If a start takes longer than this, somebody should look.
 const READY_WITHIN: Duration = Duration::from_mins(1);
@@ -33,7 +33,7 @@ pub(crate) struct Options {
     arguments: Vec<String>,
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let started = StartedBrokers::of_environment();
     let mut command = broker_program::command();
     command.args(options.arguments);
@@ -49,12 +49,12 @@ pub(crate) async fn run(options: Options) -> Outcome {
     match start_daemon(&started, command).await {
         Ok(ready) => {
             output::line(&ready);
-            Outcome::Done
+            ToolOutcome::Done
         }
         Err(problem) => {
             started.forget_ended();
             output::error(&problem);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Outcome, output,
+    ToolOutcome, output,
     started_brokers::{StartedBrokers, is_broker},
 };
 
@@ -24,13 +24,13 @@ pub(crate) struct Options {
     _file: Option<String>,
 }
 
-pub(crate) async fn run(_: Options) -> Outcome {
+pub(crate) async fn run(_: Options) -> ToolOutcome {
     let started = StartedBrokers::of_environment();
     let mut brokers = started.running();
-    let mut outcome = Outcome::Done;
+    let mut outcome = ToolOutcome::Done;
     if brokers.is_empty() {
         output::line("No kafka server to stop");
-        outcome = Outcome::Failed;
+        outcome = ToolOutcome::Failed;
     }
     brokers.retain(|&pid| {
         let signalled = Pid::from_raw(pid as i32).map(|it| kill_process(it, Signal::TERM));
@@ -38,7 +38,7 @@ pub(crate) async fn run(_: Options) -> Outcome {
             return true;
         };
         output::error(&format!("cannot stop broker {pid}: {error}"));
-        outcome = Outcome::Failed;
+        outcome = ToolOutcome::Failed;
         false
     });
     let deadline = Instant::now() + STOPPED_WITHIN;
@@ -48,7 +48,7 @@ pub(crate) async fn run(_: Options) -> Outcome {
         }
         if is_broker(pid) {
             output::error(&format!("broker {pid} was asked to stop, and still runs"));
-            outcome = Outcome::Failed;
+            outcome = ToolOutcome::Failed;
         } else {
             output::line(&format!("broker {pid} has stopped"));
         }

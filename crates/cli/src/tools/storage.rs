@@ -5,7 +5,7 @@
 use odradek_protocol::{Uuid, uuid_text};
 
 use super::features::{ELIGIBLE_LEADERS, FEATURES, METADATA_VERSION, level, level_of};
-use crate::{Outcome, broker_program, output};
+use crate::{ToolOutcome, broker_program, output};
 
 /// The release whose options the tools follow.
 const LATEST_RELEASE: &str = "4.3-IV0";
@@ -53,7 +53,7 @@ struct ForBroker {
 }
 
 #[expect(clippy::unused_async, reason = "as every tool is run")]
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let hand_over = |name: &str, ForBroker { options }| {
         broker_program::replace_process(broker_program::command().arg(name).args(options))
     };
@@ -71,11 +71,11 @@ pub(crate) async fn run(options: Options) -> Outcome {
     match lines {
         Ok(lines) => {
             output::line(&lines.join("\n"));
-            Outcome::Done
+            ToolOutcome::Done
         }
         Err(problem) => {
             output::error(&problem);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

@@ -15,7 +15,7 @@ use odradek_client::{
 };
 
 use super::{print_listing, reason};
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 /// Prints transactions and producers, and aborts hanging transactions.
 #[derive(Debug, clap::Parser)]
@@ -100,7 +100,7 @@ impl From<Partition> for TopicPartition {
     }
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let admin = Admin::new(options.connection.config("kafka-transactions"));
     let done = match options.command {
         Command::List {
@@ -143,19 +143,19 @@ pub(crate) async fn run(options: Options) -> Outcome {
             find_hanging(&admin, search, max_transaction_timeout).await
         }
     };
-    done.map_or_else(|problem| fail(&problem), |()| Outcome::Done)
+    done.map_or_else(|problem| fail(&problem), |()| ToolOutcome::Done)
 }
 
-fn fail(problem: &str) -> Outcome {
+fn fail(problem: &str) -> ToolOutcome {
     output::error(problem);
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 async fn list(
     admin: &Admin,
     longer_than_ms: Option<i64>,
     id_pattern: Option<&str>,
-) -> Result<Outcome, String> {
+) -> Result<ToolOutcome, String> {
     let listed = admin.list_known_transactions(longer_than_ms, id_pattern);
     let failed = |error| format!("Failed to list transactions: {error}");
     let row = |it: TransactionListing| {

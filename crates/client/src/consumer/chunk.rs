@@ -15,7 +15,7 @@ use odradek_protocol::{
     messages::fetch::AbortedTransaction,
     records::{
         BatchError, BatchRecords, Batches, RecordBatch,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -172,7 +172,7 @@ impl Chunk {
     fn end_transactions(&mut self, records: &BatchRecords, producer_id: i64) {
         let markers = records.iter().flatten();
         let mut markers = markers.filter_map(|record| EndTransactionMarker::parse(&record));
-        if markers.any(|marker| marker.outcome == Outcome::Abort) {
+        if markers.any(|marker| marker.outcome == TransactionOutcome::Abort) {
             self.aborting.remove(&producer_id);
         }
     }

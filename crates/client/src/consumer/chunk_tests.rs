@@ -84,10 +84,10 @@ fn records_of_an_aborted_transaction_are_not_shown_and_neither_are_markers() {
     let batches = vec![
         written(1, 0),
         written(2, 1),
-        marker(1, Outcome::Abort, 2),
-        marker(2, Outcome::Commit, 3),
+        marker(1, TransactionOutcome::Abort, 2),
+        marker(2, TransactionOutcome::Commit, 3),
         written(1, 4),
-        marker(1, Outcome::Commit, 5),
+        marker(1, TransactionOutcome::Commit, 5),
     ];
     let aborted = AbortedTransaction {
         producer_id: 1,

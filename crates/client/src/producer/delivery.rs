@@ -24,7 +24,7 @@ pub(crate) struct Delivered {
 }
 
 #[derive(Debug, Default)]
-struct Outcome {
+struct DeliveryOutcome {
     known: OnceLock<BatchResult>,
     told: Notify,
 }
@@ -37,11 +37,11 @@ enum BatchResult {
     Split {
         /// The first record of the second part.
         at: i32,
-        parts: [Arc<Outcome>; 2],
+        parts: [Arc<DeliveryOutcome>; 2],
     },
 }
 
-impl Outcome {
+impl DeliveryOutcome {
     async fn fate(&self) -> &BatchResult {
         loop {
             let mut told = std::pin::pin!(self.told.notified());
@@ -66,13 +66,13 @@ pub(crate) struct Promises {
 #[derive(Debug, Default)]
 struct Open {
     next: u64,
-    outcomes: HashMap<u64, Arc<Outcome>>,
+    outcomes: HashMap<u64, Arc<DeliveryOutcome>>,
 }
 
 impl Promises {
     /// Registers a new batch.
     pub(crate) fn make(self: &Arc<Self>) -> Promise {
-        let outcome = Arc::<Outcome>::default();
+        let outcome = Arc::<DeliveryOutcome>::default();
         let mut open = self.open.lock();
         let number = open.next;
         open.next += 1;
@@ -118,7 +118,7 @@ impl Promises {
 pub(crate) struct Promise {
     promises: Arc<Promises>,
     number: u64,
-    outcome: Arc<Outcome>,
+    outcome: Arc<DeliveryOutcome>,
 }
 
 impl Promise {
@@ -172,7 +172,7 @@ impl Drop for Promise {
 #[derive(Debug)]
 #[must_use = "a send may fail: wait for it, or say that it does not matter"]
 pub struct Delivery {
-    outcome: Arc<Outcome>,
+    outcome: Arc<DeliveryOutcome>,
     topic: Arc<str>,
     partition: i32,
     /// The index of the record in its batch.

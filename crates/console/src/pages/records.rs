@@ -8,7 +8,7 @@ use odradek_client::uuid_text;
 use super::topic::heading;
 use crate::{
     records::{
-        decode::Failure,
+        decode::DecodeFailure,
         export,
         format::FORMATS,
         found::{self, Found, Limits},
@@ -142,7 +142,12 @@ async fn step(visit: &Visit<'_>, topic: &str, searches: &Rc<Searches>) -> Result
         let next = (0 < left).then(|| next(&scan.cursor).with("total", total.to_string()));
         (progress, (mode == "search").then_some(percent), next)
     };
-    let undecoded = scan.reader.decoder.failure.as_ref().map(Failure::warning);
+    let undecoded = scan
+        .reader
+        .decoder
+        .failure
+        .as_ref()
+        .map(DecodeFailure::warning);
     Ok(Records {
         rows: found.iter().map(|it| row(visit, topic, it)).collect(),
         gaps: scan.gaps.into_iter().collect(),

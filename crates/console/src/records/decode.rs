@@ -40,11 +40,11 @@ pub(crate) struct Decoder {
     registry: Option<Rc<Registry>>,
     number_misses: usize,
     /// The first of the gravest failures.
-    pub(crate) failure: Option<Failure>,
+    pub(crate) failure: Option<DecodeFailure>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct DecodeFailure {
     reason: String,
     /// Whether the bytes may well have JSON, which a search has then not seen.
     pub(crate) hides_matches: bool,
@@ -66,7 +66,7 @@ impl Formats {
     }
 }
 
-impl Failure {
+impl DecodeFailure {
     pub(crate) fn warning(&self) -> String {
         format!(
             "Some records are shown and searched without their schema: {}.",
@@ -135,7 +135,7 @@ impl Decoder {
         } else {
             Reading::Failed(failure.reason.clone())
         };
-        let is_graver = |old: &Failure| failure.hides_matches && !old.hides_matches;
+        let is_graver = |old: &DecodeFailure| failure.hides_matches && !old.hides_matches;
         if (failure.hides_matches || !is_number) && self.failure.as_ref().is_none_or(is_graver) {
             self.failure = Some(failure);
         }
@@ -147,11 +147,11 @@ impl Decoder {
         frame: &Frame<'_>,
         is_number: bool,
         pace: &mut Pace,
-    ) -> Result<Reading, Failure> {
+    ) -> Result<Reading, DecodeFailure> {
         let id = frame.id;
         let Some(registry) = &self.registry else {
             let reason = format!("schema {id} (guessed) needs console.schema.registry.url");
-            return Err(Failure {
+            return Err(DecodeFailure {
                 reason,
                 hides_matches: false,
             });
@@ -168,7 +168,7 @@ impl Decoder {
                 lookup
             }
         };
-        let schema = lookup.map_err(|error| Failure {
+        let schema = lookup.map_err(|error| DecodeFailure {
             reason: error.to_string(),
             hides_matches: !matches!(error, LookupError::NotFound(_)),
         })?;
@@ -177,7 +177,7 @@ impl Decoder {
         pace.spend(decoded.work).await;
         match decoded.json {
             Ok(text) => Ok(Reading::Json { name, text }),
-            Err(error) => Err(Failure {
+            Err(error) => Err(DecodeFailure {
                 reason: format!("{name}: {error}"),
                 hides_matches: matches!(error, DecodeError::Limit(..)),
             }),

@@ -9,7 +9,7 @@ use odradek_protocol::{
     messages::fetch::AbortedTransaction,
     records::{
         BatchHeader, BatchRecords, Batches, RecordBatch,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -107,6 +107,6 @@ fn of_marker(batch: &RecordBatch) -> Mark {
         EndTransactionMarker::parse(&records.iter().next()?.ok()?)
     };
     read().map_or(UNKNOWN, |marker| {
-        ABORTED.filter(|_| marker.outcome == Outcome::Abort)
+        ABORTED.filter(|_| marker.outcome == TransactionOutcome::Abort)
     })
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{ConsumerGroup, Context, state::Member};
 use crate::{
     group::{Effect, Now},
-    history::{self, Change, Changes, Outcome, Rebalance, What},
+    history::{self, Change, Changes, Rebalance, RebalanceOutcome, What},
 };
 
 /// The rebalance that is not in the history yet.
@@ -55,9 +55,9 @@ impl ConsumerGroup {
             reason,
             changes: std::mem::take(&mut self.progress.changes),
             outcome: match (self.is_empty(), self.state.is_settled()) {
-                (true, _) => Outcome::Empty,
-                (false, true) => Outcome::Stable,
-                (false, false) => Outcome::Interrupted,
+                (true, _) => RebalanceOutcome::Empty,
+                (false, true) => RebalanceOutcome::Stable,
+                (false, false) => RebalanceOutcome::Interrupted,
             },
             generation: self.state.group.epoch,
             members: self.state.members.len(),

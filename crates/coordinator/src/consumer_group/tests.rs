@@ -8,7 +8,7 @@ use super::{
 use crate::{
     assign::Partitions,
     group::{Claim, GroupError, OffsetsAge},
-    history::Outcome,
+    history::RebalanceOutcome,
 };
 
 /// The epoch and the partition numbers of the answer.
@@ -48,7 +48,7 @@ fn a_partition_moves_only_after_its_owner_has_let_go() {
     let last = world.history.last().unwrap();
     assert_eq!(
         (&*last.reason, last.outcome),
-        ("member y joined", Outcome::Stable)
+        ("member y joined", RebalanceOutcome::Stable)
     );
 }
 

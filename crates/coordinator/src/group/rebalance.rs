@@ -13,7 +13,7 @@ use super::{
     Effect, Effects, Group, GroupError, GroupState, MemberId, Now, Storing, Subscriptions, Timer,
     What, alarm::Ring, members_in_words, ring, stored::record_of,
 };
-use crate::history::{Outcome, Rebalance};
+use crate::history::{Rebalance, RebalanceOutcome};
 
 /// The initial rebalance delay. It lets the first members of an empty group join in one rebalance.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Group {
         debug_assert_ne!(self.state, GroupState::PreparingRebalance);
         if self.state == GroupState::CompletingRebalance {
             self.answer_all_syncs(&Err(GroupError::RebalanceInProgress), now, effects);
-            self.finish_record(Outcome::Interrupted, now, effects);
+            self.finish_record(RebalanceOutcome::Interrupted, now, effects);
         }
         self.rebalancing = Some(Rebalancing {
             reason,
@@ -183,7 +183,7 @@ impl Group {
         self.protocol = None;
         self.subscriptions = Subscriptions::none();
         self.set_state(GroupState::Empty, now);
-        self.finish_record(Outcome::Empty, now, effects);
+        self.finish_record(RebalanceOutcome::Empty, now, effects);
         let record = Box::new(record_of(self, None));
         effects.push(Effect::Store(record, Storing::Emptiness));
     }
@@ -244,7 +244,12 @@ impl Group {
     }
 
     /// Completes the history record of the current rebalance.
-    pub(super) fn finish_record(&mut self, outcome: Outcome, now: Now, effects: &mut Effects) {
+    pub(super) fn finish_record(
+        &mut self,
+        outcome: RebalanceOutcome,
+        now: Now,
+        effects: &mut Effects,
+    ) {
         let Some(rebalancing) = self.rebalancing.take() else {
             return;
         };

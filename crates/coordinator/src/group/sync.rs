@@ -8,7 +8,7 @@ use super::{
     Effect, Effects, Group, GroupError, GroupState, MemberId, Now, RequestId, Storing,
     stored::record_of,
 };
-use crate::history::Outcome;
+use crate::history::RebalanceOutcome;
 
 /// A SyncGroup as the group sees it.
 #[derive(Debug, Clone)]
@@ -124,7 +124,7 @@ impl Group {
         }
         self.set_state(GroupState::Stable, now);
         self.answer_all_syncs(&Ok(()), now, effects);
-        self.finish_record(Outcome::Stable, now, effects);
+        self.finish_record(RebalanceOutcome::Stable, now, effects);
     }
 
     /// Answers every SyncGroup that waits, with the member's assignment or the error.

@@ -21,7 +21,7 @@ const PARTITIONS: [&[i32]; 5] = [&[1, 2, 3], &[2, 3, 4], &[3, 1], &[4], &[4, 3, 
 
 /// An event in the cluster. An event that is not possible in the current state does nothing.
 #[derive(Debug, Clone, Copy)]
-enum Step {
+enum ClusterEvent {
     Fence(i32),
     Unfence(i32),
     BeginShutdown(i32),
@@ -43,26 +43,26 @@ enum Step {
     AllowUnclean(bool),
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ClusterEvent> {
     let broker = || 1..=BROKERS;
     let partition = || 0..PARTITIONS.len() as i32;
     prop_oneof![
-        4 => broker().prop_map(Step::Fence),
-        8 => broker().prop_map(Step::Unfence),
-        1 => broker().prop_map(Step::BeginShutdown),
-        2 => broker().prop_map(Step::Restart),
-        1 => broker().prop_map(Step::RestartWithoutPageCache),
-        1 => broker().prop_map(Step::RestartWithoutDisk),
-        8 => (partition(), broker()).prop_map(|(it, replica)| Step::Join(it, replica)),
-        4 => (partition(), broker()).prop_map(|(it, replica)| Step::Leave(it, replica)),
-        8 => (partition(), broker()).prop_map(|(it, replica)| Step::ReportLog(it, replica)),
-        1 => Just(Step::RestorePreferredLeaders),
-        1 => partition().prop_map(Step::ElectUncleanly),
+        4 => broker().prop_map(ClusterEvent::Fence),
+        8 => broker().prop_map(ClusterEvent::Unfence),
+        1 => broker().prop_map(ClusterEvent::BeginShutdown),
+        2 => broker().prop_map(ClusterEvent::Restart),
+        1 => broker().prop_map(ClusterEvent::RestartWithoutPageCache),
+        1 => broker().prop_map(ClusterEvent::RestartWithoutDisk),
+        8 => (partition(), broker()).prop_map(|(it, replica)| ClusterEvent::Join(it, replica)),
+        4 => (partition(), broker()).prop_map(|(it, replica)| ClusterEvent::Leave(it, replica)),
+        8 => (partition(), broker()).prop_map(|(it, replica)| ClusterEvent::ReportLog(it, replica)),
+        1 => Just(ClusterEvent::RestorePreferredLeaders),
+        1 => partition().prop_map(ClusterEvent::ElectUncleanly),
         2 => (partition(), broker(), 1..=BROKERS)
-            .prop_map(|(it, first, count)| Step::Reassign(it, first, count)),
-        1 => partition().prop_map(Step::CallOffMove),
-        1 => (1..4_u8).prop_map(Step::SetMinInsyncReplicas),
-        1 => any::<bool>().prop_map(Step::AllowUnclean),
+            .prop_map(|(it, first, count)| ClusterEvent::Reassign(it, first, count)),
+        1 => partition().prop_map(ClusterEvent::CallOffMove),
+        1 => (1..4_u8).prop_map(ClusterEvent::SetMinInsyncReplicas),
+        1 => any::<bool>().prop_map(ClusterEvent::AllowUnclean),
     ]
 }
 
@@ -73,15 +73,15 @@ fn configure(cluster: &mut Cluster, key: &str, value: &str) {
     cluster.commit(records);
 }
 
-fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
+fn take(cluster: &mut Cluster, step: ClusterEvent, observers: &[Observer]) {
     match step {
-        Step::Fence(broker) => cluster.fence(broker),
-        Step::Unfence(broker) => cluster.unfence(broker),
-        Step::BeginShutdown(broker) => cluster.begin_shutdown(broker),
-        Step::Restart(broker) => cluster.restart(broker),
-        Step::RestartWithoutPageCache(broker) => cluster.restart_without_page_cache(broker),
-        Step::RestartWithoutDisk(broker) => cluster.restart_without_disk(broker),
-        Step::Join(partition, replica) => {
+        ClusterEvent::Fence(broker) => cluster.fence(broker),
+        ClusterEvent::Unfence(broker) => cluster.unfence(broker),
+        ClusterEvent::BeginShutdown(broker) => cluster.begin_shutdown(broker),
+        ClusterEvent::Restart(broker) => cluster.restart(broker),
+        ClusterEvent::RestartWithoutPageCache(broker) => cluster.restart_without_page_cache(broker),
+        ClusterEvent::RestartWithoutDisk(broker) => cluster.restart_without_disk(broker),
+        ClusterEvent::Join(partition, replica) => {
             let present = cluster.partition(partition);
             let follower = BrokerId(replica);
             let may_join = present.leader.is_some()
@@ -92,14 +92,14 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
                 cluster.join(partition, replica);
             }
         }
-        Step::Leave(partition, replica) => {
+        ClusterEvent::Leave(partition, replica) => {
             let (leader, mut isr, _) = cluster.state(partition);
             if leader.is_some_and(|leader| leader != replica) && isr.contains(&replica) {
                 isr.retain(|id| *id != replica);
                 cluster.report(partition, &isr);
             }
         }
-        Step::ReportLog(partition, replica) => {
+        ClusterEvent::ReportLog(partition, replica) => {
             let present = cluster.partition(partition);
             let id = BrokerId(replica);
             let may_report = present.replicas.contains(&id)
@@ -112,19 +112,19 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
                 cluster.report_log(partition, replica, log(&[(0, 0)], end, 0));
             }
         }
-        Step::RestorePreferredLeaders => {
+        ClusterEvent::RestorePreferredLeaders => {
             let all: Vec<_> = cluster.image.brokers.keys().copied().collect();
             let records = restore_preferred_leaders(&cluster.image, &all, All, 2, cluster.rules);
             cluster.commit(records);
         }
-        Step::ElectUncleanly(partition) => {
+        ClusterEvent::ElectUncleanly(partition) => {
             let image = &cluster.image;
             let election = Election::Unclean;
             if let Ok(record) = change_leader(image, "t", partition, election, cluster.rules) {
                 cluster.commit(vec![record]);
             }
         }
-        Step::Reassign(partition, first, count) => {
+        ClusterEvent::Reassign(partition, first, count) => {
             let replicas = (0..count).map(|next| (first + next - 1) % BROKERS + 1);
             let replicas: Vec<_> = replicas.collect();
             let had_enough = has_enough(cluster, partition);
@@ -132,15 +132,15 @@ fn take(cluster: &mut Cluster, step: Step, observers: &[Observer]) {
             let _ = cluster.reassign(partition, Some(&replicas));
             assert!(!had_enough || has_enough(cluster, partition));
         }
-        Step::CallOffMove(partition) => {
+        ClusterEvent::CallOffMove(partition) => {
             let had_enough = has_enough(cluster, partition);
             let _ = cluster.reassign(partition, None);
             assert!(!had_enough || has_enough(cluster, partition));
         }
-        Step::SetMinInsyncReplicas(count) => {
+        ClusterEvent::SetMinInsyncReplicas(count) => {
             configure(cluster, MIN_INSYNC_REPLICAS, &count.to_string());
         }
-        Step::AllowUnclean(allow) => {
+        ClusterEvent::AllowUnclean(allow) => {
             configure(cluster, UNCLEAN_LEADER_ELECTION, &allow.to_string());
         }
     }
@@ -168,13 +168,13 @@ struct Observer {
 
 impl Observer {
     /// Compares the new state with the previous one, and commits a record if possible.
-    fn observe(&mut self, partition: &PartitionImage, step: Step, image: &MetadataImage) {
+    fn observe(&mut self, partition: &PartitionImage, step: ClusterEvent, image: &MetadataImage) {
         let min_isr = RULES
             .of_topic(image, "t")
             .min_insync_replicas
             .with_replicas(3);
         self.lose_records(step);
-        if let Step::Join(_, replica) = step
+        if let ClusterEvent::Join(_, replica) = step
             && partition.isr.contains(&BrokerId(replica))
         {
             // The leader added the replica because it had caught up. This may have ended a move.
@@ -230,8 +230,10 @@ impl Observer {
         }
     }
 
-    fn lose_records(&mut self, step: Step) {
-        if let Step::RestartWithoutPageCache(broker) | Step::RestartWithoutDisk(broker) = step {
+    fn lose_records(&mut self, step: ClusterEvent) {
+        if let ClusterEvent::RestartWithoutPageCache(broker)
+        | ClusterEvent::RestartWithoutDisk(broker) = step
+        {
             self.complete.remove(&BrokerId(broker));
         }
     }

@@ -47,7 +47,7 @@ pub enum Obstacle {
 
 /// The records of one replica that another replica lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loss {
+pub struct MissingRecords {
     /// The replica that has the records.
     pub broker: BrokerId,
     /// The offsets of the records.
@@ -67,7 +67,7 @@ pub struct Choice {
     /// The offset after its last record.
     pub log_end: i64,
     /// The records that the reported logs would drop.
-    pub losses: Vec<Loss>,
+    pub losses: Vec<MissingRecords>,
 }
 
 impl<'a> LogComparison<'a> {
@@ -314,9 +314,9 @@ impl<'a> LogComparison<'a> {
     }
 
     /// Records that an earlier unclean election has given up do not count again.
-    fn losses(&self, chosen: &LogSummary) -> impl Iterator<Item = Loss> {
+    fn losses(&self, chosen: &LogSummary) -> impl Iterator<Item = MissingRecords> {
         let logs = self.logs.iter().filter(|(id, _)| !self.is_overruled(*id));
-        let losses = logs.map(|(broker, log)| Loss {
+        let losses = logs.map(|(broker, log)| MissingRecords {
             broker: *broker,
             offsets: if is_readable(log) {
                 agreed_end(log, chosen)..log.log_end

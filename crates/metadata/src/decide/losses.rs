@@ -5,7 +5,7 @@
 use super::partition_edits::PartitionEdits;
 use crate::{
     image::MetadataImage,
-    loss::{self, Loss, LossChange, Step},
+    loss::{self, Loss, LossChange, LossStep},
     records::Record,
 };
 
@@ -21,11 +21,11 @@ pub fn change_losses(image: &MetadataImage, changes: &[LossChange]) -> Vec<Recor
     edits.records
 }
 
-fn apply(losses: &mut Vec<Loss>, step: Step, told: &Loss) {
+fn apply(losses: &mut Vec<Loss>, step: LossStep, told: &Loss) {
     let is_pending = |it: &Loss| !it.is_settled() && it.leader_epoch == told.leader_epoch;
     match step {
-        Step::Withdraw => losses.retain(|it| !is_pending(it)),
-        Step::Settle => {
+        LossStep::Withdraw => losses.retain(|it| !is_pending(it)),
+        LossStep::Settle => {
             if let Some(at) = losses.iter().position(is_pending) {
                 let mut settled = told.clone();
                 settled.absorb(&losses[at]);
@@ -39,8 +39,8 @@ fn apply(losses: &mut Vec<Loss>, step: Step, told: &Loss) {
                 losses.splice(at - usize::from(same.is_some())..=at, [settled]);
             }
         }
-        Step::Found => found(losses, told),
-        Step::Dismiss => {
+        LossStep::Found => found(losses, told),
+        LossStep::Dismiss => {
             for seen in losses
                 .iter_mut()
                 .filter(|it| *it == told && it.is_settled())
@@ -88,7 +88,7 @@ mod tests {
         loss::Cause,
     };
 
-    fn change(cluster: &mut Cluster, step: Step, loss: Loss) -> usize {
+    fn change(cluster: &mut Cluster, step: LossStep, loss: Loss) -> usize {
         let change = LossChange {
             topic_id: TOPIC,
             partition: 0,
@@ -121,7 +121,7 @@ mod tests {
             first_offset,
             ..pending
         };
-        change(cluster, Step::Settle, loss)
+        change(cluster, LossStep::Settle, loss)
     }
 
     #[test]
@@ -142,8 +142,8 @@ mod tests {
                 .to_string()
                 .starts_with("offsets 100 to 1099 are lost")
         );
-        assert_eq!(change(&mut cluster, Step::Dismiss, pending), 0);
-        assert_eq!(change(&mut cluster, Step::Dismiss, report), 1);
+        assert_eq!(change(&mut cluster, LossStep::Dismiss, pending), 0);
+        assert_eq!(change(&mut cluster, LossStep::Dismiss, report), 1);
         assert!(cluster.partition(0).losses[0].is_dismissed);
     }
 
@@ -172,7 +172,7 @@ mod tests {
             settle(&mut cluster, first_offset);
             cluster.report(0, &[1, 2, 3]);
             let report = cluster.partition(0).losses.last().unwrap().clone();
-            change(&mut cluster, Step::Dismiss, report);
+            change(&mut cluster, LossStep::Dismiss, report);
             let oldest = cluster.partition(0).losses[0].clone();
             assert_eq!(first.get_or_insert_with(|| oldest.clone()), &oldest);
         }
@@ -257,7 +257,7 @@ mod tests {
         };
         let counts = [hole(5, 9), hole(5, 9), hole(9, 12), hole(50, 51)];
         assert_eq!(
-            counts.map(|it| change(&mut cluster, Step::Found, it)),
+            counts.map(|it| change(&mut cluster, LossStep::Found, it)),
             [1, 0, 1, 1]
         );
         assert_eq!(cluster.partition(0).losses, [hole(5, 12), hole(50, 51)]);

@@ -30,7 +30,7 @@ use super::{
 pub const QUIET_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum PromotionStep {
     /// Wait for these blockers.
     Wait(ByTopic),
     /// Stop fetching, because the copy is complete.
@@ -61,7 +61,7 @@ pub fn planned(
     topics: &[Topic<'_>],
     quiet: &mut QuietTimer,
     now: Instant,
-) -> Step {
+) -> PromotionStep {
     let blocked = by_topic(topics, |topic| blockers(observation, topic, quiet, now));
     let needs_fetch = |it: Partition<'_>| {
         it.local
@@ -74,18 +74,18 @@ pub fn planned(
             .flat_map(|it| observation.partitions(*it))
             .any(needs_fetch)
     {
-        Step::Resume
+        PromotionStep::Resume
     } else if !blocked.is_empty() {
-        Step::Wait(blocked)
+        PromotionStep::Wait(blocked)
     } else if is_stopped {
         finish(observation, topics)
     } else {
-        Step::Stop
+        PromotionStep::Stop
     }
 }
 
 /// The last step, once the copying has stopped. It is the only step of a forced promotion.
-pub fn finish(observation: &Observation, topics: &[Topic<'_>]) -> Step {
+pub fn finish(observation: &Observation, topics: &[Topic<'_>]) -> PromotionStep {
     let blocked = by_topic(topics, |topic| {
         let partitions = observation.partitions(topic);
         let unsettled = partitions.iter().filter(|it| promoted(it).is_none());
@@ -94,7 +94,7 @@ pub fn finish(observation: &Observation, topics: &[Topic<'_>]) -> Step {
         condense(unsettled.map(|it| it.problem("Replicating", message)))
     });
     if !blocked.is_empty() {
-        return Step::Wait(blocked);
+        return PromotionStep::Wait(blocked);
     }
     let topics = topics.iter().map(|topic| PromotedTopic {
         topic_id: topic.image.id,
@@ -104,7 +104,7 @@ pub fn finish(observation: &Observation, topics: &[Topic<'_>]) -> Step {
             .filter_map(promoted)
             .collect(),
     });
-    Step::Promote(topics.collect())
+    PromotionStep::Promote(topics.collect())
 }
 
 /// Collects the `blockers` of each topic, and leaves out the topics without any.

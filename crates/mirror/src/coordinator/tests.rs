@@ -30,7 +30,7 @@ use super::{
     findings::{Findings, problem},
     lag::Lags,
     observation::{Observation, SourcePartition, SourceTopic, Standing, StoredMirror},
-    promotion::{QUIET_TIME, QuietTimer, Step, finish, planned},
+    promotion::{PromotionStep, QUIET_TIME, QuietTimer, finish, planned},
     status,
 };
 
@@ -195,7 +195,7 @@ fn here(seen: &mut Observation) -> &mut PartitionProgress {
 }
 
 /// The step at the second of two observations.
-fn step(first: &Observation, second: &Observation) -> Step {
+fn step(first: &Observation, second: &Observation) -> PromotionStep {
     let mut quiet = QuietTimer::default();
     let now = Instant::now();
     planned(first, &first.stored.topics(), &mut quiet, now);
@@ -207,8 +207,8 @@ fn step(first: &Observation, second: &Observation) -> Step {
     )
 }
 
-fn reasons(step: Step) -> Vec<String> {
-    let Step::Wait(blockers) = step else {
+fn reasons(step: PromotionStep) -> Vec<String> {
+    let PromotionStep::Wait(blockers) = step else {
         panic!("{step:?}")
     };
     blockers
@@ -247,8 +247,11 @@ fn in_sync_needs_evidence_for_every_partition_and_topic() {
 
 #[test]
 fn each_accident_blocks_a_planned_promotion_before_and_after_the_stop() {
-    assert_eq!(step(&in_sync(), &in_sync()), Step::Stop);
-    assert!(matches!(step(&stopped(), &stopped()), Step::Promote(_)));
+    assert_eq!(step(&in_sync(), &in_sync()), PromotionStep::Stop);
+    assert!(matches!(
+        step(&stopped(), &stopped()),
+        PromotionStep::Promote(_)
+    ));
     for (reason, accident) in NOT_IN_SYNC.into_iter().chain(NOT_FINAL) {
         let mut before = in_sync();
         let mut after = stopped();
@@ -256,7 +259,7 @@ fn each_accident_blocks_a_planned_promotion_before_and_after_the_stop() {
         accident(&mut after);
         assert_eq!(reasons(step(&before, &before)), [reason]);
         match reason {
-            "Lagging" | "Verifying" => assert_eq!(step(&after, &after), Step::Resume),
+            "Lagging" | "Verifying" => assert_eq!(step(&after, &after), PromotionStep::Resume),
             _ => assert_eq!(reasons(step(&after, &after)), [reason]),
         }
     }
@@ -279,7 +282,7 @@ fn a_forced_promotion_needs_only_our_leaders_and_names_its_losses() {
         producer_id: 3,
         first_offset: 8,
     });
-    let Step::Promote(topics) = finish(&seen, &seen.stored.topics()) else {
+    let PromotionStep::Promote(topics) = finish(&seen, &seen.stored.topics()) else {
         panic!("blocked")
     };
     let noted = &topics[0].partitions[0];

@@ -138,7 +138,7 @@ impl LastValues {
 mod tests {
     use odradek_protocol::records::{
         BatchBuilder,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     };
 
     use super::*;
@@ -169,11 +169,11 @@ mod tests {
                 }
                 ("!", _) => {
                     aborted.extend(first.take().map(|first| (first, PRODUCER)));
-                    marker(Outcome::Abort)
+                    marker(TransactionOutcome::Abort)
                 }
                 (".", _) => {
                     first = None;
-                    marker(Outcome::Commit)
+                    marker(TransactionOutcome::Commit)
                 }
                 _ => value(word),
             };

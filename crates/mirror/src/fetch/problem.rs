@@ -1,5 +1,5 @@
 //! The errors in copying one partition from a mirror's source cluster. A [`Problem`] is retriable,
-//! so the leader backs off and fetches again. A [`Failure`] is permanent: it is stored in the
+//! so the leader backs off and fetches again. A [`CopyFailure`] is permanent: it is stored in the
 //! metadata, and stops the partition until an operator acts. Neither deletes a record.
 
 use odradek_protocol::ErrorCode;
@@ -33,7 +33,7 @@ pub enum Problem {
 
 /// A permanent error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
+pub enum CopyFailure {
     #[error("the topic was deleted and re-created at the source; {RECOPY}")]
     Recreated,
     #[error(
@@ -73,7 +73,7 @@ pub enum Failure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyError {
     Retry(Problem),
-    Fail(Failure),
+    Fail(CopyFailure),
 }
 
 impl From<Problem> for CopyError {
@@ -82,8 +82,8 @@ impl From<Problem> for CopyError {
     }
 }
 
-impl From<Failure> for CopyError {
-    fn from(failure: Failure) -> Self {
+impl From<CopyFailure> for CopyError {
+    fn from(failure: CopyFailure) -> Self {
         Self::Fail(failure)
     }
 }

@@ -21,7 +21,7 @@ use odradek_protocol::{
 };
 use odradek_replication::confirmed::confirmed_batches;
 
-use super::problem::{CopyError, Failure, Problem};
+use super::problem::{CopyError, CopyFailure, Problem};
 
 /// The position of a copy when its fetch request was built.
 #[derive(Debug, Clone, Copy)]
@@ -77,7 +77,7 @@ impl GapRule {
     /// that is below `delete.retention.ms`. Half of the retention is a margin for clock skew.
     pub fn check(self) -> Result<(), CopyError> {
         if self.delete_retention / 2 <= self.behind_for.ok_or(Problem::Clock)? {
-            return Err(Failure::MissedPurge.into());
+            return Err(CopyFailure::MissedPurge.into());
         }
         Ok(())
     }
@@ -121,7 +121,7 @@ fn validated_batches(
             Err(BatchError::UnsupportedMagic {
                 magic: magic @ (0 | 1),
             }) => {
-                break Some(Err(Failure::OldFormat { offset, magic }.into()));
+                break Some(Err(CopyFailure::OldFormat { offset, magic }.into()));
             }
             Err(_) => break Some(Err(Problem::Corrupt(offset).into())),
         };
@@ -137,12 +137,12 @@ fn validated_batches(
         };
         let its_epoch = header.partition_leader_epoch;
         if first < offset || its_epoch < epoch || (0..its_epoch).contains(&requested.source_epoch) {
-            break Some(Err(Failure::Misplaced(offset).into()));
+            break Some(Err(CopyFailure::Misplaced(offset).into()));
         }
         if offset < header.base_offset {
             match BatchHeader::parse(after) {
                 Ok(next) if next.base_offset < header.next_offset() => {
-                    break Some(Err(Failure::Misplaced(offset).into()));
+                    break Some(Err(CopyFailure::Misplaced(offset).into()));
                 }
                 Err(_)
                     if header.next_offset() != source_end
@@ -172,7 +172,7 @@ fn validated_batches(
 /// The offset at which to continue after `OFFSET_OUT_OF_RANGE`, given the source's start and end.
 pub fn decide_out_of_range(requested: &Requested, start: i64, end: i64) -> Result<i64, CopyError> {
     if end < requested.offset || (0..requested.last_epoch).contains(&requested.source_epoch) {
-        Err(Failure::Diverged(end.min(requested.offset)).into())
+        Err(CopyFailure::Diverged(end.min(requested.offset)).into())
     } else if requested.offset < start {
         Ok(start)
     } else {
@@ -286,7 +286,7 @@ mod tests {
                 },
                 &response(&batches[1..], 99),
             );
-            assert_eq!(action, Err(Failure::Misplaced(12).into()));
+            assert_eq!(action, Err(CopyFailure::Misplaced(12).into()));
         }
     }
 
@@ -324,7 +324,7 @@ mod tests {
     fn an_old_message_format_and_a_divergence_fail_the_partition() {
         let mut old = batch(10, 3).to_vec();
         old[16] = 1;
-        let failure = Failure::OldFormat {
+        let failure = CopyFailure::OldFormat {
             offset: 10,
             magic: 1,
         };
@@ -345,7 +345,7 @@ mod tests {
         assert_eq!(decide_out_of_range(&REQUESTED, 15, 99), Ok(15));
         assert_eq!(
             decide_out_of_range(&REQUESTED, 0, 9),
-            Err(Failure::Diverged(9).into())
+            Err(CopyFailure::Diverged(9).into())
         );
         assert!(matches!(
             decide_out_of_range(&REQUESTED, 0, 99),
@@ -357,7 +357,7 @@ mod tests {
         };
         assert_eq!(
             decide_out_of_range(&restored, 15, 99),
-            Err(Failure::Diverged(10).into())
+            Err(CopyFailure::Diverged(10).into())
         );
     }
 
@@ -368,7 +368,10 @@ mod tests {
             delete_retention: Duration::from_secs(100),
         };
         assert_eq!(after(Some(49)).check(), Ok(()));
-        assert_eq!(after(Some(50)).check(), Err(Failure::MissedPurge.into()));
+        assert_eq!(
+            after(Some(50)).check(),
+            Err(CopyFailure::MissedPurge.into())
+        );
         assert_eq!(after(None).check(), Err(Problem::Clock.into()));
     }
 }

@@ -11,7 +11,7 @@ use std::{ops::Range, time::Duration};
 use odradek_protocol::{ErrorCode, records::BatchHeader};
 use tokio::time::Instant;
 
-use super::problem::{CopyError, Failure, Problem};
+use super::problem::{CopyError, CopyFailure, Problem};
 
 /// The backoff is as long as the errors have lasted, within these limits.
 const BACKOFF: Range<Duration> = Duration::from_millis(20)..Duration::from_secs(1);
@@ -40,7 +40,7 @@ pub struct CopyState {
     /// The source's leader epoch. Ours must be higher.
     pub source_epoch: Option<i32>,
     /// A failure that is not in the metadata yet.
-    pub failure: Option<Failure>,
+    pub failure: Option<CopyFailure>,
     /// The last offsets that a client deleted in the source before they were copied.
     pub skipped: Option<Range<i64>>,
     /// Why the last second read has not finished.

@@ -15,7 +15,7 @@ use odradek_protocol::{
 };
 use odradek_security::{
     distinguished_name,
-    exchange::{Accounts, Exchange, Step},
+    exchange::{Accounts, Exchange, ExchangeStep},
     mapping_rules::MappingRules,
     mechanism::Mechanism,
     oauth::{
@@ -117,8 +117,8 @@ fn log_in(mechanism: Mechanism, messages: impl Iterator<Item: AsRef<[u8]>>) -> O
             .ok()?
             .0
         {
-            Step::Continue(next) => exchange = next,
-            Step::Done { user, .. } => {
+            ExchangeStep::Continue(next) => exchange = next,
+            ExchangeStep::Done { user, .. } => {
                 assert_eq!(user, USER);
                 return Some(());
             }

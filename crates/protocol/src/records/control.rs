@@ -18,7 +18,7 @@ pub const PARTICIPANTS_HEADER: &[u8] = b"odradek.txn";
 
 /// How a transaction ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum TransactionOutcome {
     /// Its records must not be shown to consumers with `read_committed`.
     Abort,
     /// Its records are committed.
@@ -29,7 +29,7 @@ pub enum Outcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EndTransactionMarker {
     /// How the transaction ended.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// Epoch of the transaction coordinator that made the decision. It fences older coordinators.
     pub coordinator_epoch: i32,
 }
@@ -44,8 +44,8 @@ impl EndTransactionMarker {
         let mut value = record.value?;
         key.try_get_i16().ok()?;
         let outcome = match key.try_get_i16().ok()? {
-            ABORT => Outcome::Abort,
-            COMMIT => Outcome::Commit,
+            ABORT => TransactionOutcome::Abort,
+            COMMIT => TransactionOutcome::Commit,
             _ => return None,
         };
         value.try_get_i16().ok()?;
@@ -58,8 +58,8 @@ impl EndTransactionMarker {
     /// The key of the record, which has the outcome.
     pub fn key(self) -> [u8; 4] {
         let kind = match self.outcome {
-            Outcome::Abort => ABORT,
-            Outcome::Commit => COMMIT,
+            TransactionOutcome::Abort => ABORT,
+            TransactionOutcome::Commit => COMMIT,
         };
         join(VERSION.to_be_bytes(), kind.to_be_bytes())
     }

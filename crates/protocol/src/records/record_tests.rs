@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::records::control::{EndTransactionMarker, Outcome};
+use crate::records::control::{EndTransactionMarker, TransactionOutcome};
 use crate::records::{BatchBuilder, BatchRecords, Compression, RecordBatch};
 
 type Field<'a> = Option<&'a [u8]>;
@@ -121,7 +121,7 @@ fn an_uncompressed_batch_is_read_where_it_is() {
 
 #[test]
 fn markers_survive_and_other_control_records_are_ignored() {
-    for outcome in [Outcome::Abort, Outcome::Commit] {
+    for outcome in [TransactionOutcome::Abort, TransactionOutcome::Commit] {
         let marker = EndTransactionMarker {
             outcome,
             coordinator_epoch: 6,

@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 use super::{
-    Outcome, Payload, Runtime, TypeConfig,
+    EntryOutcome, Payload, Runtime, TypeConfig,
     convert::{
         id_from_raft, id_to_raft, membership_from_raft, meta_from_raft, meta_to_raft,
         stored_membership,
@@ -65,7 +65,7 @@ pub(crate) struct Machine {
 #[derive(Default)]
 struct Group {
     entries: Vec<(LogId, Bytes)>,
-    responders: Vec<(ApplyResponder<TypeConfig>, Outcome)>,
+    responders: Vec<(ApplyResponder<TypeConfig>, EntryOutcome)>,
     bytes: usize,
 }
 
@@ -133,11 +133,11 @@ impl Machine {
         {
             let (entry, responder) = next?;
             let id = id_from_raft(&entry.log_id);
-            let mut outcome = Outcome::Applied;
+            let mut outcome = EntryOutcome::Applied;
             match entry.payload {
                 // Blank entries are never proposed. So a waiting proposer means that its entry was
                 // turned into a blank one.
-                EntryPayload::Blank => outcome = Outcome::Void,
+                EntryPayload::Blank => outcome = EntryOutcome::Void,
                 EntryPayload::Normal(Payload { bytes, .. }) => {
                     group.bytes += bytes.len();
                     group.entries.push((id, bytes));

@@ -41,7 +41,7 @@ openraft::declare_raft_types!(
     /// one epoch.
     pub(crate) TypeConfig:
         D = Payload,
-        R = Outcome,
+        R = EntryOutcome,
         NodeId = ReplicaKey,
         Node = Bytes,
         LeaderId = LeaderId<u64, ReplicaKey>,
@@ -78,7 +78,7 @@ impl fmt::Display for Payload {
 
 /// The result of a committed entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum EntryOutcome {
     Applied,
     /// The entry had no effect, because its epoch was over before it was written.
     Void,

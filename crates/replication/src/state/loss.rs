@@ -1,6 +1,6 @@
 //! The records that the last stop has cost a replica, and how a leader settles a [`Loss`].
 
-use odradek_metadata::loss::{Cause, Loss, Step};
+use odradek_metadata::loss::{Cause, Loss, LossStep};
 use odradek_protocol::LeaderEpoch;
 
 use super::ReplicaState;
@@ -87,7 +87,7 @@ impl ReplicaState {
         pending: &Loss,
         has_rebooted: bool,
         log: &impl LogFacts,
-    ) -> Option<(Step, Loss)> {
+    ) -> Option<(LossStep, Loss)> {
         let leader = self.leading()?;
         let epoch = LeaderEpoch(pending.leader_epoch);
         let own_start = leader
@@ -101,7 +101,7 @@ impl ReplicaState {
             && (epoch == self.leader_epoch || !is_spared);
         // A mirror copies its source again.
         if is_whole || self.is_mirroring() {
-            return Some((Step::Withdraw, pending.clone()));
+            return Some((LossStep::Withdraw, pending.clone()));
         }
         let before = log.end_of_epoch(LeaderEpoch(epoch.0 - 1));
         let epoch_start = before.map_or(own_start, |it| it.end_offset);
@@ -116,6 +116,6 @@ impl ReplicaState {
             open_from: open.filter(|it| *it < epoch_start).min().unwrap_or(-1),
             ..pending.clone()
         };
-        Some((Step::Settle, loss))
+        Some((LossStep::Settle, loss))
     }
 }

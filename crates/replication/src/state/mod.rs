@@ -98,7 +98,7 @@ pub struct ReplicaState {
     is_fetch_stale: bool,
     /// See [`Self::missing_start`].
     missing_start: Range<i64>,
-    failure: Option<Failure>,
+    failure: Option<LogFailure>,
     high_watermark: i64,
     /// From the log end at the start up to the high watermark of the checkpoint, if that is higher.
     lost: Range<i64>,
@@ -152,7 +152,7 @@ impl Role {
 /// A failure after which the high watermark never rises again. The role stays, so that the last
 /// copy of a partition can still be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Failure {
+pub enum LogFailure {
     /// The content of the log above the high watermark is unknown.
     Write,
     /// A truncation has stopped half way. The log must be opened again.
@@ -330,8 +330,8 @@ impl ReplicaState {
         self.effects.push(Effect::Resign);
     }
 
-    /// See [`Failure`].
-    pub fn failed(&mut self, failure: Failure) {
+    /// See [`LogFailure`].
+    pub fn failed(&mut self, failure: LogFailure) {
         self.failure = self.failure.max(Some(failure));
     }
 
@@ -435,7 +435,7 @@ impl ReplicaState {
     }
 
     /// The worst failure so far.
-    pub const fn failure(&self) -> Option<Failure> {
+    pub const fn failure(&self) -> Option<LogFailure> {
         self.failure
     }
 

@@ -7,7 +7,7 @@ use odradek_protocol::{
     LeaderEpoch, Offset,
     records::{
         BatchBuilder, BatchRecords, Batches, Compression,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -110,7 +110,7 @@ fn a_truncation_reopens_no_transaction_whose_marker_is_purged() {
     let record = |key: &[u8]| BatchBuilder::new().record(NOW_MS, Some(key), Some(&[0; 600]));
     let confirmed = Admission::Transaction(Confirmation { asked_at: 1 });
     let abort = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,
     };
     let raises_epoch = false;

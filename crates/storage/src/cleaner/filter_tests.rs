@@ -2,7 +2,7 @@
 
 use odradek_protocol::records::{
     BatchBuilder,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 
 use super::*;
@@ -61,7 +61,7 @@ fn offsets(fate: &BatchAction) -> Vec<i64> {
 
 fn marker(producer: i64) -> RecordBatch {
     let marker = EndTransactionMarker {
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch: 3,
     };
     BatchBuilder::end_transaction(producer, 0, marker, 7)

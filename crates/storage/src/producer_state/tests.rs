@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use odradek_protocol::records::control::Outcome;
+use odradek_protocol::records::control::TransactionOutcome;
 use proptest::prelude::*;
 use tempfile::TempDir;
 
@@ -280,7 +280,7 @@ fn marker(producer_epoch: i16) -> TransactionMarker {
     TransactionMarker {
         producer_id: PRODUCER,
         producer_epoch,
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch: 3,
         timestamp: 6000,
     }
@@ -437,7 +437,7 @@ fn a_summary_tells_where_a_producer_is() {
     let marker = TransactionMarker {
         producer_id: 2,
         producer_epoch: 1,
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         coordinator_epoch: 9,
         timestamp: 6000,
     };

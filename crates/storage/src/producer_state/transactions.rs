@@ -7,7 +7,7 @@
 //! partition, and no marker can have ended that transaction since the leader asked. Otherwise a
 //! late batch would begin a transaction that never ends (KIP-890).
 
-use odradek_protocol::records::control::Outcome;
+use odradek_protocol::records::control::TransactionOutcome;
 use thiserror::Error;
 
 use super::{EndedTransaction, PendingProducers, Producer, ProducerState, SequencedBatch};
@@ -20,7 +20,7 @@ pub struct TransactionMarker {
     /// The producer's epoch in the marker; it may be newer than the data's (KIP-890).
     pub producer_epoch: i16,
     /// How the transaction ended.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// The epoch of the transaction coordinator that wrote the marker.
     pub coordinator_epoch: i32,
     /// The marker's timestamp, in milliseconds.

@@ -16,7 +16,7 @@ fn batch(producer_id: i64, epoch: i16) -> SequencedBatch {
     }
 }
 
-fn marker(producer_id: i64, epoch: i16, outcome: Outcome) -> TransactionMarker {
+fn marker(producer_id: i64, epoch: i16, outcome: TransactionOutcome) -> TransactionMarker {
     TransactionMarker {
         producer_id,
         producer_epoch: epoch,
@@ -53,7 +53,7 @@ fn a_transaction_begins_only_with_a_confirmation_that_no_marker_has_overtaken() 
     // The following batches need no confirmation.
     assert_eq!(check(&state, &first, None), Ok(()));
 
-    state.replay_marker(&marker(PRODUCER, 0, Outcome::Abort), 11);
+    state.replay_marker(&marker(PRODUCER, 0, TransactionOutcome::Abort), 11);
     assert!(!state.has_open_transaction(PRODUCER, 0));
     // The leader asked before the marker was written, so the confirmation is for the ended
     // transaction.
@@ -87,7 +87,7 @@ fn markers_are_let_in_by_epoch() {
     let judge = |state: &ProducerState, epoch, coordinator_epoch, raises_epoch| {
         let marker = TransactionMarker {
             coordinator_epoch,
-            ..marker(PRODUCER, epoch, Outcome::Commit)
+            ..marker(PRODUCER, epoch, TransactionOutcome::Commit)
         };
         PendingProducers::default().check_marker(state, &marker, raises_epoch)
     };
@@ -104,7 +104,7 @@ fn markers_are_let_in_by_epoch() {
     assert_eq!(judge(&state, 4, 3, true), stale(4, 4));
     assert_eq!(judge(&state, 5, 3, true), Ok(()));
 
-    state.replay_marker(&marker(PRODUCER, 5, Outcome::Commit), 11);
+    state.replay_marker(&marker(PRODUCER, 5, TransactionOutcome::Commit), 11);
     // A new coordinator repeats a marker that an earlier one has written (KAFKA-19999).
     assert_eq!(judge(&state, 5, 4, true), Ok(()));
     let fenced = TransactionError::CoordinatorFenced {
@@ -121,18 +121,18 @@ fn the_first_unstable_offset_waits_until_the_marker_is_committed() {
     state.replay(&batch(1, 0), 10);
     state.replay(&batch(2, 0), 11);
     assert_eq!(state.first_unstable_offset(12), Some(10));
-    let ended = state.replay_marker(&marker(1, 0, Outcome::Commit), 12);
+    let ended = state.replay_marker(&marker(1, 0, TransactionOutcome::Commit), 12);
     let expected = EndedTransaction {
         producer_id: 1,
         first_offset: 10,
         last_offset: 12,
-        outcome: Outcome::Commit,
+        outcome: TransactionOutcome::Commit,
         last_stable_offset: 11,
     };
     assert_eq!(ended, Some(expected));
     assert_eq!(state.first_unstable_offset(12), Some(10));
     assert_eq!(state.first_unstable_offset(13), Some(11));
-    state.replay_marker(&marker(2, 0, Outcome::Abort), 13);
+    state.replay_marker(&marker(2, 0, TransactionOutcome::Abort), 13);
     assert!(state.has_undecided());
     assert_eq!(state.first_unstable_offset(14), None);
     assert!(!state.has_undecided());
@@ -142,7 +142,7 @@ fn the_first_unstable_offset_waits_until_the_marker_is_committed() {
 fn a_marker_without_a_transaction_ends_none() {
     let mut state = state();
     assert_eq!(
-        state.replay_marker(&marker(PRODUCER, 2, Outcome::Abort), 5),
+        state.replay_marker(&marker(PRODUCER, 2, TransactionOutcome::Abort), 5),
         None
     );
     assert!(!state.has_undecided());
@@ -154,10 +154,10 @@ fn transactions_of_one_group_end_in_the_order_of_their_markers() {
     state.replay(&batch(1, 0), 10);
     let mut pending = PendingProducers::default();
     pending.append(&state, &batch(2, 0), 11);
-    pending.end_transaction(&state, &marker(1, 0, Outcome::Abort), 12);
+    pending.end_transaction(&state, &marker(1, 0, TransactionOutcome::Abort), 12);
     // The same producer again, before the group is written.
     pending.append(&state, &batch(1, 0), 13);
-    pending.end_transaction(&state, &marker(2, 0, Outcome::Commit), 14);
+    pending.end_transaction(&state, &marker(2, 0, TransactionOutcome::Commit), 14);
     let ended = state.commit(pending);
     let ended: Vec<_> = ended
         .iter()

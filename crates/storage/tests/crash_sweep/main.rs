@@ -28,7 +28,7 @@ mod world;
 
 use std::collections::BTreeSet;
 
-use sweep::{Depth, Outcome, sweep};
+use sweep::{Depth, SweepOutcome, sweep};
 use workload::Workload;
 
 /// Sweeps a workload, fails on the first bad state, and says how many states were tried.
@@ -38,11 +38,11 @@ use workload::Workload;
 )]
 fn assert_survives(name: &str, workload: &Workload) {
     match sweep(workload, None, Depth::Everything) {
-        Outcome::Survived { states } => {
+        SweepOutcome::Survived { states } => {
             println!("crash sweep over {name}: {states} states, all recovered");
             assert!(states > 250, "only {states} states of {name}");
         }
-        Outcome::Failed { state, problem } => panic!("{name}: {state}: {problem}"),
+        SweepOutcome::Failed { state, problem } => panic!("{name}: {state}: {problem}"),
     }
 }
 

@@ -23,12 +23,12 @@ pub(crate) enum Depth {
 
 /// The result of a sweep.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum SweepOutcome {
     Survived { states: usize },
     Failed { state: String, problem: Problem },
 }
 
-impl Outcome {
+impl SweepOutcome {
     pub(crate) fn is_failure(&self) -> bool {
         matches!(self, Self::Failed { .. })
     }
@@ -41,7 +41,7 @@ const SUBSETS: usize = 6;
 const AFTERLIFE_EVERY: usize = 16;
 
 /// Crashes everywhere; stops at the first state that does not recover.
-pub(crate) fn sweep(workload: &Workload, ignored_site: Option<&str>, depth: Depth) -> Outcome {
+pub(crate) fn sweep(workload: &Workload, ignored_site: Option<&str>, depth: Depth) -> SweepOutcome {
     let mut sweep = Sweep {
         workload,
         depth,
@@ -56,8 +56,8 @@ pub(crate) fn sweep(workload: &Workload, ignored_site: Option<&str>, depth: Dept
         }
     });
     match sweep.failed {
-        Some((state, problem)) => Outcome::Failed { state, problem },
-        None => Outcome::Survived {
+        Some((state, problem)) => SweepOutcome::Failed { state, problem },
+        None => SweepOutcome::Survived {
             states: sweep.seen.len() + sweep.second_crashes,
         },
     }

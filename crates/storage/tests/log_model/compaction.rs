@@ -23,7 +23,7 @@ use crate::fixture::{AtOnce, START_MS, TestLog};
 const DELETE_RETENTION_MS: i64 = 10_000;
 
 #[derive(Debug, Clone)]
-enum Step {
+enum CompactionStep {
     /// A batch of records: key, length of the value (none: a tombstone), and time since the last.
     Append {
         codec: Compression,
@@ -42,7 +42,7 @@ enum Step {
     },
 }
 
-fn append() -> impl Strategy<Value = Step> {
+fn append() -> impl Strategy<Value = CompactionStep> {
     let value = prop_oneof![1 => Just(None), 4 => (0..300_usize).prop_map(Some)];
     let record = (0..40_u8, value, -20..40_i64);
     (
@@ -50,14 +50,14 @@ fn append() -> impl Strategy<Value = Step> {
         proptest::option::of(1..4_i64),
         proptest::collection::vec(record, 1..8),
     )
-        .prop_map(|(codec, producer, records)| Step::Append {
+        .prop_map(|(codec, producer, records)| CompactionStep::Append {
             codec,
             producer,
             records,
         })
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = CompactionStep> {
     let stop = proptest::sample::select(vec![
         PreviousStop::Clean,
         PreviousStop::ProcessDied,
@@ -66,10 +66,10 @@ fn step() -> impl Strategy<Value = Step> {
     let clean = (prop_oneof![8..20_usize, Just(1000)], 0..6000_i64);
     prop_oneof![
         20 => append(),
-        2 => Just(Step::Roll),
-        1 => Just(Step::Flush),
-        3 => clean.prop_map(|(keys, later_ms)| Step::Clean { keys, later_ms }),
-        1 => stop.prop_map(|stop| Step::Reopen { stop }),
+        2 => Just(CompactionStep::Roll),
+        1 => Just(CompactionStep::Flush),
+        3 => clean.prop_map(|(keys, later_ms)| CompactionStep::Clean { keys, later_ms }),
+        1 => stop.prop_map(|stop| CompactionStep::Reopen { stop }),
     ]
 }
 
@@ -121,22 +121,22 @@ impl World {
         }
     }
 
-    fn step(&mut self, step: &Step) {
+    fn step(&mut self, step: &CompactionStep) {
         let now_ms = self.now_ms;
         match step {
-            Step::Append {
+            CompactionStep::Append {
                 codec,
                 producer,
                 records,
             } => self.append(*codec, *producer, records),
-            Step::Roll => self.log.roll(now_ms).unwrap(),
-            Step::Flush => drop(self.log.flush(now_ms).unwrap()),
-            Step::Clean { keys, later_ms } => {
+            CompactionStep::Roll => self.log.roll(now_ms).unwrap(),
+            CompactionStep::Flush => drop(self.log.flush(now_ms).unwrap()),
+            CompactionStep::Clean { keys, later_ms } => {
                 self.now_ms += later_ms;
                 self.clean(*keys);
                 self.check();
             }
-            Step::Reopen { stop } => {
+            CompactionStep::Reopen { stop } => {
                 self.reopen(*stop);
                 self.check();
             }

@@ -12,7 +12,7 @@ use odradek_protocol::{
     LeaderEpoch, Offset,
     records::{
         BatchBuilder, BatchRecords, Batches,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use odradek_storage::{
@@ -53,7 +53,7 @@ struct Written {
 #[derive(Debug, Clone, Copy)]
 struct Transaction {
     first: i64,
-    end: Option<(i64, Outcome)>,
+    end: Option<(i64, TransactionOutcome)>,
 }
 
 /// The client's state of a transactional producer.
@@ -231,9 +231,9 @@ impl World {
     fn end_transaction_of(&mut self, slot: usize) {
         let mut producer = self.producers[slot];
         let outcome = if self.random.below(2) == 0 {
-            Outcome::Commit
+            TransactionOutcome::Commit
         } else {
-            Outcome::Abort
+            TransactionOutcome::Abort
         };
         if producer.raises_epoch {
             producer.epoch += 1;
@@ -340,7 +340,7 @@ impl World {
     fn is_committed(&self, written: &Written) -> bool {
         written.transaction.is_none_or(|index| {
             let end = self.transactions[index].end;
-            end.is_some_and(|(_, outcome)| outcome == Outcome::Commit)
+            end.is_some_and(|(_, outcome)| outcome == TransactionOutcome::Commit)
         })
     }
 
@@ -418,7 +418,7 @@ impl World {
                 if header.attributes.is_control() {
                     let marker = records.iter().next().map(|it| it.unwrap());
                     let marker = marker.and_then(|it| EndTransactionMarker::parse(&it));
-                    if marker.is_some_and(|it| it.outcome == Outcome::Abort) {
+                    if marker.is_some_and(|it| it.outcome == TransactionOutcome::Abort) {
                         skipped.remove(&header.producer_id);
                     }
                 } else if !header.attributes.is_transactional()

@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use odradek_metadata::tier_records::{AbortedRange, Pointer};
 use odradek_protocol::records::{
     BatchHeader, BatchRecords, BatchRewriter, Batches, RecordBatch,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
     rewrite::without_records,
 };
 
@@ -88,7 +88,7 @@ fn rewritten(batch: &RecordBatch) -> Option<RecordBatch> {
     let header = batch.header();
     let records = BatchRecords::read(batch).ok()?;
     let abort = EndTransactionMarker {
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,
     }
     .key();

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use odradek_metadata::{decide::tier::restore::TRANSACTIONS_TOPIC, tier_records::Pointer};
 use odradek_protocol::records::{
     BatchHeader, BatchRecords, Batches, RecordBatch,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 
 use super::{OFFSETS_TOPIC, OffsetKey, offset_commit, participants::Participants, window::Window};
@@ -237,10 +237,12 @@ fn commit_of(marker: &RecordBatch, part: Part) -> Option<Commit> {
     let decided_ms = participants
         .as_ref()
         .map_or(record.timestamp, |it| it.decided_ms);
-    (EndTransactionMarker::parse(&record)?.outcome == Outcome::Commit).then_some(Commit {
-        id: (header.producer_id, header.producer_epoch, decided_ms),
-        part,
-        marker: header.base_offset,
-        participants,
-    })
+    (EndTransactionMarker::parse(&record)?.outcome == TransactionOutcome::Commit).then_some(
+        Commit {
+            id: (header.producer_id, header.producer_epoch, decided_ms),
+            part,
+            marker: header.base_offset,
+            participants,
+        },
+    )
 }

@@ -10,7 +10,7 @@ use odradek_protocol::{
     messages::alter_tier::BrokerReport,
     records::{
         BatchBuilder, BatchRecords, Batches,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 use uuid::Uuid;
@@ -91,7 +91,7 @@ impl History {
             header
         };
         let marker = EndTransactionMarker {
-            outcome: Outcome::Commit,
+            outcome: TransactionOutcome::Commit,
             coordinator_epoch: 0,
         };
         for &log in logs {
@@ -220,7 +220,10 @@ impl History {
                 {
                     if attributes.is_control() {
                         let outcome = EndTransactionMarker::parse(&record).unwrap().outcome;
-                        visible.extend(open.take().filter(|_| outcome == Outcome::Commit));
+                        visible.extend(
+                            open.take()
+                                .filter(|_| outcome == TransactionOutcome::Commit),
+                        );
                     } else if attributes.is_transactional() {
                         open = Some(record.timestamp);
                     } else {

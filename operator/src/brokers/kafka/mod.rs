@@ -46,7 +46,7 @@ use self::admin_port::send;
 use super::{
     Backups, Brokers, Holdups, Leaderless, Membership, Order, Quorum, RecordDeletions, Voter,
     dynamic_configs,
-    topics::{Existing, Step},
+    topics::{Existing, TopicStep},
 };
 use crate::credentials::access::Access;
 
@@ -297,7 +297,7 @@ impl Brokers for KafkaBrokers {
     async fn carry_out(
         &self,
         bootstrap: &str,
-        steps: BTreeMap<String, Step>,
+        steps: BTreeMap<String, TopicStep>,
     ) -> Result<BTreeMap<String, Error>, Error> {
         Ok(topics::carry_out(&self.admin(bootstrap)?, steps).await)
     }

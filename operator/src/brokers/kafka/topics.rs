@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use crate::brokers::topics::{Existing, MIN_IN_SYNC, RETENTION_KEYS, Step};
+use crate::brokers::topics::{Existing, MIN_IN_SYNC, RETENTION_KEYS, TopicStep};
 
 /// Partitions in one request; a broker applies them all at once.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
@@ -107,7 +107,7 @@ async fn read_configs(
 /// Changes topics, and returns the errors by topic.
 pub(crate) async fn carry_out(
     admin: &Admin,
-    steps: BTreeMap<String, Step>,
+    steps: BTreeMap<String, TopicStep>,
 ) -> BTreeMap<String, Error> {
     let mut new = Vec::new();
     let mut growing = Vec::new();
@@ -117,7 +117,7 @@ pub(crate) async fn carry_out(
         let topic = name.clone();
         let weight = weight(&name, &step);
         match step {
-            Step::Create {
+            TopicStep::Create {
                 assignments,
                 config,
             } => {
@@ -126,7 +126,7 @@ pub(crate) async fn carry_out(
                 item.configs = config;
                 new.push(Part { name, weight, item });
             }
-            Step::Grow { total, assignments } => {
+            TopicStep::Grow { total, assignments } => {
                 let item = NewPartitions {
                     topic,
                     total,
@@ -134,22 +134,24 @@ pub(crate) async fn carry_out(
                 };
                 growing.push(Part { name, weight, item });
             }
-            Step::Move { targets } => moves.extend(targets.into_iter().map(|(index, brokers)| {
-                let at = TopicPartition::new(name.as_str(), index);
-                (at, Reassignment::To(brokers))
-            })),
-            Step::Configure { changes: keys } => {
+            TopicStep::Move { targets } => {
+                moves.extend(targets.into_iter().map(|(index, brokers)| {
+                    let at = TopicPartition::new(name.as_str(), index);
+                    (at, Reassignment::To(brokers))
+                }));
+            }
+            TopicStep::Configure { changes: keys } => {
                 let keys = keys.into_iter().map(|(key, value)| {
                     (key, value.map_or(ConfigChange::Delete, ConfigChange::Set))
                 });
                 let item = (ConfigResource::Topic(topic), keys.collect());
                 changes.push(Part { name, weight, item });
             }
-            Step::Nothing
-            | Step::Restore
-            | Step::Mirrored { .. }
-            | Step::Wait { .. }
-            | Step::Stall { .. } => {}
+            TopicStep::Nothing
+            | TopicStep::Restore
+            | TopicStep::Mirrored { .. }
+            | TopicStep::Wait { .. }
+            | TopicStep::Stall { .. } => {}
         }
     }
     let mut errors = send(changes, |batch| alter(admin, batch)).await;
@@ -182,17 +184,17 @@ struct Part<T> {
     item: T,
 }
 
-fn weight(name: &str, step: &Step) -> usize {
+fn weight(name: &str, step: &TopicStep) -> usize {
     let (partitions, bytes) = match step {
-        Step::Create {
+        TopicStep::Create {
             assignments,
             config,
         } => {
             let bytes = config.iter().map(|(key, value)| key.len() + value.len());
             (assignments.len(), bytes.sum())
         }
-        Step::Grow { assignments, .. } => (assignments.len(), 0),
-        Step::Configure { changes } => {
+        TopicStep::Grow { assignments, .. } => (assignments.len(), 0),
+        TopicStep::Configure { changes } => {
             let length = |value: &Option<String>| value.as_ref().map_or(0, String::len);
             let bytes = changes.iter().map(|(key, it)| key.len() + length(it));
             (1, bytes.sum())

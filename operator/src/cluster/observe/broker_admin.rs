@@ -39,7 +39,7 @@ struct QueriedBroker<'a> {
 /// Why a request to a broker has failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct Failure {
+pub(crate) struct QueryFailure {
     pub(crate) message: String,
     /// Whether the cluster has refused an order. Repeating the order does not help.
     pub(crate) is_refusal: bool,
@@ -81,12 +81,12 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// Whether the brokers know orders at all. An old image answers `None` for every id.
-    pub(crate) async fn are_supported(&self) -> Result<bool, Failure> {
+    pub(crate) async fn are_supported(&self) -> Result<bool, QueryFailure> {
         self.knows_orders(self.choose(usize::MAX)?).await
     }
 
     /// Any single broker may just have been unregistered, but not all that serve.
-    async fn knows_orders(&self, queried: &QueriedBroker<'_>) -> Result<bool, Failure> {
+    async fn knows_orders(&self, queried: &QueriedBroker<'_>) -> Result<bool, QueryFailure> {
         for witness in &self.serving {
             let duty = self.brokers.duty(&queried.address, witness.id).await;
             if duty.map_err(|error| queried.silence(&error))?.is_some() {
@@ -97,9 +97,9 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// Chooses the broker to ask about the broker `of`.
-    fn choose(&self, of: usize) -> Result<&QueriedBroker<'a>, Failure> {
+    fn choose(&self, of: usize) -> Result<&QueriedBroker<'a>, QueryFailure> {
         let queried = self.serving.iter().min_by_key(|queried| queried.id == of);
-        queried.ok_or_else(|| Failure {
+        queried.ok_or_else(|| QueryFailure {
             message: "no broker is ready".to_owned(),
             is_refusal: false,
         })
@@ -110,20 +110,20 @@ impl<'a, B: Brokers> Orders<'a, B> {
         &self,
         to: usize,
         order: Order,
-    ) -> Result<Option<BrokerDuty>, Failure> {
+    ) -> Result<Option<BrokerDuty>, QueryFailure> {
         let queried = self.choose(to)?;
         let answer = self.brokers.order(&queried.address, to, order);
         answer.await.map_err(|error| queried.silence(&error))
     }
 
     /// Whether the metadata has replicas or a vote for this broker.
-    pub(crate) async fn is_member(&self, broker: usize) -> Result<bool, Failure> {
+    pub(crate) async fn is_member(&self, broker: usize) -> Result<bool, QueryFailure> {
         let duty = self.duty(broker).await?;
         Ok(duty.is_some_and(|duty| !duty.has_nothing()))
     }
 
     /// How far a broker has carried out its last order. `None` as for [`Self::give`].
-    pub(crate) async fn duty(&self, of: usize) -> Result<Option<BrokerDuty>, Failure> {
+    pub(crate) async fn duty(&self, of: usize) -> Result<Option<BrokerDuty>, QueryFailure> {
         let queried = self.choose(of)?;
         let answer = self.brokers.duty(&queried.address, of).await;
         answer.map_err(|error| queried.silence(&error))
@@ -131,7 +131,10 @@ impl<'a, B: Brokers> Orders<'a, B> {
 
     /// Why the cluster still needs the volume of a broker that is down. `None` if every broker that
     /// serves says that all partitions and the quorum work without it.
-    pub(crate) async fn need_of_volume(&self, broker: usize) -> Result<Option<String>, Failure> {
+    pub(crate) async fn need_of_volume(
+        &self,
+        broker: usize,
+    ) -> Result<Option<String>, QueryFailure> {
         self.choose(broker)?;
         for queried in &self.serving {
             let failure = |error| queried.silence(&error);
@@ -169,7 +172,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// The answer of each serving broker to the question whether `broker` may be down.
-    pub(crate) async fn safeties(&self, broker: usize) -> Result<Vec<RestartSafety>, Failure> {
+    pub(crate) async fn safeties(&self, broker: usize) -> Result<Vec<RestartSafety>, QueryFailure> {
         self.choose(broker)?;
         let answers = self.serving.iter().map(|queried| async move {
             let answer = self.brokers.restart_safety(&queried.address, broker).await;
@@ -180,13 +183,13 @@ impl<'a, B: Brokers> Orders<'a, B> {
 
     /// Whether every serving broker knows that this broker has stopped. Their later answers are
     /// then newer than the stop.
-    pub(crate) async fn is_fenced(&self, broker: usize) -> Result<bool, Failure> {
+    pub(crate) async fn is_fenced(&self, broker: usize) -> Result<bool, QueryFailure> {
         self.all_confirm(broker, |duty| duty.state == BrokerState::Fenced)
             .await
     }
 
     /// How far a broker has caught up. `None` as for [`Self::give`].
-    pub(crate) async fn recovery(&self, of: usize) -> Result<Option<BrokerRecovery>, Failure> {
+    pub(crate) async fn recovery(&self, of: usize) -> Result<Option<BrokerRecovery>, QueryFailure> {
         let queried = self.choose(of)?;
         let answer = self.brokers.recovery(&queried.address, of).await;
         answer.map_err(|error| queried.silence(&error))
@@ -194,12 +197,12 @@ impl<'a, B: Brokers> Orders<'a, B> {
 
     /// Whether every serving broker says that `broker` has no replica and no vote. One broker may
     /// learn of a change later than the others. A missing answer proves nothing.
-    pub(crate) async fn is_dispensable(&self, broker: usize) -> Result<bool, Failure> {
+    pub(crate) async fn is_dispensable(&self, broker: usize) -> Result<bool, QueryFailure> {
         self.all_confirm(broker, BrokerDuty::has_nothing).await
     }
 
     /// Whether every serving broker says that this broker is not registered.
-    pub(crate) async fn is_unregistered(&self, broker: usize) -> Result<bool, Failure> {
+    pub(crate) async fn is_unregistered(&self, broker: usize) -> Result<bool, QueryFailure> {
         self.all_confirm(broker, |_| false).await
     }
 
@@ -208,7 +211,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
         &self,
         broker: usize,
         holds: fn(&BrokerDuty) -> bool,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, QueryFailure> {
         let answers = self.serving.iter().map(|queried| async move {
             let duty = self.brokers.duty(&queried.address, broker).await;
             match duty.map_err(|error| queried.silence(&error))? {
@@ -225,14 +228,14 @@ impl<'a, B: Brokers> Orders<'a, B> {
 }
 
 impl QueriedBroker<'_> {
-    fn silence(&self, error: &kube::Error) -> Failure {
+    fn silence(&self, error: &kube::Error) -> QueryFailure {
         let is_refusal = matches!(error, kube::Error::Api(status) if status.code == 409);
         let message = match error {
             // The broker's own words.
             kube::Error::Api(status) => status.message.trim().to_owned(),
             error => format!("{} does not answer: {}", self.pod.name, root_cause(error)),
         };
-        Failure {
+        QueryFailure {
             message,
             is_refusal,
         }

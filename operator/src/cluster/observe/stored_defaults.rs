@@ -10,7 +10,7 @@ use crate::{
         warnings::Warning,
     },
     kubernetes::{
-        authorship::{Author, Step, author},
+        authorship::{Author, PathStep, author},
         stored::Stored,
     },
 };
@@ -41,7 +41,7 @@ pub(super) fn remove(
     spec: &mut KafkaClusterSpec,
 ) -> Option<Box<Doubt>> {
     unset(stored, spec, Author::ApiServer);
-    let path = ["spec", "topicDeletion", "gracePeriodSeconds"].map(Step::Field);
+    let path = ["spec", "topicDeletion", "gracePeriodSeconds"].map(PathStep::Field);
     if let Some(deletion) = &mut spec.topic_deletion
         && deletion.grace_period_seconds == STORED_GRACE_PERIOD
         && author(stored, &path) == Author::ApiServer
@@ -61,10 +61,10 @@ pub(super) fn remove(
 
 /// Unsets each `false` of this author, and returns the names of these fields.
 fn unset(stored: &Stored<KafkaCluster>, spec: &mut KafkaClusterSpec, by: Author) -> Vec<String> {
-    let [root, policy, pools] = ["spec", "networkPolicy", "pools"].map(Step::Field);
-    let [storage, retain] = ["storage", "retainPersistentVolumes"].map(Step::Field);
+    let [root, policy, pools] = ["spec", "networkPolicy", "pools"].map(PathStep::Field);
+    let [storage, retain] = ["storage", "retainPersistentVolumes"].map(PathStep::Field);
     let mut names = Vec::new();
-    let mut check = |field: &mut Option<bool>, path: &[Step<'_>], name: &str| {
+    let mut check = |field: &mut Option<bool>, path: &[PathStep<'_>], name: &str| {
         let taken = field.take_if(|it| !*it && author(stored, path) == by);
         names.extend(taken.map(|_| format!("spec.{name}")));
     };
@@ -74,7 +74,7 @@ fn unset(stored: &Stored<KafkaCluster>, spec: &mut KafkaClusterSpec, by: Author)
     check(field, &[root, storage, retain], name);
     for pool in &mut spec.pools {
         if let Some(own) = &mut pool.storage {
-            let path = [root, pools, Step::Named(&pool.name), storage, retain];
+            let path = [root, pools, PathStep::Named(&pool.name), storage, retain];
             let name = format!("pools[{}].{name}", pool.name);
             check(&mut own.retain_persistent_volumes, &path, &name);
         }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::TopicPartition;
 
 use crate::{
-    brokers::topics::{Existing, MIN_IN_SYNC, Step},
+    brokers::topics::{Existing, MIN_IN_SYNC, TopicStep},
     cluster::model::pod_revision::Startup,
     crd::scalar::Scalar,
 };
@@ -65,15 +65,18 @@ fn fit_min_in_sync(
     config: &Config,
     topic: &str,
     replicas: usize,
-) -> Option<(String, Step)> {
+) -> Option<(String, TopicStep)> {
     let fitting = replicas.saturating_sub(1).clamp(1, IN_SYNC);
     given_min_in_sync(existing, config, topic).filter(|it| *it != fitting)?;
     let changes = [(MIN_IN_SYNC.to_owned(), Some(fitting.to_string()))].into();
-    Some((topic.to_owned(), Step::Configure { changes }))
+    Some((topic.to_owned(), TopicStep::Configure { changes }))
 }
 
 /// Gives topics that have all their replicas again the min ISR that a scale-down has taken.
-pub(super) fn raised_min_in_sync(existing: &Existing, config: &Config) -> BTreeMap<String, Step> {
+pub(super) fn raised_min_in_sync(
+    existing: &Existing,
+    config: &Config,
+) -> BTreeMap<String, TopicStep> {
     let is_whole = |topic: &&str| {
         let mut partitions = existing.partitions().filter(|it| *it.0.topic == **topic);
         partitions.all(|it| REPLICAS <= it.1.replicas.len())
@@ -87,7 +90,7 @@ pub(super) fn raised_min_in_sync(existing: &Existing, config: &Config) -> BTreeM
 /// How internal topics give up replicas. The brokers accept the moves after the `steps`.
 #[derive(Debug, Default)]
 pub(super) struct Shrinking {
-    pub(super) steps: BTreeMap<String, Step>,
+    pub(super) steps: BTreeMap<String, TopicStep>,
     pub(super) moves: BTreeMap<TopicPartition, Vec<i32>>,
 }
 

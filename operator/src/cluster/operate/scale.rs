@@ -25,7 +25,7 @@ use super::{
 use crate::{
     brokers::{
         Brokers, Order,
-        topics::{Existing, Step},
+        topics::{Existing, TopicStep},
         waits_for_unfencing,
     },
     cluster::{
@@ -39,7 +39,7 @@ use crate::{
         },
         observe::{
             addresses::admin_address,
-            broker_admin::{Failure, Orders},
+            broker_admin::{Orders, QueryFailure},
             objects::{Claim, Observed},
             pods::BrokerPod,
         },
@@ -471,7 +471,7 @@ impl<B: Brokers> Scaling<'_, B> {
     }
 
     /// Ends the cordon that the removal of an earlier broker has left on the id of a new one.
-    async fn uncordon(&self, new: &[Member<'_>]) -> Result<(), Failure> {
+    async fn uncordon(&self, new: &[Member<'_>]) -> Result<(), QueryFailure> {
         for member in new {
             let duty = self.orders.duty(member.id).await?;
             if duty.is_some_and(|duty| duty.duty == DutyName::Cordoned) {
@@ -534,7 +534,7 @@ impl<B: Brokers> Scaling<'_, B> {
         })
     }
 
-    async fn configure(&self, steps: BTreeMap<String, Step>) -> Result<(), Error> {
+    async fn configure(&self, steps: BTreeMap<String, TopicStep>) -> Result<(), Error> {
         if steps.is_empty() {
             return Ok(());
         }

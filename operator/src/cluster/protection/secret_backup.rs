@@ -32,7 +32,7 @@ pub(super) struct Pair {
     pub(super) backup: Option<Value>,
 }
 
-pub(super) enum Step {
+pub(super) enum BackupStep {
     /// A write in the operator's namespace.
     BackUp(Write),
     Restore {
@@ -92,7 +92,7 @@ impl Backups<'_> {
             .collect()
     }
 
-    pub(super) fn plan(&self, pairs: &[Pair]) -> Vec<Step> {
+    pub(super) fn plan(&self, pairs: &[Pair]) -> Vec<BackupStep> {
         let public = pairs.iter().find(|it| self.is_bundle(it));
         let is_resolved = public
             .and_then(|it| it.original.as_ref())
@@ -102,7 +102,7 @@ impl Backups<'_> {
             let write = if let Some(manifest) = self.restored(pair) {
                 let write = self.back_up(pair, &manifest.document);
                 let leftover = pair.original.as_ref().and_then(|it| delete(pair.kind, it));
-                steps.push(Step::Restore { leftover, manifest });
+                steps.push(BackupStep::Restore { leftover, manifest });
                 write
             } else if let Some(original) = &pair.original {
                 self.back_up(pair, original)
@@ -111,7 +111,7 @@ impl Backups<'_> {
             } else {
                 None
             };
-            steps.extend(write.map(Step::BackUp));
+            steps.extend(write.map(BackupStep::BackUp));
         }
         steps
     }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{
     guard::Deleted,
-    secret_backup::{Backups, Pair, Step},
+    secret_backup::{BackupStep, Backups, Pair},
     state, volume,
 };
 use crate::{
@@ -107,7 +107,7 @@ async fn carry_out<B>(
     context: &Context<B>,
     resource: &KafkaCluster,
     backups: &Backups<'_>,
-    steps: Vec<Step>,
+    steps: Vec<BackupStep>,
     observed: &mut Observed,
 ) -> Result<Option<Warning>, WriteError> {
     let client = &context.client;
@@ -116,8 +116,8 @@ async fn carry_out<B>(
     let mut writes = Vec::new();
     for step in steps {
         match step {
-            Step::BackUp(write) => writes.push(write),
-            Step::Restore { leftover, manifest } => {
+            BackupStep::BackUp(write) => writes.push(write),
+            BackupStep::Restore { leftover, manifest } => {
                 apply(client, names, leftover.as_slice()).await?;
                 let object = write(&api(client, names, manifest.kind), &manifest).await?;
                 let Manifest { kind, name, .. } = manifest;

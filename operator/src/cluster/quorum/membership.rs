@@ -19,7 +19,7 @@ use crate::{
 pub(super) const MOVING: &str = "MovingQuorum";
 
 /// The result of one step, with the words for the status.
-enum Step {
+enum VoterStep {
     Settled,
     Added(String),
     Removed(String),
@@ -39,10 +39,12 @@ pub(crate) async fn balance<B: Brokers>(input: &StageInput<'_, B>) -> Option<Obs
     }
     let reason = if is_move { MOVING } else { "WaitingForBrokers" };
     match change(input).await {
-        Ok(Step::Settled) => None,
-        Ok(Step::Added(it) | Step::Waiting(it)) => is_move.then(|| Obstacle::temporary(reason, it)),
+        Ok(VoterStep::Settled) => None,
+        Ok(VoterStep::Added(it) | VoterStep::Waiting(it)) => {
+            is_move.then(|| Obstacle::temporary(reason, it))
+        }
         // No event announces that the broker's file needs another role now.
-        Ok(Step::Removed(it)) => Some(Obstacle::temporary(reason, it)),
+        Ok(VoterStep::Removed(it)) => Some(Obstacle::temporary(reason, it)),
         Err(error) => Some(refusal(&error, reason)),
     }
 }
@@ -61,20 +63,20 @@ pub(super) fn refusal(error: &Error, wait: &'static str) -> Obstacle {
     Obstacle::permanent("VotersRefused", format!("{message}. {remedy}"))
 }
 
-async fn change<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, Error> {
+async fn change<B: Brokers>(input: &StageInput<'_, B>) -> Result<VoterStep, Error> {
     let roster = &input.cluster.roster;
     let voters = &input.cluster.voters;
     let missing: Vec<_> = voters.missing(roster).collect();
     for node in &missing {
         if add(input, node).await? {
-            return Ok(Step::Added(format!(
+            return Ok(VoterStep::Added(format!(
                 "{} is a new voter of the metadata quorum",
                 node.pod
             )));
         }
     }
     match missing.first() {
-        Some(node) => Ok(Step::Waiting(format!(
+        Some(node) => Ok(VoterStep::Waiting(format!(
             "waiting until {} can vote",
             node.pod
         ))),
@@ -116,7 +118,7 @@ async fn add<B: Brokers>(input: &StageInput<'_, B>, node: &Node) -> Result<bool,
     Ok(true)
 }
 
-async fn remove_surplus<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, Error> {
+async fn remove_surplus<B: Brokers>(input: &StageInput<'_, B>) -> Result<VoterStep, Error> {
     let StageInput {
         context,
         cluster,
@@ -127,10 +129,10 @@ async fn remove_surplus<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, E
     let voters = &cluster.voters;
     let surplus: Vec<_> = voters.surplus(roster).collect();
     let Some(first) = surplus.first().copied() else {
-        return Ok(Step::Settled);
+        return Ok(VoterStep::Settled);
     };
     let wait = |node: &Node| {
-        Ok(Step::Waiting(format!(
+        Ok(VoterStep::Waiting(format!(
             "waiting until the voter {} is ready",
             node.pod
         )))
@@ -152,7 +154,7 @@ async fn remove_surplus<B: Brokers>(input: &StageInput<'_, B>) -> Result<Step, E
         return wait(first);
     };
     remove_vote(&context.brokers, &cluster.names, next.id).await?;
-    Ok(Step::Removed(format!(
+    Ok(VoterStep::Removed(format!(
         "{} was removed from the voters of the metadata quorum",
         next.pod
     )))

@@ -34,7 +34,7 @@ use crate::{
 const ADOPT: &str = "kafka.odradek.io/adopt-copy";
 
 #[derive(Debug)]
-enum Step {
+enum CopyStep {
     /// The cluster is no copy, or is adopted. All its PVCs get this location, if there is one.
     Proceed(Option<Location>),
     /// The copy waits for a person.
@@ -44,15 +44,15 @@ enum Step {
     Adopt(Location),
 }
 
-fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step {
+fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> CopyStep {
     let location = Location::of(names, observed);
     let here = names.any_broker();
     if location.service == here {
         let mut noted = observed.claims.iter().filter_map(Location::noted);
-        return Step::Proceed(noted.any(|it| it == location).then_some(location));
+        return CopyStep::Proceed(noted.any(|it| it == location).then_some(location));
     }
     if is_confirmed(names, cluster) {
-        return Step::Adopt(location.adopted(names, observed));
+        return CopyStep::Adopt(location.adopted(names, observed));
     }
     let message = format!(
         "the volumes are a copy of those of {}, so no broker starts. To run it as a cluster of its \
@@ -67,9 +67,9 @@ fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step
         pinned.is_none_or(|it| it == names.namespace())
     };
     if observed.pods.iter().any(can_start) {
-        Step::Stop(obstacle)
+        CopyStep::Stop(obstacle)
     } else {
-        Step::Hold(obstacle)
+        CopyStep::Hold(obstacle)
     }
 }
 
@@ -116,13 +116,13 @@ pub(crate) async fn hold(
     observed: &Observed,
 ) -> Result<Option<Obstacle>, WriteError> {
     match next_step(names, cluster, observed) {
-        Step::Proceed(None) => Ok(None),
-        Step::Proceed(Some(location)) => {
+        CopyStep::Proceed(None) => Ok(None),
+        CopyStep::Proceed(Some(location)) => {
             note(client, names, observed, &location).await.map(|_| None)
         }
-        Step::Hold(obstacle) => Ok(Some(obstacle)),
-        Step::Stop(obstacle) => stop(client, names, observed).await.map(|()| Some(obstacle)),
-        Step::Adopt(location) => {
+        CopyStep::Hold(obstacle) => Ok(Some(obstacle)),
+        CopyStep::Stop(obstacle) => stop(client, names, observed).await.map(|()| Some(obstacle)),
+        CopyStep::Adopt(location) => {
             stop(client, names, observed).await?;
             let is_stopped = observed.sets.is_empty() && observed.pods.is_empty();
             let kind = Kind::ConfigMap;

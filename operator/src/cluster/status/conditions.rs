@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 
-use super::{outcome::Outcome, patience, pools};
+use super::{outcome::PassOutcome, patience, pools};
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle, pools::Pools},
@@ -41,7 +41,7 @@ pub struct StatusInput<'a> {
 /// `reported` has the conditions that come from the answers of brokers.
 pub fn status(
     input: &StatusInput<'_>,
-    outcome: &Outcome,
+    outcome: &PassOutcome,
     reasons: &[Obstacle],
     reported: impl IntoIterator<Item = Finding>,
 ) -> KafkaClusterStatus {
@@ -200,7 +200,7 @@ fn tally(pods: &[BrokerPod], nodes: usize, state: &str) -> String {
 /// Whatever needs a person comes first: an obstacle of a stage, then the reason why a broker does
 /// not serve, then a wait that is `overdue`.
 fn progress(
-    outcome: &Outcome,
+    outcome: &PassOutcome,
     pods: &[BrokerPod],
     reasons: &[Obstacle],
     overdue: Option<&Obstacle>,

@@ -22,7 +22,7 @@ fn serving(count: usize) -> Vec<BrokerPod> {
 
 /// The status of each condition that kstatus reads, and the reason.
 fn judged(
-    outcome: &Outcome,
+    outcome: &PassOutcome,
     ready: usize,
     reasons: &[Obstacle],
 ) -> ([ConditionStatus; 3], &'static str) {
@@ -42,10 +42,10 @@ fn obstacle(reason: &'static str, passes: bool) -> Obstacle {
     }
 }
 
-fn outcome(replicas: usize) -> Outcome {
-    Outcome {
+fn outcome(replicas: usize) -> PassOutcome {
+    PassOutcome {
         replicas,
-        ..Outcome::default()
+        ..PassOutcome::default()
     }
 }
 
@@ -77,7 +77,7 @@ fn of_the_reasons_why_brokers_do_not_serve_one_that_needs_a_person_is_told() {
 #[test]
 fn an_obstacle_leaves_a_serving_cluster_ready_and_stalled() {
     let obstacles = [("Deleting", true), ("ScaleDownNotSupported", false)];
-    let outcome = Outcome {
+    let outcome = PassOutcome {
         obstacles: obstacles.map(|(it, passes)| obstacle(it, passes)).into(),
         ..outcome(1)
     };
@@ -89,7 +89,7 @@ fn an_obstacle_leaves_a_serving_cluster_ready_and_stalled() {
 
 #[test]
 fn a_restart_for_new_settings_is_under_way_until_a_broker_cannot_start_with_them() {
-    let outcome = Outcome {
+    let outcome = PassOutcome {
         activity: Some(Activity::silent("Rolling", "1 of 2")),
         ..outcome(2)
     };
@@ -115,7 +115,7 @@ fn a_broker_that_leaves_does_not_make_up_for_one_that_is_pending() {
 
 #[test]
 fn a_temporary_obstacle_does_not_hide_a_broker_that_needs_a_person() {
-    let outcome = Outcome {
+    let outcome = PassOutcome {
         obstacles: vec![obstacle("ChangingConfig", true)],
         ..outcome(2)
     };

@@ -14,7 +14,7 @@ use crate::{
 
 /// The results of all stages of one reconciliation.
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct PassOutcome {
     /// The target number of brokers.
     pub replicas: usize,
     /// Whether objects were written.
@@ -37,7 +37,7 @@ pub struct Outcome {
     pub failed_write: Option<WriteError>,
 }
 
-impl Outcome {
+impl PassOutcome {
     /// The activity for the status. Work that is under way comes first. An awaited address or
     /// certificate comes before a roll that waits, because it is the reason for the wait.
     pub fn main_activity(&self) -> Option<&Activity> {

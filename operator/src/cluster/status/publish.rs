@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::{
     conditions::{self, StatusInput},
     elections, failures, losses,
-    outcome::Outcome,
+    outcome::PassOutcome,
     patience,
     relay::{self, RELAY_BUCKET_USABLE},
     settings, stalls,
@@ -47,7 +47,7 @@ pub(crate) async fn paused<B: Brokers>(
     input: &StatusInput<'_>,
     security: &Security,
 ) -> Result<Action, ReconcileError> {
-    let tiering = Tiering::enquire(context, input, &Outcome::default()).await;
+    let tiering = Tiering::enquire(context, input, &PassOutcome::default()).await;
     let stalls = stalls::findings(&stalls::enquire(context, input.observed).await);
     let status = tiering.describe(input, conditions::paused(input, stalls));
     let status = security.describe(status);
@@ -62,7 +62,7 @@ pub(crate) async fn outcome<B: Brokers>(
     context: &Context<B>,
     input: &StatusInput<'_>,
     security: &Security,
-    mut outcome: Outcome,
+    mut outcome: PassOutcome,
 ) -> Result<Action, ReconcileError> {
     let of_write = outcome.failed_write.iter().map(failures::of_write);
     outcome.obstacles.splice(..0, of_write);
@@ -168,7 +168,7 @@ async fn pods<B>(context: &Context<B>, names: &Names) -> Option<Vec<BrokerPod>> 
 }
 
 /// The time until the next reconciliation, unless an event comes first.
-fn pause(input: &StatusInput<'_>, outcome: &Outcome, has_leaders: bool) -> Duration {
+fn pause(input: &StatusInput<'_>, outcome: &PassOutcome, has_leaders: bool) -> Duration {
     let StatusInput { observed, now, .. } = *input;
     if let Some(waiting) = &outcome.quorum.waiting {
         return waiting.pause(now).clamp(SOON, UNDERWAY);

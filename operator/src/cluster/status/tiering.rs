@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{
     bucket::{self, BACKUP_CURRENT, BUCKET_USABLE},
     conditions::StatusInput,
-    outcome::Outcome,
+    outcome::PassOutcome,
     restore::{self, RESTORED, RestoreInput, RestoreState},
 };
 use crate::{
@@ -35,7 +35,7 @@ impl Tiering {
     pub(super) async fn enquire<B: Brokers>(
         context: &Context<B>,
         input: &StatusInput<'_>,
-        outcome: &Outcome,
+        outcome: &PassOutcome,
     ) -> Self {
         let StatusInput {
             cluster, observed, ..

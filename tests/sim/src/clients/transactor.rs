@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use odradek_protocol::ErrorCode;
 
-use self::requests::{Identity, Session, Step};
+use self::requests::{Identity, Session, TransactorStep};
 use super::{Client, World, administrator, updater};
 use crate::{
     faults::Event,
@@ -32,7 +32,7 @@ const BACKOFF_MS: u64 = 30;
 #[derive(Debug)]
 pub(crate) struct Transactor {
     session: Session,
-    steps: VecDeque<Step>,
+    steps: VecDeque<TransactorStep>,
     asked: Option<Asked>,
     /// The identity with which the last transaction was ended, and whether that was a commit.
     last_end: Option<(Identity, bool)>,
@@ -47,7 +47,7 @@ pub(crate) struct Transactor {
 enum Asked {
     /// The creation of a topic. The metadata shows the result.
     Creation,
-    Step(Step),
+    TransactorStep(TransactorStep),
 }
 
 impl Transactor {
@@ -55,7 +55,7 @@ impl Transactor {
     pub(crate) fn new(name: char, is_newer: bool) -> Self {
         Self {
             session: Session::new(name, is_newer),
-            steps: [Step::Init].into(),
+            steps: [TransactorStep::Init].into(),
             asked: None,
             last_end: None,
             has_unused_epoch: false,
@@ -77,39 +77,43 @@ impl Transactor {
             // Only in an unused epoch: otherwise a deposed coordinator may still know the
             // partition, and confirm it.
             if std::mem::take(&mut self.has_unused_epoch) {
-                steps.push_back(Step::UnaddedProduce);
+                steps.push_back(TransactorStep::UnaddedProduce);
             }
-            steps.extend([Step::AddPartitions, Step::AddOffsets]);
+            steps.extend([TransactorStep::AddPartitions, TransactorStep::AddOffsets]);
         }
-        steps.extend(self.session.updated.map(Step::Update));
-        steps.push_back(Step::Produce(0));
+        steps.extend(self.session.updated.map(TransactorStep::Update));
+        steps.push_back(TransactorStep::Produce(0));
         // On one connection, the older protocol cannot tell a late EndTxn from the current one.
         if let Some((identity, is_commit)) = self.last_end
             && is_late
             && self.session.is_newer
         {
-            steps.push_back(Step::LateEnd {
+            steps.push_back(TransactorStep::LateEnd {
                 identity,
                 is_commit,
             });
         }
         steps.extend([
-            Step::Produce(1),
-            Step::CommitOffset,
-            Step::End { is_commit },
+            TransactorStep::Produce(1),
+            TransactorStep::CommitOffset,
+            TransactorStep::End { is_commit },
         ]);
         if is_late && !is_commit && !self.session.is_newer {
-            steps.extend([Step::FetchOffset, Step::LateProduce, Step::Init]);
+            steps.extend([
+                TransactorStep::FetchOffset,
+                TransactorStep::LateProduce,
+                TransactorStep::Init,
+            ]);
         } else if world.random.u32(..10) == 0 {
             steps.truncate(world.random.usize(..steps.len()));
-            steps.extend([Step::Init, Step::FetchOffset]);
+            steps.extend([TransactorStep::Init, TransactorStep::FetchOffset]);
         } else if world.random.bool() {
-            steps.push_back(Step::FetchOffset);
+            steps.push_back(TransactorStep::FetchOffset);
         }
     }
 
     fn restart(&mut self) {
-        self.steps = [Step::Init, Step::FetchOffset].into();
+        self.steps = [TransactorStep::Init, TransactorStep::FetchOffset].into();
     }
 
     /// The request that creates a missing topic.
@@ -131,12 +135,14 @@ impl Transactor {
         Some(self.session.find_coordinator(key_type))
     }
 
-    fn host_for(&self, step: Step, world: &World) -> Option<usize> {
+    fn host_for(&self, step: TransactorStep, world: &World) -> Option<usize> {
         let topic = match step {
-            Step::Produce(partition) => return world.leader_of(TOPIC, partition),
-            Step::Update(topic) => return world.leader_of(updater::TOPICS[topic], 0),
-            Step::LateProduce | Step::UnaddedProduce => return world.leader_of(TOPIC, 0),
-            Step::CommitOffset | Step::FetchOffset => OFFSETS_TOPIC,
+            TransactorStep::Produce(partition) => return world.leader_of(TOPIC, partition),
+            TransactorStep::Update(topic) => return world.leader_of(updater::TOPICS[topic], 0),
+            TransactorStep::LateProduce | TransactorStep::UnaddedProduce => {
+                return world.leader_of(TOPIC, 0);
+            }
+            TransactorStep::CommitOffset | TransactorStep::FetchOffset => OFFSETS_TOPIC,
             _ => TRANSACTIONS_TOPIC,
         };
         // Java's hash of a string of one character is the code of that character.
@@ -161,7 +167,7 @@ impl Client for Transactor {
         }
         if world.is_healing && !self.has_stopped {
             self.has_stopped = true;
-            self.steps = [Step::FetchOffset].into();
+            self.steps = [TransactorStep::FetchOffset].into();
         }
         if self.steps.is_empty() && !self.has_stopped {
             self.plan_transaction(world);
@@ -172,7 +178,7 @@ impl Client for Transactor {
             self.destination = Some(host);
             return None;
         }
-        if let Step::End { is_commit: true } = step {
+        if let TransactorStep::End { is_commit: true } = step {
             world.ledger.note_commit(self.session.number, Commit::Sent);
         }
         self.asked = Some(Asked::Step(step));
@@ -186,18 +192,20 @@ impl Client for Transactor {
         let identity = self.session.identity;
         let code = self.session.take_answer(step, answer, &mut world.ledger)?;
         match (step, code) {
-            (Step::LateEnd { .. } | Step::LateProduce, _) => world.count(Event::LateRequest),
-            (Step::UnaddedProduce, ErrorCode::None) => {
+            (TransactorStep::LateEnd { .. } | TransactorStep::LateProduce, _) => {
+                world.count(Event::LateRequest)
+            }
+            (TransactorStep::UnaddedProduce, ErrorCode::None) => {
                 return Err(format!(
                     "a batch was accepted without AddPartitionsToTxn: {:?}",
                     self.session
                 ));
             }
-            (Step::UnaddedProduce, ErrorCode::TransactionAbortable) => {
+            (TransactorStep::UnaddedProduce, ErrorCode::TransactionAbortable) => {
                 world.count(Event::UnaddedProduce);
             }
-            (Step::Init, ErrorCode::None) => self.has_unused_epoch = true,
-            (Step::End { is_commit }, ErrorCode::None) => {
+            (TransactorStep::Init, ErrorCode::None) => self.has_unused_epoch = true,
+            (TransactorStep::End { is_commit }, ErrorCode::None) => {
                 self.last_end = Some((identity, is_commit));
                 if is_commit {
                     world
@@ -210,7 +218,7 @@ impl Client for Transactor {
                     Event::Abort
                 });
             }
-            (Step::Produce(partition), ErrorCode::None) => {
+            (TransactorStep::Produce(partition), ErrorCode::None) => {
                 let state = world
                     .metadata
                     .topic(TOPIC)
@@ -224,9 +232,10 @@ impl Client for Transactor {
                     .note_record(self.session.number, partition, record);
             }
             (_, ErrorCode::None) => {}
-            (Step::Produce(_) | Step::Update(_), ErrorCode::InvalidTxnState)
-                if self.session.is_newer && world.losable != Losable::Records =>
-            {
+            (
+                TransactorStep::Produce(_) | TransactorStep::Update(_),
+                ErrorCode::InvalidTxnState,
+            ) if self.session.is_newer && world.losable != Losable::Records => {
                 return Err(format!(
                     "a correct batch got a fatal error: {:?}",
                     self.session
@@ -248,7 +257,7 @@ impl Client for Transactor {
         let Some(Asked::Step(step)) = self.asked.take() else {
             return;
         };
-        if let Step::End { .. } = step {
+        if let TransactorStep::End { .. } = step {
             world.count(Event::UnansweredEnd);
         }
         // In the older protocol only a new epoch keeps the lost request out of the next

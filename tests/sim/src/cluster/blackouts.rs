@@ -16,7 +16,7 @@ use crate::{
     faults::Event,
     history::PARTITIONS,
     invariants::{reported_losses::Losable, transactions},
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::Peer,
 };
@@ -31,7 +31,7 @@ pub(crate) const EVENTS: &[Event] = &[
 ];
 
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+pub(crate) fn run(mut cluster: Cluster) -> RunOutcome {
     let transactor = |(name, is_newer)| {
         Peer::of_any(
             format!("transactor {name}"),
@@ -50,7 +50,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     let result = disturb(&mut cluster)
         .and_then(|()| heal(&mut cluster))
         .and_then(|()| cluster.check_relay_cleanup());
-    Outcome::new(result, cluster.world, cluster.trace)
+    RunOutcome::new(result, cluster.world, cluster.trace)
 }
 
 fn disturb(cluster: &mut Cluster) -> Result<(), String> {

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     clients::{errand::Errand, producer::Producer},
     history::PartitionIncarnation,
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::Peer,
     store::relay::RelayStore,
@@ -42,7 +42,7 @@ enum Election {
 }
 
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster, is_relayed: bool) -> Outcome {
+pub(crate) fn run(mut cluster: Cluster, is_relayed: bool) -> RunOutcome {
     use Election::{Drain, Move, PowerLoss, Preferred, Shrink, Shutdown};
     let mut elections = [Shutdown, Drain, Preferred, Shrink, Move].repeat(2);
     cluster.settings = cluster.settings.for_elections();
@@ -64,7 +64,7 @@ pub(crate) fn run(mut cluster: Cluster, is_relayed: bool) -> Outcome {
     cluster.lasting_peers = 0;
     panics::forget();
     let result = go_through(&mut cluster, &elections);
-    Outcome::new(result, cluster.world, cluster.trace)
+    RunOutcome::new(result, cluster.world, cluster.trace)
 }
 
 fn go_through(cluster: &mut Cluster, elections: &[Election]) -> Result<(), String> {

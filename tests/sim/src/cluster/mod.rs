@@ -34,7 +34,7 @@ use crate::{
     invariants::{Start, acknowledged_records, error_lines, freed_space},
     logged,
     network::{self, Network},
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::{Interrupted, Peer},
     store::relay::RelayStore,
@@ -225,9 +225,9 @@ impl Cluster {
     }
 
     /// Runs the seed to its end, or until a check fails.
-    pub(crate) fn run(mut self) -> Outcome {
+    pub(crate) fn run(mut self) -> RunOutcome {
         let result = self.go_through().and_then(|()| self.check_relay_cleanup());
-        Outcome::new(result, self.world, self.trace)
+        RunOutcome::new(result, self.world, self.trace)
     }
 
     fn go_through(&mut self) -> Result<(), String> {

@@ -13,7 +13,7 @@ use super::{
     slow_store::{check_whole, create_topics},
     stepping::{read_acknowledged, step, until},
 };
-use crate::{clients::producer::Producer, outcome::Outcome, panics, peer::Peer};
+use crate::{clients::producer::Producer, outcome::RunOutcome, panics, peer::Peer};
 
 const PAUSE_MS: u64 = 2000;
 const EVICTION_MS: u64 = 5000;
@@ -23,7 +23,7 @@ const SICK_MS: u64 = 15_000;
 const PRODUCE_MS_MAX: u64 = 1500;
 
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+pub(crate) fn run(mut cluster: Cluster) -> RunOutcome {
     cluster.settings = cluster.settings.for_slow_disk(true);
     cluster.configure_hosts();
     for host in &mut cluster.hosts {
@@ -34,7 +34,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.lasting_peers = 0;
     panics::forget();
     let result = go_through(&mut cluster);
-    Outcome::new(result, cluster.world, cluster.trace)
+    RunOutcome::new(result, cluster.world, cluster.trace)
 }
 
 fn go_through(cluster: &mut Cluster) -> Result<(), String> {

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     bandwidth::Device,
     clients::{flooder::Flooder, producer::Producer},
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::Peer,
 };
@@ -34,7 +34,7 @@ const MEASURED_BYTES: u64 = 30_000_000;
 const CALM_MS: u64 = 12_000;
 
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+pub(crate) fn run(mut cluster: Cluster) -> RunOutcome {
     cluster.settings = cluster.settings.for_slow_disk(false);
     cluster.configure_hosts();
     let random = &mut cluster.world.random;
@@ -54,7 +54,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.lasting_peers = 0;
     panics::forget();
     let result = go_through(&mut cluster, slow_host, slowest);
-    Outcome::new(result, cluster.world, cluster.trace)
+    RunOutcome::new(result, cluster.world, cluster.trace)
 }
 
 fn go_through(cluster: &mut Cluster, slow_host: usize, slowest: u64) -> Result<(), String> {

@@ -18,7 +18,7 @@ use crate::{
     },
     faults::{Event, RelayEvent},
     history::{PartitionIncarnation, Standing},
-    outcome::Outcome,
+    outcome::RunOutcome,
     panics,
     peer::Peer,
     store::relay::RelayStore,
@@ -46,7 +46,7 @@ const DIRECT_PERCENT_MAX: usize = 2;
 const VALUE_PART: &[u8] = &[FILLER; 8];
 
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+pub(crate) fn run(mut cluster: Cluster) -> RunOutcome {
     let settings = RelaySettings::DEFAULT_TIMES;
     let random = cluster.world.random.fork();
     let store = RelayStore::new(random, LATENCY_MS, settings.effective_wait_ms());
@@ -61,7 +61,7 @@ pub(crate) fn run(mut cluster: Cluster) -> Outcome {
     cluster.patience_ms = PRODUCE_MS_MAX;
     panics::forget();
     let result = go_through(&mut cluster, &store);
-    Outcome::new(result, cluster.world, cluster.trace)
+    RunOutcome::new(result, cluster.world, cluster.trace)
 }
 
 fn go_through(cluster: &mut Cluster, store: &RelayStore) -> Result<(), String> {

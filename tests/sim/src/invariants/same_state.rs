@@ -12,7 +12,7 @@ use odradek_broker::simulation::{PartitionOffsets, SimulatedBroker};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::records::{
     BatchRecords, Batches, RecordBatch,
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 
 use super::{PartitionId, RestoredLog, Start};
@@ -320,7 +320,7 @@ pub(super) fn updates(batch: &RecordBatch) -> Result<Vec<(i64, Update)>, String>
 pub(crate) fn is_commit(marker: &RecordBatch) -> bool {
     let records = BatchRecords::read(marker).ok();
     let marker = records.and_then(|it| EndTransactionMarker::parse(&it.iter().next()?.ok()?));
-    marker.is_some_and(|marker| marker.outcome == Outcome::Commit)
+    marker.is_some_and(|marker| marker.outcome == TransactionOutcome::Commit)
 }
 
 /// Applies updates in the order of their offsets.

@@ -44,14 +44,14 @@ pub(crate) trait Faults: Send + 'static {
 pub(crate) struct Cloud<F>(Arc<Mutex<State<F>>>);
 
 /// Returns a line for the trace.
-type Step<F> = Box<dyn FnOnce(&mut State<F>) -> String + Send>;
+type StoreStep<F> = Box<dyn FnOnce(&mut State<F>) -> String + Send>;
 
 struct State<F> {
     objects: MemoryStore,
     faults: F,
     now_ms: u64,
     /// By time, and then by their order.
-    steps: BTreeMap<(u64, u64), Step<F>>,
+    steps: BTreeMap<(u64, u64), StoreStep<F>>,
     steps_added: u64,
 }
 

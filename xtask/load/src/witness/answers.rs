@@ -8,7 +8,7 @@ use odradek_protocol::{
     messages::fetch::PartitionData,
     records::{
         BatchRecords, Batches,
-        control::{EndTransactionMarker, Outcome},
+        control::{EndTransactionMarker, TransactionOutcome},
     },
 };
 
@@ -90,7 +90,7 @@ pub(super) fn check(
             if header.attributes.is_control() {
                 ledger.check_marker(partition, record.offset)?;
                 let marker = EndTransactionMarker::parse(&record).context("read a marker")?;
-                if marker.outcome == Outcome::Abort {
+                if marker.outcome == TransactionOutcome::Abort {
                     aborting.remove(&header.producer_id);
                 }
                 continue;
@@ -116,7 +116,7 @@ mod tests {
     use odradek_protocol::{messages::fetch::AbortedTransaction, records::BatchBuilder};
 
     use super::{
-        super::ledger::{self, Outcome, Record},
+        super::ledger::{self, Record, WriteOutcome},
         *,
     };
 
@@ -133,7 +133,7 @@ mod tests {
     };
 
     /// A transaction has the records 0 to 2, and record 0 is acknowledged at offset 0.
-    fn ledger_with(outcome: Outcome) -> Ledger {
+    fn ledger_with(outcome: WriteOutcome) -> Ledger {
         let mut ledger = Ledger::default();
         ledger.begin("test", true, outcome, &[RECORD; 3]);
         ledger.acknowledge(0, 0).unwrap();
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn each_kind_of_wrong_answer_is_named() {
-        use Outcome::{Aborted, Committed, InDoubt, Open};
+        use WriteOutcome::{Aborted, Committed, InDoubt, Open};
         for (outcome, records, is_aborted, expected) in [
             (Committed, &[(0, 0), (1, 1)][..], false, "none"),
             (Aborted, &[(0, 0)], true, "none"),
@@ -192,13 +192,13 @@ mod tests {
 
     #[test]
     fn only_a_replica_with_a_later_record_must_know_of_a_deletion() {
-        let mut ledger = ledger_with(Outcome::Committed);
+        let mut ledger = ledger_with(WriteOutcome::Committed);
         let consumer = ledger.add_consumer();
         assert_eq!(ledger.consumed_before(PARTITION, 9), None);
         ledger.deliver(consumer, 0);
         assert_eq!(ledger.consumed_before(PARTITION, 9), Some(1));
         ledger.confirm_deletion(PARTITION, 1);
-        let (_, later) = ledger.begin("test", true, Outcome::NoTransaction, &[RECORD]);
+        let (_, later) = ledger.begin("test", true, WriteOutcome::NoTransaction, &[RECORD]);
         ledger.acknowledge(later, 3).unwrap();
         assert!(ledger.check_deletion(PARTITION, 0, 3).is_ok());
         assert!(ledger.check_deletion(PARTITION, 1, 4).is_ok());
@@ -207,12 +207,12 @@ mod tests {
 
     #[test]
     fn a_transaction_in_doubt_has_one_outcome_and_a_young_record_stays() {
-        let mut ledger = ledger_with(Outcome::InDoubt);
+        let mut ledger = ledger_with(WriteOutcome::InDoubt);
         assert_eq!(problem(&mut ledger, &[(0, 0)], true), "none");
         assert!(problem(&mut ledger, &[(0, 0)], false).contains("is shown"));
-        assert!(ledger.settle(0, Outcome::Committed).is_err());
+        assert!(ledger.settle(0, WriteOutcome::Committed).is_err());
         assert!(ledger.start_at(PARTITION, 1, 1000).is_err());
-        let mut ledger = ledger_with(Outcome::Committed);
+        let mut ledger = ledger_with(WriteOutcome::Committed);
         assert!(ledger.start_at(PARTITION, 1, 400_000).is_ok());
     }
 }

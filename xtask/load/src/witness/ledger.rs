@@ -19,7 +19,7 @@ pub(super) type WriteId = usize;
 
 /// Whether a consumer with `read_committed` gets the records of a [`Write`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum WriteOutcome {
     NoTransaction,
     /// Nobody has asked for the commit.
     Open,
@@ -36,7 +36,7 @@ pub(super) enum Outcome {
 struct Write {
     producer: &'static str,
     is_idempotent: bool,
-    outcome: Outcome,
+    outcome: WriteOutcome,
     records: Range<Id>,
 }
 
@@ -116,7 +116,7 @@ impl Ledger {
         &mut self,
         producer: &'static str,
         is_idempotent: bool,
-        outcome: Outcome,
+        outcome: WriteOutcome,
         records: &[Record],
     ) -> (WriteId, Id) {
         let write = self.writes.len();
@@ -146,8 +146,8 @@ impl Ledger {
     }
 
     /// Enters that a write has this outcome, which must agree with what readers have seen.
-    pub(super) fn settle(&mut self, write: WriteId, outcome: Outcome) -> anyhow::Result<()> {
-        use Outcome::{Aborted, Committed, InDoubt, Open, Torn};
+    pub(super) fn settle(&mut self, write: WriteId, outcome: WriteOutcome) -> anyhow::Result<()> {
+        use WriteOutcome::{Aborted, Committed, InDoubt, Open, Torn};
         let known = self.writes[write].outcome;
         self.writes[write].outcome = match (known, outcome) {
             (Open, InDoubt | Aborted) | (InDoubt, Committed | Aborted) => outcome,
@@ -199,9 +199,9 @@ impl Ledger {
     pub(super) fn filter(&mut self, id: Id, is_shown: bool) -> anyhow::Result<()> {
         let write = self.entries[id].write;
         let outcome = match (self.writes[write].outcome, is_shown) {
-            (Outcome::NoTransaction, true) => return Ok(()),
-            (_, true) => Outcome::Committed,
-            (_, false) => Outcome::Aborted,
+            (WriteOutcome::NoTransaction, true) => return Ok(()),
+            (_, true) => WriteOutcome::Committed,
+            (_, false) => WriteOutcome::Aborted,
         };
         let how = if is_shown { "shown" } else { "hidden" };
         let settled = self.settle(write, outcome);
@@ -254,7 +254,7 @@ impl Ledger {
         let log = self.logs.get(&at)?;
         let is_consumed = |id: Id| {
             let consumers = self.entries[id].delivered.count_ones() as usize;
-            consumers == self.owed.len() || self.write_of(id).outcome == Outcome::Aborted
+            consumers == self.owed.len() || self.write_of(id).outcome == WriteOutcome::Aborted
         };
         let first = log.records.range(log.start..).take(records_max);
         let (last, _) = first.take_while(|(_, id)| is_consumed(**id)).last()?;
@@ -322,15 +322,15 @@ impl Ledger {
     pub(super) fn take_at_risk(&mut self) -> Vec<(Id, Partition, i64)> {
         let mut confirmed = self.at_risk.take().unwrap_or_default();
         let outcome = |id: Id| self.write_of(id).outcome;
-        let may_show = |id| !matches!(outcome(id), Outcome::Open | Outcome::Aborted);
+        let may_show = |id| !matches!(outcome(id), WriteOutcome::Open | WriteOutcome::Aborted);
         confirmed.retain(|(id, _)| may_show(*id));
         let torn: Vec<_> = confirmed
             .iter()
             .map(|it| self.entries[it.0].write)
             .collect();
-        confirmed.retain(|(id, _)| outcome(*id) == Outcome::Committed);
+        confirmed.retain(|(id, _)| outcome(*id) == WriteOutcome::Committed);
         for write in torn {
-            self.writes[write].outcome = Outcome::Torn;
+            self.writes[write].outcome = WriteOutcome::Torn;
         }
         let locate = |(id, offset): (Id, i64)| (id, self.entries[id].record.partition, offset);
         confirmed.into_iter().map(locate).collect()

@@ -10,7 +10,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use super::{
     child::Language::{Go, Java},
-    ledger::{self, Outcome, Record, WriteId},
+    ledger::{self, Record, WriteId, WriteOutcome},
     libraries::{self, Library, Mode, Producer},
     run::{Patience, Run, now_ms},
     topics::{Partition, Topic},
@@ -188,8 +188,8 @@ impl Profile {
         let Self(name, library, mode, habit) = self;
         let is_idempotent = library != Library::Librdkafka || mode != Mode::Default;
         let outcome = match mode {
-            Mode::Transactional => Outcome::Open,
-            _ => Outcome::NoTransaction,
+            Mode::Transactional => WriteOutcome::Open,
+            _ => WriteOutcome::NoTransaction,
         };
         let (write, first) = run.ledger().begin(name, is_idempotent, outcome, records);
         let values = (first..).map(ledger::value);
@@ -220,18 +220,18 @@ fn end_transaction(
     is_commit: bool,
 ) -> anyhow::Result<anyhow::Result<()>> {
     if !is_commit {
-        run.ledger().settle(write, Outcome::Aborted)?;
+        run.ledger().settle(write, WriteOutcome::Aborted)?;
         run.count("aborts", 1);
         return Ok(producer.end_transaction(false));
     }
-    run.ledger().settle(write, Outcome::InDoubt)?;
+    run.ledger().settle(write, WriteOutcome::InDoubt)?;
     if let Err(error) = producer.end_transaction(true) {
         run.count("commits without an answer", 1);
         return Ok(Err(error));
     }
     run.count("commits", 1);
     let mut ledger = run.ledger();
-    ledger.settle(write, Outcome::Committed)?;
+    ledger.settle(write, WriteOutcome::Committed)?;
     ledger.confirm(write, Instant::now());
     Ok(Ok(()))
 }

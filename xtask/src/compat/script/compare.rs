@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 
 use super::{
     Side,
-    parse::{Listed, Scenario, Step, Stream, Whose},
+    parse::{Listed, Scenario, ScriptStep, Stream, Whose},
     play::Said,
 };
 use crate::{compat::Subject, workspace};
@@ -82,7 +82,7 @@ impl Comparison {
     fn settle(
         &mut self,
         scenario: &Scenario,
-        step: &Step,
+        step: &ScriptStep,
         seen: BTreeSet<(Whose, Stream, String)>,
     ) {
         for listed in &step.listed {
@@ -219,7 +219,7 @@ mod tests {
     };
 
     fn scenario(listed: &[Listed]) -> Scenario {
-        let step = Step {
+        let step = ScriptStep {
             text: "topics B --list".to_owned(),
             action: Action::Run(vec!["topics".to_owned()]),
             input: None,

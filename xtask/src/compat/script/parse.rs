@@ -13,12 +13,12 @@ use crate::workspace;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Scenario {
     pub(super) name: String,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<ScriptStep>,
 }
 
 /// One line with an action, and the lines that modify it.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Step {
+pub(super) struct ScriptStep {
     /// The line as written, without its first character.
     pub(super) text: String,
     pub(super) action: Action,
@@ -144,7 +144,7 @@ fn add(scenarios: &mut Vec<Scenario>, line: &str) -> anyhow::Result<()> {
     let steps = scenarios.last_mut().map(|scenario| &mut scenario.steps);
     let steps = steps.context("the line belongs to no scenario: `== NAME` begins one")?;
     if let Some(action) = action(mark, rest)? {
-        steps.push(Step {
+        steps.push(ScriptStep {
             text: rest.to_owned(),
             action,
             input: None,
@@ -191,7 +191,7 @@ fn action(mark: &str, rest: &str) -> anyhow::Result<Option<Action>> {
     }))
 }
 
-fn look(step: &mut Step, how: &str) -> anyhow::Result<()> {
+fn look(step: &mut ScriptStep, how: &str) -> anyhow::Result<()> {
     match how.split_once(' ') {
         Some(("until", text)) => step.until = Some(Until::Says(text.to_owned())),
         Some(("until-not", text)) => step.until = Some(Until::SaysNot(text.to_owned())),

@@ -15,7 +15,7 @@ use odradek_harness::process::wait_at_most;
 use rustix::process::{Pid, Signal as UnixSignal, kill_process};
 
 use super::{
-    parse::{Action, PATIENCE, Scenario, Signal, Step, Until},
+    parse::{Action, PATIENCE, Scenario, ScriptStep, Signal, Until},
     view::Surroundings,
 };
 use crate::tools::Tools;
@@ -82,7 +82,7 @@ impl Stage<'_> {
 
     fn step(
         &self,
-        step: &Step,
+        step: &ScriptStep,
         folder: &Path,
         background: &mut BTreeMap<String, Started>,
     ) -> anyhow::Result<Option<Ended>> {
@@ -113,7 +113,12 @@ impl Stage<'_> {
     }
 
     /// Repeats a tool until it prints the expected text.
-    fn run_until(&self, step: &Step, words: &[String], folder: &Path) -> anyhow::Result<Ended> {
+    fn run_until(
+        &self,
+        step: &ScriptStep,
+        words: &[String],
+        folder: &Path,
+    ) -> anyhow::Result<Ended> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let started = self.start(words, step.input.as_deref(), folder, "command")?;

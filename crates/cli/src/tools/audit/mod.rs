@@ -12,7 +12,7 @@ use std::{
 };
 
 use super::plural;
-use crate::{Outcome, output, table::Table};
+use crate::{ToolOutcome, output, table::Table};
 use coverage::{Coverage, Question};
 use event::{Event, Line};
 use filter::Filter;
@@ -52,12 +52,12 @@ struct Search {
 }
 
 #[expect(clippy::unused_async, reason = "all tools have one signature")]
-pub(crate) async fn run(mut options: Options) -> Outcome {
+pub(crate) async fn run(mut options: Options) -> ToolOutcome {
     output::only_prints();
     if options.files.is_empty() {
         if io::stdin().is_terminal() {
             output::error("Name the audit files, or pipe them into this command.");
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
         options.files.push("-".into());
     }
@@ -74,7 +74,7 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
         };
         if let Err(error) = read {
             output::complain(&format!("Cannot read {}: {error}", path.display()));
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     }
     let gaps = search.coverage.gaps(options.filter.question());
@@ -82,9 +82,9 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
     search.sort(options.json);
     search.print(options.json);
     if search.events == 0 || !search.doubts.is_empty() {
-        Outcome::Failed
+        ToolOutcome::Failed
     } else {
-        Outcome::Done
+        ToolOutcome::Done
     }
 }
 

@@ -11,7 +11,7 @@ use odradek_tier::{
 };
 
 use super::{
-    Failure,
+    BackupFailure,
     words::{age, completeness, time},
 };
 use crate::{
@@ -35,11 +35,11 @@ struct Summary {
     is_late: bool,
 }
 
-pub(super) async fn run(bucket: &Bucket, limit: usize) -> Result<(), Failure> {
+pub(super) async fn run(bucket: &Bucket, limit: usize) -> Result<(), BackupFailure> {
     let checkpoints = bucket.checkpoints().await?;
     let newest_owner = print_owners(bucket, limit).await?;
     if checkpoints.is_empty() {
-        return Err(newest_owner.map_or(Failure::Empty, |_| Failure::NoCheckpoint));
+        return Err(newest_owner.map_or(BackupFailure::Empty, |_| BackupFailure::NoCheckpoint));
     }
     let newest_first = stream::iter(checkpoints.iter().rev());
     let mut reads = newest_first
@@ -77,7 +77,7 @@ pub(super) async fn run(bucket: &Bucket, limit: usize) -> Result<(), Failure> {
             time(listed.modified_ms)
         ));
     }
-    let (name, summary) = chosen.ok_or(Failure::NoCheckpoint)??;
+    let (name, summary) = chosen.ok_or(BackupFailure::NoCheckpoint)??;
     print_advice(name, &summary, newest_owner);
     Ok(())
 }

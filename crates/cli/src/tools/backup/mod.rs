@@ -17,7 +17,7 @@ mod words;
 use odradek_tier::{store::StoreError, verify::Depth};
 
 use self::source::{Source, SourceOptions};
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 /// The warning about a checkpoint that is not complete.
 const TIERED_ONLY: &str = "The cluster had tier.backup.enable=false, so only its metadata and its \
@@ -76,7 +76,7 @@ enum BucketCommand {
 
 /// Why a command has no good result.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum BackupFailure {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("there is no backup here")]
@@ -95,7 +95,7 @@ enum Failure {
     Lacking(i64),
 }
 
-impl Failure {
+impl BackupFailure {
     const fn remedy(&self) -> Option<&'static str> {
         Some(match self {
             Self::Store(StoreError::Denied(_)) => {
@@ -115,7 +115,7 @@ impl Failure {
     }
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     restore_topic::outcome(match options.command {
         Command::Bucket(command) => return read_bucket(command).await,
         Command::PauseDeletion(options) => return pause::run(options, true).await,
@@ -126,13 +126,13 @@ pub(crate) async fn run(options: Options) -> Outcome {
     })
 }
 
-async fn read_bucket(command: BucketCommand) -> Outcome {
+async fn read_bucket(command: BucketCommand) -> ToolOutcome {
     let (BucketCommand::List { source, .. } | BucketCommand::Verify { source, .. }) = &command;
     let source = match Source::open(source) {
         Ok(source) => source,
         Err(problem) => {
             output::complain(&problem);
-            return Outcome::Failed;
+            return ToolOutcome::Failed;
         }
     };
     let result = match command {
@@ -157,12 +157,12 @@ async fn read_bucket(command: BucketCommand) -> Outcome {
         }
     };
     let Err(failure) = result else {
-        return Outcome::Done;
+        return ToolOutcome::Done;
     };
     output::flush();
     output::complain(&source.explain(&failure.to_string()));
     if let Some(remedy) = failure.remedy() {
         output::error(remedy);
     }
-    Outcome::Failed
+    ToolOutcome::Failed
 }

@@ -5,7 +5,7 @@ use odradek_client::{
     admin::configs::{ConfigChange, ConfigResource},
 };
 
-use crate::{Outcome, connection::ConnectionOptions, output};
+use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 const PAUSED: &str = "Deletion in the bucket is paused: all restore points stay, and the bucket \
                       grows until `odradek backup resume-deletion`. Topic retention goes on. A \
@@ -20,7 +20,7 @@ pub(super) struct Options {
     connection: ConnectionOptions,
 }
 
-pub(super) async fn run(options: Options, is_paused: bool) -> Outcome {
+pub(super) async fn run(options: Options, is_paused: bool) -> ToolOutcome {
     let admin = Admin::new(options.connection.config("odradek-backup"));
     // Removing the key would leave a pause from the brokers' files in force.
     let change = (
@@ -31,8 +31,8 @@ pub(super) async fn run(options: Options, is_paused: bool) -> Outcome {
     let results = admin.alter_configs(&changes).await;
     if let Some(error) = results.into_values().find_map(Result::err) {
         output::error(&error.to_string());
-        return Outcome::Failed;
+        return ToolOutcome::Failed;
     }
     output::line(if is_paused { PAUSED } else { RESUMED });
-    Outcome::Done
+    ToolOutcome::Done
 }

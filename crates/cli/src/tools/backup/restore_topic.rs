@@ -15,7 +15,7 @@ use odradek_tier::restore_points::{format_time, parse_time};
 use tokio::time::sleep;
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     output::{self, complain, say},
     table::{Column, Table},
@@ -110,13 +110,13 @@ fn parse_config(text: &str) -> Result<(String, String), &'static str> {
 }
 
 /// Prints the error of a command. `Ok(false)` is a failure that the command has explained.
-pub(super) fn outcome(result: Result<bool, Error>) -> Outcome {
+pub(super) fn outcome(result: Result<bool, Error>) -> ToolOutcome {
     match result {
-        Ok(true) => return Outcome::Done,
+        Ok(true) => return ToolOutcome::Done,
         Ok(false) => {}
         Err(error) => complain(&error.to_string()),
     }
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// A wrong address fails within the usual timeout, and only lookups get more time.

@@ -16,7 +16,7 @@ use odradek_tier::{
 };
 
 use super::{
-    Failure, TIERED_ONLY,
+    BackupFailure, TIERED_ONLY,
     words::{age, completeness, time},
 };
 use crate::{output, tools::plural, words::printable};
@@ -27,7 +27,11 @@ const ATTEMPTS_MAX: usize = 5;
 /// The most problems that are shown one by one.
 const SHOWN_MAX: usize = 1000;
 
-pub(super) async fn run(bucket: &Bucket, wanted: Option<i64>, depth: Depth) -> Result<(), Failure> {
+pub(super) async fn run(
+    bucket: &Bucket,
+    wanted: Option<i64>,
+    depth: Depth,
+) -> Result<(), BackupFailure> {
     let mut sound = BTreeSet::new();
     let mut attempts = 1;
     loop {
@@ -37,7 +41,7 @@ pub(super) async fn run(bucket: &Bucket, wanted: Option<i64>, depth: Depth) -> R
             return report(name, depth, &verified);
         }
         if wanted.is_some() || attempts == ATTEMPTS_MAX {
-            return Err(Failure::Swept(name.sequence));
+            return Err(BackupFailure::Swept(name.sequence));
         }
         attempts += 1;
         output::line("The cluster has replaced this checkpoint meanwhile.");
@@ -45,19 +49,19 @@ pub(super) async fn run(bucket: &Bucket, wanted: Option<i64>, depth: Depth) -> R
 }
 
 /// As in a restore, a number means the checkpoint of the highest generation that has it.
-async fn choose(bucket: &Bucket, wanted: Option<i64>) -> Result<CheckpointName, Failure> {
+async fn choose(bucket: &Bucket, wanted: Option<i64>) -> Result<CheckpointName, BackupFailure> {
     let listed = bucket.checkpoints().await?;
     let (Some((oldest, _)), Some((newest, _))) = (listed.first(), listed.last()) else {
         let has_owner = !bucket.store().list(OWNERS).await?.objects.is_empty();
         return Err(if has_owner {
-            Failure::NoCheckpoint
+            BackupFailure::NoCheckpoint
         } else {
-            Failure::Empty
+            BackupFailure::Empty
         });
     };
     let wanted = wanted.unwrap_or(newest.sequence);
     let found = listed.iter().rfind(|(name, _)| name.sequence == wanted);
-    found.map(|it| it.0).ok_or(Failure::NoSuchCheckpoint {
+    found.map(|it| it.0).ok_or(BackupFailure::NoSuchCheckpoint {
         wanted,
         oldest: oldest.sequence,
         newest: newest.sequence,
@@ -106,7 +110,7 @@ async fn check(
     Ok(verified)
 }
 
-fn report(name: CheckpointName, depth: Depth, verified: &Verified) -> Result<(), Failure> {
+fn report(name: CheckpointName, depth: Depth, verified: &Verified) -> Result<(), BackupFailure> {
     let Verified {
         objects,
         bytes,
@@ -119,7 +123,7 @@ fn report(name: CheckpointName, depth: Depth, verified: &Verified) -> Result<(),
         output::line(&format!("... and {} more", problems.len() - SHOWN_MAX));
     }
     if !problems.is_empty() {
-        return Err(Failure::Lacking(name.sequence));
+        return Err(BackupFailure::Lacking(name.sequence));
     }
     let checked = match depth {
         Depth::Indexes => "Only the indexes were read; --records reads every byte.",

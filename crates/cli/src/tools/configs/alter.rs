@@ -8,7 +8,7 @@ use odradek_client::{
 };
 
 use super::{
-    Failure, Options,
+    ConfigsFailure, Options,
     describe::named,
     entity::{UsageError, to_alter},
 };
@@ -17,7 +17,7 @@ use crate::{output, topic_keys};
 /// The change for each key.
 type Changes = BTreeMap<String, ConfigChange>;
 
-pub(super) async fn run(options: &Options) -> Result<(), Failure> {
+pub(super) async fn run(options: &Options) -> Result<(), ConfigsFailure> {
     let resource = to_alter(&options.entities)?;
     let changes = changes(options)?;
     let admin = options.admin();
@@ -48,7 +48,11 @@ pub(super) async fn run(options: &Options) -> Result<(), Failure> {
 }
 
 /// Refuses an unknown broker (the request would time out) and unknown loggers (no effect).
-async fn check(admin: &Admin, resource: &ConfigResource, changes: &Changes) -> Result<(), Failure> {
+async fn check(
+    admin: &Admin,
+    resource: &ConfigResource,
+    changes: &Changes,
+) -> Result<(), ConfigsFailure> {
     if let ConfigResource::Broker(id) | ConfigResource::BrokerLoggers(id) = resource
         && !admin
             .describe_registered_brokers()
@@ -56,7 +60,7 @@ async fn check(admin: &Admin, resource: &ConfigResource, changes: &Changes) -> R
             .brokers
             .contains_key(id)
     {
-        return Err(Failure::NoSuchBroker(*id));
+        return Err(ConfigsFailure::NoSuchBroker(*id));
     }
     if let ConfigResource::BrokerLoggers(_) = resource {
         let resources = std::slice::from_ref(resource);
@@ -66,13 +70,13 @@ async fn check(admin: &Admin, resource: &ConfigResource, changes: &Changes) -> R
         let unknown = changes.keys().filter(|name| !loggers.contains(*name));
         let unknown: Vec<_> = unknown.map(String::as_str).collect();
         if !unknown.is_empty() {
-            return Err(Failure::NoSuchLogger(unknown.join(",")));
+            return Err(ConfigsFailure::NoSuchLogger(unknown.join(",")));
         }
     }
     Ok(())
 }
 
-pub(super) fn changes(options: &Options) -> Result<Changes, Failure> {
+pub(super) fn changes(options: &Options) -> Result<Changes, ConfigsFailure> {
     let added = match (&options.add_config, &options.add_config_file) {
         (Some(_), Some(_)) => return Err(UsageError::TwoAdditions.into()),
         (Some(text), None) => added(text)?,
@@ -91,7 +95,7 @@ pub(super) fn changes(options: &Options) -> Result<Changes, Failure> {
         .filter(|key| !key.is_empty())
     {
         if let Some(ConfigChange::Set(_)) = changes.insert(key.to_owned(), ConfigChange::Delete) {
-            return Err(Failure::DuplicateKeys);
+            return Err(ConfigsFailure::DuplicateKeys);
         }
     }
     Ok(changes)

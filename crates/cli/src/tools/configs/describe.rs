@@ -12,12 +12,12 @@ use odradek_client::{
 };
 
 use super::{
-    Failure, Options,
+    ConfigsFailure, Options,
     entity::{Selection, to_describe},
 };
 use crate::output;
 
-pub(super) async fn run(options: &Options) -> Result<(), Failure> {
+pub(super) async fn run(options: &Options) -> Result<(), ConfigsFailure> {
     let admin = options.admin();
     let resources = match to_describe(&options.entities)? {
         Selection::One(resource) => {
@@ -79,12 +79,12 @@ const fn is_looked_for(resource: &ConfigResource, all: bool) -> bool {
 }
 
 /// Whether the resource exists. In Kafka, client metrics without configuration do not exist.
-async fn exists(admin: &Admin, resource: &ConfigResource) -> Result<bool, Failure> {
+async fn exists(admin: &Admin, resource: &ConfigResource) -> Result<bool, ConfigsFailure> {
     Ok(match resource {
         ConfigResource::Topic(name) => admin.list_topics().await?.contains_key(name.as_str()),
         ConfigResource::Broker(id) | ConfigResource::BrokerLoggers(id) => {
             match admin.describe_registered_brokers().await?.brokers.get(id) {
-                Some(broker) if broker.is_fenced => return Err(Failure::BrokerDown(*id)),
+                Some(broker) if broker.is_fenced => return Err(ConfigsFailure::BrokerDown(*id)),
                 found => found.is_some(),
             }
         }

@@ -5,7 +5,7 @@ use odradek_client::admin::{
     quotas::{EntityMatch, EntityName, QuotaEntity, QuotaFilter, QuotaKind},
 };
 
-use super::{Failure, Options, alter::changes, entity::UsageError, users};
+use super::{ConfigsFailure, Options, alter::changes, entity::UsageError, users};
 use crate::{java_number::java_number, output};
 
 /// The order in which Kafka's tool prints up to three quotas. It comes from a hash map.
@@ -18,7 +18,10 @@ const ORDER: [QuotaKind; 5] = [
 ];
 
 /// Prints the quotas of the selected entities, and for users their SCRAM mechanisms.
-pub(super) async fn describe(options: &Options, filter: &QuotaFilter) -> Result<(), Failure> {
+pub(super) async fn describe(
+    options: &Options,
+    filter: &QuotaFilter,
+) -> Result<(), ConfigsFailure> {
     for (entity, quotas) in options.admin().describe_client_quotas(filter).await? {
         let parts = parts(&entity, ["user-principal", "client-id", "ip"]);
         let parts = parts.map(|(label, name)| match name {
@@ -48,7 +51,7 @@ pub(super) async fn describe(options: &Options, filter: &QuotaFilter) -> Result<
 }
 
 /// Sets and removes quotas of one entity, or the passwords of one user.
-pub(super) async fn alter(options: &Options, filter: QuotaFilter) -> Result<(), Failure> {
+pub(super) async fn alter(options: &Options, filter: QuotaFilter) -> Result<(), ConfigsFailure> {
     let entity = only_entity(filter.clone())?;
     let changes = changes(options)?;
     if let (Some(EntityName::Named(name)), None) = (&entity.user, &entity.client_id)

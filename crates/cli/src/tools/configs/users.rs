@@ -7,14 +7,14 @@ use odradek_client::{
     admin::{configs::ConfigChange, users::ScramAlteration},
 };
 
-use super::{Failure, Options, alter, entity::UsageError};
+use super::{ConfigsFailure, Options, alter, entity::UsageError};
 use crate::output;
 
 /// The default number of SCRAM iterations.
 const ITERATIONS_DEFAULT: u32 = 4096;
 
 /// Prints the mechanisms of one user, or of all.
-pub(super) async fn describe(options: &Options, name: Option<&str>) -> Result<(), Failure> {
+pub(super) async fn describe(options: &Options, name: Option<&str>) -> Result<(), ConfigsFailure> {
     let names: Vec<_> = name.into_iter().collect();
     for (user, known) in options.admin().describe_scram_users(&names).await? {
         let known = match known {
@@ -37,7 +37,7 @@ pub(super) async fn describe(options: &Options, name: Option<&str>) -> Result<()
 }
 
 /// Sets and removes the SCRAM credentials of a user.
-pub(super) async fn alter(options: &Options, name: &str) -> Result<(), Failure> {
+pub(super) async fn alter(options: &Options, name: &str) -> Result<(), ConfigsFailure> {
     let alterations = alterations(alter::changes(options)?)?;
     options.admin().alter_scram_user(name, &alterations).await?;
     output::line(&format!("Completed updating config for user {name}."));

@@ -6,17 +6,17 @@ use odradek_client::{Admin, Error, TopicPartition};
 
 use super::group_ids;
 use crate::{
-    Outcome, output,
+    ToolOutcome, output,
     table::{Column, Table},
     tools::group_admin::{
-        failure::{Failure, exception, sentence},
+        failure::{GroupFailure, exception, sentence},
         partitions::Existing,
         print_error, report_deletion,
         selection::{Groups, TopicScope},
     },
 };
 
-pub(super) async fn groups(admin: &Admin, groups: &Groups) -> Result<Outcome, Failure> {
+pub(super) async fn groups(admin: &Admin, groups: &Groups) -> Result<ToolOutcome, GroupFailure> {
     let ids = group_ids(admin, groups).await?;
     let results = admin.delete_groups(&ids).await.into_iter();
     let results = results.map(|(group, it)| (group, it.map_err(|error| exception(&error))));
@@ -34,7 +34,7 @@ pub(super) async fn offsets(
     admin: &Admin,
     group: &str,
     topics: &[TopicScope],
-) -> Result<Outcome, Failure> {
+) -> Result<ToolOutcome, GroupFailure> {
     let existing = Existing::of(admin, topics.iter().map(|it| it.topic.as_str())).await?;
     let mut statuses = Statuses::new();
     let mut partitions = BTreeSet::new();
@@ -75,9 +75,9 @@ pub(super) async fn offsets(
     output::line("");
     output::table(&table(&statuses));
     Ok(if has_failed {
-        Outcome::Failed
+        ToolOutcome::Failed
     } else {
-        Outcome::Done
+        ToolOutcome::Done
     })
 }
 

@@ -15,7 +15,7 @@ use odradek_client::{
 use super::{group_ids, tables};
 use crate::tools::group_admin::{
     complain,
-    failure::Failure,
+    failure::GroupFailure,
     found,
     partitions::Existing,
     print_table,
@@ -23,7 +23,11 @@ use crate::tools::group_admin::{
 };
 
 /// Describes groups. The whole command fails if a named group does not exist.
-pub(super) async fn describe(admin: &Admin, groups: &Groups, view: View) -> Result<(), Failure> {
+pub(super) async fn describe(
+    admin: &Admin,
+    groups: &Groups,
+    view: View,
+) -> Result<(), GroupFailure> {
     let ids = group_ids(admin, groups).await?;
     let described = found(groups, admin.describe_groups(&ids).await)?;
     match view.subject {

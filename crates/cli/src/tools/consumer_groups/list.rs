@@ -12,12 +12,12 @@ use odradek_client::{
 
 use super::options::Listing;
 use crate::{
-    Outcome, output,
+    ToolOutcome, output,
     table::{Column, Table},
-    tools::{group_admin::failure::Failure, print_listing},
+    tools::{group_admin::failure::GroupFailure, print_listing},
 };
 
-pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<Outcome, Failure> {
+pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<ToolOutcome, GroupFailure> {
     let types = listing.types.clone().unwrap_or_default();
     let filter = GroupFilter {
         states: listing.states.clone().unwrap_or_default(),

@@ -21,8 +21,8 @@ use regex::Regex;
 
 use self::options::Action;
 pub(crate) use self::options::Options;
-use super::group_admin::{self, failure::Failure, selection::Groups};
-use crate::{Outcome, output, usage};
+use super::group_admin::{self, failure::GroupFailure, selection::Groups};
+use crate::{ToolOutcome, output, usage};
 
 /// The warning of Kafka's tool for a reset with neither `--dry-run` nor `--execute`.
 const UNDECIDED: &str = "WARN: No action will be performed as the --execute option is missing. In \
@@ -31,7 +31,7 @@ const UNDECIDED: &str = "WARN: No action will be performed as the --execute opti
                          scripting this command and want to keep the current default behavior \
                          without prompting.";
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     if options.is_undecided_reset() {
         output::error(UNDECIDED);
     }
@@ -43,7 +43,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     match perform(&admin, action).await {
         Ok(outcome) => outcome,
         // Kafka's tool treats this as a usage error.
-        Err(failure @ Failure::NothingCommitted(_)) => {
+        Err(failure @ GroupFailure::NothingCommitted(_)) => {
             output::flush();
             usage::refuse::<Options>(&failure.to_string())
         }
@@ -51,7 +51,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn perform(admin: &Admin, action: Action) -> Result<Outcome, Failure> {
+async fn perform(admin: &Admin, action: Action) -> Result<ToolOutcome, GroupFailure> {
     match action {
         Action::List(listing) => return list::list(admin, &listing).await,
         Action::Describe(groups, view) => describe::describe(admin, &groups, view).await?,
@@ -62,16 +62,16 @@ async fn perform(admin: &Admin, action: Action) -> Result<Outcome, Failure> {
         }
         Action::ValidateRegex(regex) => return Ok(validate(&regex)),
     }
-    Ok(Outcome::Done)
+    Ok(ToolOutcome::Done)
 }
 
 /// Prints whether this project's consumer accepts `regex` for a subscription. Kafka's brokers
 /// accept nearly the same syntax.
-fn validate(regex: &str) -> Outcome {
+fn validate(regex: &str) -> ToolOutcome {
     match Regex::new(regex) {
         Ok(_) => {
             output::line(&format!("The regular expression `{regex}` is valid."));
-            Outcome::Done
+            ToolOutcome::Done
         }
         Err(error) => {
             let text = error.to_string();
@@ -81,13 +81,13 @@ fn validate(regex: &str) -> Outcome {
             output::line(&format!(
                 "The regular expression `{regex}` is invalid: {reason}."
             ));
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
 /// The ids of the selected groups.
-async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, Failure> {
+async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, GroupFailure> {
     match groups {
         Groups::Named(ids) => Ok(ids.clone()),
         Groups::All => {

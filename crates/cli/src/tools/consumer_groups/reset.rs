@@ -16,17 +16,17 @@ use super::{
     options::{Reset, Target},
 };
 use crate::{
-    Outcome, output,
+    ToolOutcome, output,
     tools::group_admin::{
         complain,
-        failure::Failure,
+        failure::GroupFailure,
         offsets_file::{self, Plans},
         planning, print_error, print_table,
         selection::Groups,
     },
 };
 
-pub(super) async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failure> {
+pub(super) async fn reset(admin: &Admin, reset: &Reset) -> Result<ToolOutcome, GroupFailure> {
     let groups = group_ids(admin, &reset.groups).await?;
     let from_file = match &reset.target {
         Target::File(path) => read(path, &reset.groups)?,
@@ -45,7 +45,7 @@ pub(super) async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failu
             Target::File(_) => {
                 let Some(wanted) = from_file.get(&group) else {
                     print_error(&format!("No reset plan for group {group} found"));
-                    outcome = Outcome::Failed;
+                    outcome = ToolOutcome::Failed;
                     continue;
                 };
                 planning::of_file(admin, wanted).await?
@@ -62,13 +62,13 @@ pub(super) async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failu
     Ok(outcome)
 }
 
-fn read(path: &Path, groups: &Groups) -> Result<Plans, Failure> {
+fn read(path: &Path, groups: &Groups) -> Result<Plans, GroupFailure> {
     let text = odradek_text::read_keeping_line_ends(path, offsets_file::BYTES_MAX)?;
     let only = match groups {
         Groups::Named(groups) if groups.len() == 1 => groups.first().map(String::as_str),
         _ => None,
     };
-    offsets_file::parse(&text, only).map_err(|error| Failure::File {
+    offsets_file::parse(&text, only).map_err(|error| GroupFailure::File {
         path: path.to_owned(),
         error,
     })
@@ -89,9 +89,12 @@ fn warn_of_other_groups(from_file: &Plans, selected: &[String]) {
 
 /// The groups without members, including groups that do not exist yet. Prints an error for each
 /// other group, because its members would continue from their current positions.
-async fn idle(admin: &Admin, groups: &[String]) -> Result<(Vec<String>, Outcome), Failure> {
+async fn idle(
+    admin: &Admin,
+    groups: &[String],
+) -> Result<(Vec<String>, ToolOutcome), GroupFailure> {
     let mut idle = Vec::new();
-    let mut outcome = Outcome::Done;
+    let mut outcome = ToolOutcome::Done;
     for (group, described) in admin.describe_groups(groups).await {
         let state = match described {
             Ok(described) => described.state,
@@ -105,13 +108,13 @@ async fn idle(admin: &Admin, groups: &[String]) -> Result<(Vec<String>, Outcome)
                 "Assignments can only be reset if the group '{group}' is inactive, but the \
                  current state is {state}."
             ));
-            outcome = Outcome::Failed;
+            outcome = ToolOutcome::Failed;
         }
     }
     Ok((idle, outcome))
 }
 
-async fn set(admin: &Admin, group: &str, plan: &ByPartition<i64>) -> Result<(), Failure> {
+async fn set(admin: &Admin, group: &str, plan: &ByPartition<i64>) -> Result<(), GroupFailure> {
     if plan.is_empty() {
         return Ok(());
     }

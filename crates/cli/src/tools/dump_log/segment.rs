@@ -7,7 +7,7 @@ use bytes::Bytes;
 use odradek_protocol::records::{
     BatchError, BatchHeader, BatchRecords, HEADER_LEN, Record, RecordBatch, TimestampType,
     batch::{LENGTH_PREFIX_LEN, MAGIC},
-    control::{EndTransactionMarker, Outcome},
+    control::{EndTransactionMarker, TransactionOutcome},
 };
 
 use super::{DumpError, absolute, base_offset, decoder::Decoder, optional};
@@ -329,8 +329,8 @@ fn record_metadata(header: &BatchHeader, record: &Record<'_>) -> String {
 
 fn marker_text(marker: EndTransactionMarker) -> String {
     let outcome = match marker.outcome {
-        Outcome::Abort => "ABORT",
-        Outcome::Commit => "COMMIT",
+        TransactionOutcome::Abort => "ABORT",
+        TransactionOutcome::Commit => "COMMIT",
     };
     let epoch = marker.coordinator_epoch;
     format!("endTxnMarker: {outcome} coordinatorEpoch: {epoch}")

@@ -9,7 +9,7 @@ use super::offsets_file::{FileError, quoted};
 
 /// An error that Kafka's tool reports as "command failed".
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum GroupFailure {
     /// A broker refused the request, or no broker is reachable.
     #[error("{}", exception(.0))]
     Client(#[from] Error),

@@ -19,10 +19,10 @@ pub(crate) mod time;
 use odradek_client::{Admin, ClientConfig, ErrorCode, admin::by_coordinator::ByGroup};
 
 use self::{
-    failure::{Failure, sentence},
+    failure::{GroupFailure, sentence},
     selection::Groups,
 };
-use crate::{Outcome, connection::ConnectionOptions, output, table::Table};
+use crate::{ToolOutcome, connection::ConnectionOptions, output, table::Table};
 
 /// The admin client of a tool, with the limit of `--timeout`.
 pub(crate) fn admin(kind: &str, connection: &ConnectionOptions, timeout_ms: Option<u32>) -> Admin {
@@ -36,7 +36,7 @@ pub(crate) fn admin(kind: &str, connection: &ConnectionOptions, timeout_ms: Opti
 }
 
 /// The descriptions of the selected groups. Fails if a named group does not exist.
-pub(crate) fn found<T>(groups: &Groups, results: ByGroup<T>) -> Result<Vec<T>, Failure> {
+pub(crate) fn found<T>(groups: &Groups, results: ByGroup<T>) -> Result<Vec<T>, GroupFailure> {
     let mut described = Vec::new();
     for result in results.into_values() {
         match result {
@@ -58,7 +58,7 @@ pub(crate) fn found<T>(groups: &Groups, results: ByGroup<T>) -> Result<Vec<T>, F
 pub(crate) fn report_deletion(
     kind: &str,
     results: impl Iterator<Item = (String, Result<(), String>)>,
-) -> Outcome {
+) -> ToolOutcome {
     let mut deleted = Vec::new();
     let mut failed = Vec::new();
     for (group, result) in results {
@@ -72,7 +72,7 @@ pub(crate) fn report_deletion(
         output::line(&format!(
             "Deletion of requested {kind} groups ({deleted}) was successful."
         ));
-        return Outcome::Done;
+        return ToolOutcome::Done;
     }
     print_error(&format!("Deletion of some {kind} groups failed:"));
     for (group, error) in failed {
@@ -85,16 +85,16 @@ pub(crate) fn report_deletion(
             "\nThese {kind} groups were deleted successfully: {deleted}"
         ));
     }
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// Reports that the whole command has failed.
-pub(crate) fn fail(kind: &str, reason: &str) -> Outcome {
+pub(crate) fn fail(kind: &str, reason: &str) -> ToolOutcome {
     print_error(&format!(
         "Executing {kind} group command failed due to {reason}"
     ));
     complain(&format!("ERROR {reason} (kafka-{kind}-groups)"));
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// Prints a table after an empty line.

@@ -10,7 +10,7 @@ use std::{
 
 use odradek_client::{Admin, Error, TopicPartition, admin::offsets::OffsetSpec};
 
-use super::{failure::Failure, selection::TopicScope};
+use super::{failure::GroupFailure, selection::TopicScope};
 
 /// The partitions of each requested topic, or the topic's error.
 pub(crate) struct Existing(BTreeMap<String, Result<BTreeSet<i32>, Error>>);
@@ -60,13 +60,13 @@ impl Existing {
     pub(crate) fn check<'a>(
         &self,
         partitions: impl Iterator<Item = &'a TopicPartition>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), GroupFailure> {
         let mut missing = Vec::new();
         for partition in partitions {
             if let Some(Err(error)) = self.0.get(&*partition.topic) {
                 let topic = partition.topic.to_string();
                 let error = error.clone();
-                return Err(Failure::ListedTopic { topic, error });
+                return Err(GroupFailure::ListedTopic { topic, error });
             }
             if !self.has(partition) {
                 missing.push(partition.clone());
@@ -75,7 +75,7 @@ impl Existing {
         if missing.is_empty() {
             Ok(())
         } else {
-            Err(Failure::NoSuchPartitions(missing))
+            Err(GroupFailure::NoSuchPartitions(missing))
         }
     }
 }

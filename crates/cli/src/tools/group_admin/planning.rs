@@ -11,7 +11,7 @@ use odradek_client::{
 };
 
 use super::{
-    failure::Failure,
+    failure::GroupFailure,
     offsets_file::Plans,
     partitions::{Existing, find_offsets},
     reset_plan::{Known, Spec, Warning, plan},
@@ -28,7 +28,7 @@ pub(crate) async fn of_spec(
     committed: &ByPartition<Option<i64>>,
     scope: &Scope,
     spec: Spec,
-) -> Result<ByPartition<i64>, Failure> {
+) -> Result<ByPartition<i64>, GroupFailure> {
     let partitions: BTreeSet<TopicPartition> = match scope {
         Scope::Committed => {
             let existing = Existing::of(admin, committed.keys().map(|it| &*it.topic)).await?;
@@ -39,7 +39,7 @@ pub(crate) async fn of_spec(
             let existing = Existing::of(admin, topics.iter().map(|it| it.topic.as_str())).await?;
             let mut partitions = BTreeSet::new();
             for scope in topics {
-                partitions.extend(existing.meant(scope).map_err(Failure::Topic)?);
+                partitions.extend(existing.meant(scope).map_err(GroupFailure::Topic)?);
             }
             existing.check(partitions.iter())?;
             partitions
@@ -54,7 +54,7 @@ pub(crate) async fn of_spec(
 pub(crate) async fn of_file(
     admin: &Admin,
     wanted: &ByPartition<i64>,
-) -> Result<ByPartition<i64>, Failure> {
+) -> Result<ByPartition<i64>, GroupFailure> {
     let existing = Existing::of(admin, wanted.keys().map(|it| &*it.topic)).await?;
     existing.check(wanted.keys())?;
     let partitions = wanted.keys().cloned().collect();
@@ -77,7 +77,7 @@ async fn planned(
     wanted: &ByPartition<Spec>,
     committed: &ByPartition<Option<i64>>,
     time_ms: Option<i64>,
-) -> Result<ByPartition<i64>, Failure> {
+) -> Result<ByPartition<i64>, GroupFailure> {
     let begins = find_offsets(admin, partitions, OffsetSpec::Earliest).await?;
     let ends = find_offsets(admin, partitions, OffsetSpec::Latest).await?;
     let at_time = match time_ms {
@@ -95,7 +95,7 @@ async fn planned(
             at_time: offset_in(&at_time),
         };
         let planned =
-            plan(*spec, known).map_err(|_| Failure::NothingCommitted(partition.clone()))?;
+            plan(*spec, known).map_err(|_| GroupFailure::NothingCommitted(partition.clone()))?;
         match planned.warning(partition) {
             Some(Warning::Printed(text)) => output::line(&format!("\nWarn: {text}")),
             Some(Warning::Logged(text)) => {

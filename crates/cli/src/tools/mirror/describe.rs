@@ -9,7 +9,7 @@ use odradek_client::{
 use odradek_mirror::Selection;
 use tokio::time::Instant;
 
-use super::{Failure, admin, patterns, report, watch};
+use super::{MirrorFailure, admin, patterns, report, watch};
 use crate::{connection::ConnectionOptions, output};
 
 #[derive(Debug, clap::Args)]
@@ -37,7 +37,7 @@ pub(super) struct Options {
     timeout: Option<u64>,
 }
 
-pub(super) async fn run(options: Options) -> Result<(), Failure> {
+pub(super) async fn run(options: Options) -> Result<(), MirrorFailure> {
     let admin = admin(&options.connection);
     let patterns = patterns::split(&options.topics);
     let selection = Selection::new(&patterns, &[])?;
@@ -71,7 +71,7 @@ async fn wait(
     name: &str,
     patterns: &[String],
     timeout: Duration,
-) -> Result<MirrorStatus, Failure> {
+) -> Result<MirrorStatus, MirrorFailure> {
     // A wrong address fails here, and is not waited for.
     admin.list_mirrors().await?;
     let selection = Selection::new(patterns, &[])?;
@@ -82,7 +82,7 @@ async fn wait(
         // No row of a topic shows this problem.
         let mut problems = mirror.problems.iter();
         if let Some(it) = problems.find(|it| it.reason == "FencedTopicNotSelected") {
-            return Err(Failure::Stopped(it.message.clone()));
+            return Err(MirrorFailure::Stopped(it.message.clone()));
         }
         let names: Vec<_> = mirror.topics.iter().map(|it| it.name.as_str()).collect();
         let unmatched = patterns::unmatched(patterns, &names)?.into_iter();
@@ -100,13 +100,13 @@ async fn wait(
                 MirrorState::Promoted
                     if report::lacks_records(topic) || report::is_split(topic) =>
                 {
-                    return Err(Failure::Stopped(report::progress(topic).join("\n")));
+                    return Err(MirrorFailure::Stopped(report::progress(topic).join("\n")));
                 }
                 MirrorState::Promoted | MirrorState::Outgoing => {}
                 MirrorState::Failed | MirrorState::Skipped | MirrorState::Paused
                     if watch::LEARNING_TIME < began.elapsed() =>
                 {
-                    return Err(Failure::Stopped(report::progress(topic).join("\n")));
+                    return Err(MirrorFailure::Stopped(report::progress(topic).join("\n")));
                 }
                 _ => reasons.extend(report::progress(topic)),
             }
@@ -114,6 +114,7 @@ async fn wait(
         Ok(report::with_causes(mirror, reasons))
     };
     let status = watch::until(admin, name, timeout, waits_for).await?;
-    status
-        .ok_or_else(|| Failure::Stopped(format!("Mirror {name} is not in sync after {timeout:?}.")))
+    status.ok_or_else(|| {
+        MirrorFailure::Stopped(format!("Mirror {name} is not in sync after {timeout:?}."))
+    })
 }

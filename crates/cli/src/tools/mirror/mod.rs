@@ -28,7 +28,7 @@ use odradek_client::{Admin, admin::mirrors::MirrorStatus};
 use odradek_mirror::InvalidPattern;
 
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     output::{complain, say},
 };
@@ -94,7 +94,7 @@ struct MirrorOptions {
 
 /// Why a command has failed.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum MirrorFailure {
     #[error(transparent)]
     Request(#[from] odradek_client::Error),
     #[error(transparent)]
@@ -110,12 +110,12 @@ impl MirrorOptions {
     }
 
     /// The mirror as the metadata has it. This does not wait for a source that is down.
-    async fn stored(&self, admin: &Admin) -> Result<MirrorStatus, Failure> {
+    async fn stored(&self, admin: &Admin) -> Result<MirrorStatus, MirrorFailure> {
         let mirrors = admin.list_mirrors().await?;
         let name = &self.name;
         let found = mirrors.into_iter().find(|it| it.name == *name);
         found.ok_or_else(|| {
-            Failure::Stopped(format!(
+            MirrorFailure::Stopped(format!(
                 "There is no mirror {name}. `odradek mirror describe` lists the mirrors."
             ))
         })
@@ -126,17 +126,17 @@ fn admin(connection: &ConnectionOptions) -> Admin {
     Admin::new(connection.config(CLIENT_ID))
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     match Box::pin(execute(*options.command)).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
             failure.to_string().lines().for_each(complain);
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
-async fn execute(command: Command) -> Result<(), Failure> {
+async fn execute(command: Command) -> Result<(), MirrorFailure> {
     match command {
         Command::Check(options) => check::run(options).await?,
         Command::Create(options) => settings::create(options).await?,

@@ -5,7 +5,7 @@ use std::slice;
 use odradek_client::admin::mirrors::{MirrorStatus, MirrorTopic};
 use odradek_mirror::{InvalidPattern, Selection};
 
-use super::Failure;
+use super::MirrorFailure;
 
 /// The pattern for every name.
 pub(super) const ALL: &str = ".*";
@@ -51,12 +51,12 @@ pub(super) fn unmatched(
 pub(super) fn select<'a>(
     mirror: &'a MirrorStatus,
     values: &[String],
-) -> Result<Vec<&'a MirrorTopic>, Failure> {
+) -> Result<Vec<&'a MirrorTopic>, MirrorFailure> {
     let patterns = split(values);
     let names: Vec<_> = mirror.topics.iter().map(|it| it.name.as_str()).collect();
     let unmatched = unmatched(&patterns, &names)?;
     if patterns.is_empty() || !unmatched.is_empty() {
-        return Err(Failure::Stopped(format!(
+        return Err(MirrorFailure::Stopped(format!(
             "No topic of mirror {} matches '{}'. `odradek mirror describe` lists its topics.",
             mirror.name,
             unmatched.join(",")

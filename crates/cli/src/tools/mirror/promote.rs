@@ -5,7 +5,7 @@ use std::time::Duration;
 use odradek_client::admin::mirrors::{MirrorState, MirrorStatus, MirrorTopic, Promotion};
 use tokio::time::Instant;
 
-use super::{Failure, MirrorOptions, grouped::Grouped, patterns, report, watch};
+use super::{MirrorFailure, MirrorOptions, grouped::Grouped, patterns, report, watch};
 use crate::output::{complain, say};
 
 #[derive(Debug, clap::Args)]
@@ -61,13 +61,13 @@ struct Mode {
 }
 
 impl Mode {
-    fn promotion(&self) -> Result<Promotion, Failure> {
+    fn promotion(&self) -> Result<Promotion, MirrorFailure> {
         match (self.fence_source, self.producers_stopped, self.force) {
             _ if self.drill => Ok(Promotion::Drill),
             (true, ..) => Ok(Promotion::Fenced),
             (_, true, _) => Ok(Promotion::Confirmed),
             (.., true) => Ok(Promotion::Forced),
-            _ => Err(Failure::Stopped(
+            _ => Err(MirrorFailure::Stopped(
                 "Close the source's producers, and add --fence-source to deny further writes \
                  there, or --producers-stopped to leave it unchanged. If the source is lost, use \
                  --force."
@@ -78,13 +78,13 @@ impl Mode {
 }
 
 impl Topics {
-    fn of<'a>(&self, mirror: &'a MirrorStatus) -> Result<Vec<&'a MirrorTopic>, Failure> {
+    fn of<'a>(&self, mirror: &'a MirrorStatus) -> Result<Vec<&'a MirrorTopic>, MirrorFailure> {
         let all = [patterns::ALL.to_owned()];
         patterns::select(mirror, if self.all { &all } else { &self.patterns })
     }
 }
 
-pub(super) async fn run(options: Options) -> Result<(), Failure> {
+pub(super) async fn run(options: Options) -> Result<(), MirrorFailure> {
     let Options {
         topics,
         mode,
@@ -113,7 +113,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     {
         let name = &topic.name;
         let reasons = report::progress(topic).join("\n");
-        return Err(Failure::Stopped(format!(
+        return Err(MirrorFailure::Stopped(format!(
             "{name} is no longer a copy, and cannot be fenced, so nothing is promoted. To go on \
              without it, name the other topics.\n{reasons}"
         )));
@@ -141,7 +141,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let timeout = Duration::from_secs(topics.timeout);
     let waits_for = |mirror: &MirrorStatus| blockers(mirror, &names, began.elapsed());
     let Some(mirror) = watch::until(&admin, name, timeout, waits_for).await? else {
-        return Err(Failure::Stopped(format!(
+        return Err(MirrorFailure::Stopped(format!(
             "The promotion has not finished after {timeout:?}, and goes on. Run this command \
              again to wait, or withdraw the promotion with `odradek mirror cancel`."
         )));
@@ -151,7 +151,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
 }
 
 /// Fails if a planned promotion has left records behind. A forced one is expected to.
-fn report_result(topics: &[&MirrorTopic], promotion: Promotion) -> Result<(), Failure> {
+fn report_result(topics: &[&MirrorTopic], promotion: Promotion) -> Result<(), MirrorFailure> {
     let mut losses = Vec::new();
     for topic in topics {
         losses.extend(topic.losses());
@@ -170,7 +170,7 @@ fn report_result(topics: &[&MirrorTopic], promotion: Promotion) -> Result<(), Fa
     let stale = topics.iter().find(|it| report::lacks_records(it));
     match stale.filter(|_| promotion != Promotion::Forced) {
         None => Ok(()),
-        Some(topic) => Err(Failure::Stopped(format!(
+        Some(topic) => Err(MirrorFailure::Stopped(format!(
             "The source has records of {} that this cluster lacks. To move that topic again, \
              first run `odradek mirror recopy`.",
             topic.name
@@ -179,7 +179,7 @@ fn report_result(topics: &[&MirrorTopic], promotion: Promotion) -> Result<(), Fa
 }
 
 /// Refuses a topic without a copy, because its application would move without it.
-fn promotable(mut topics: Vec<&MirrorTopic>) -> Result<Vec<String>, Failure> {
+fn promotable(mut topics: Vec<&MirrorTopic>) -> Result<Vec<String>, MirrorFailure> {
     topics.retain(|it| it.state != MirrorState::Outgoing);
     if let Some(topic) = topics
         .iter()
@@ -191,11 +191,11 @@ fn promotable(mut topics: Vec<&MirrorTopic>) -> Result<Vec<String>, Failure> {
             "{name} is not copied, so nothing is promoted. For a new topic, first run `odradek \
              mirror describe --wait`.\n{reasons}"
         );
-        return Err(Failure::Stopped(message));
+        return Err(MirrorFailure::Stopped(message));
     }
     if topics.is_empty() {
         let message = "The other cluster copies these topics from this one. Promote them there.";
-        return Err(Failure::Stopped(message.to_owned()));
+        return Err(MirrorFailure::Stopped(message.to_owned()));
     }
     Ok(names(&topics))
 }
@@ -204,16 +204,18 @@ fn blockers(
     mirror: &MirrorStatus,
     names: &[String],
     waited: Duration,
-) -> Result<Vec<String>, Failure> {
+) -> Result<Vec<String>, MirrorFailure> {
     let mut reasons = Grouped::default();
     for name in names {
         let Some(topic) = mirror.topic(name) else {
-            return Err(Failure::Stopped(format!("The topic {name} was deleted.")));
+            return Err(MirrorFailure::Stopped(format!(
+                "The topic {name} was deleted."
+            )));
         };
         match topic.state {
             MirrorState::Promoted => {}
             _ if topic.promotion.is_none() && watch::LEARNING_TIME < waited => {
-                return Err(Failure::Stopped(format!(
+                return Err(MirrorFailure::Stopped(format!(
                     "The promotion of {name} was cancelled."
                 )));
             }
@@ -230,7 +232,7 @@ fn blockers(
     Ok(report::with_causes(mirror, reasons.lines().collect()))
 }
 
-pub(super) async fn cancel(topics: Topics) -> Result<(), Failure> {
+pub(super) async fn cancel(topics: Topics) -> Result<(), MirrorFailure> {
     let admin = topics.mirror.admin();
     let name = &topics.mirror.name;
     let mirror = topics.mirror.stored(&admin).await?;
@@ -259,7 +261,7 @@ pub(super) async fn cancel(topics: Topics) -> Result<(), Failure> {
         .is_none()
     {
         let message = "The fence is not removed yet. The brokers keep trying.";
-        return Err(Failure::Stopped(message.to_owned()));
+        return Err(MirrorFailure::Stopped(message.to_owned()));
     }
     say("The source has no fence on them.");
     Ok(())

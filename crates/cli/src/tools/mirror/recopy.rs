@@ -14,7 +14,7 @@ use odradek_client::{
 use odradek_mirror::Selection;
 use odradek_protocol::TopicPartition;
 
-use super::{Failure, MirrorOptions, patterns, report};
+use super::{MirrorFailure, MirrorOptions, patterns, report};
 use crate::output::{complain, say};
 
 const SAVE_FIRST: &str = "The source may lack some of their records. After a forced promotion, \
@@ -36,7 +36,7 @@ pub(super) struct Options {
     discard_records: bool,
 }
 
-pub(super) async fn run(options: Options) -> Result<(), Failure> {
+pub(super) async fn run(options: Options) -> Result<(), MirrorFailure> {
     let admin = options.mirror.admin();
     let name = &options.mirror.name;
     let mirror = admin.describe_mirror(name).await?;
@@ -53,7 +53,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     }
     let all = patterns::select(&mirror, &options.topics)?;
     if let Some(topic) = all.iter().find(|it| has_problem(it, "Drill")) {
-        return Err(Failure::Stopped(format!(
+        return Err(MirrorFailure::Stopped(format!(
             "The source has promoted {} for a drill, so nothing is deleted. End the drill with \
              `odradek mirror recopy` in the source.",
             topic.name
@@ -61,7 +61,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     }
     if topics.is_empty() {
         let message = "None of these topics has failed or diverged, so nothing is deleted.";
-        return Err(Failure::Stopped(message.to_owned()));
+        return Err(MirrorFailure::Stopped(message.to_owned()));
     }
     let selection = Selection::new(&mirror.spec.topics, &mirror.spec.excluded_topics)?;
     for topic in &topics {
@@ -75,7 +75,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
             continue;
         };
         let message = format!("{}: {obstacle}, so nothing is deleted.", topic.name);
-        return Err(Failure::Stopped(message));
+        return Err(MirrorFailure::Stopped(message));
     }
     let mut has_records = false;
     for topic in topics.iter().filter(|it| !it.id.is_nil()) {
@@ -95,7 +95,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         return Ok(());
     }
     if has_records && !options.discard_records {
-        return Err(Failure::Stopped(format!(
+        return Err(MirrorFailure::Stopped(format!(
             "Without --discard-records nothing is deleted from these topics. {SAVE_FIRST}"
         )));
     }
@@ -112,7 +112,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     }
     match spared.len() {
         0 => Ok(()),
-        count => Err(Failure::Stopped(format!(
+        count => Err(MirrorFailure::Stopped(format!(
             "{count} topic(s) still accept writes in both clusters."
         ))),
     }

@@ -7,7 +7,7 @@ use odradek_client::{
     admin::mirrors::{MirrorSpec, MirrorStatus},
 };
 
-use super::{Failure, MirrorOptions, patterns, report, watch};
+use super::{MirrorFailure, MirrorOptions, patterns, report, watch};
 use crate::{
     connection::{Servers, parse_servers},
     output::{complain, say},
@@ -100,7 +100,7 @@ impl Settings {
     }
 }
 
-pub(super) async fn create(options: CreateOptions) -> Result<(), Failure> {
+pub(super) async fn create(options: CreateOptions) -> Result<(), MirrorFailure> {
     let admin = options.mirror.admin();
     let name = &options.mirror.name;
     let mut spec = MirrorSpec::new("", [""; 0]);
@@ -118,7 +118,7 @@ pub(super) async fn create(options: CreateOptions) -> Result<(), Failure> {
         complain(&problem);
     }
     if status.source_cluster_id.is_none() {
-        return Err(Failure::Stopped(
+        return Err(MirrorFailure::Stopped(
             "The brokers cannot use the source, and keep trying. Correct the mirror with \
              `odradek mirror alter`, or remove it with `odradek mirror delete`."
                 .to_owned(),
@@ -152,7 +152,7 @@ fn first_look(status: &MirrorStatus) -> Vec<String> {
         .collect()
 }
 
-pub(super) async fn alter(options: AlterOptions) -> Result<(), Failure> {
+pub(super) async fn alter(options: AlterOptions) -> Result<(), MirrorFailure> {
     let admin = options.mirror.admin();
     let mirror = options.mirror.stored(&admin).await?;
     let mut spec = mirror.spec.clone();
@@ -160,7 +160,7 @@ pub(super) async fn alter(options: AlterOptions) -> Result<(), Failure> {
     update(&admin, &mirror, &spec).await
 }
 
-pub(super) async fn start(options: StartOptions) -> Result<(), Failure> {
+pub(super) async fn start(options: StartOptions) -> Result<(), MirrorFailure> {
     let admin = options.mirror.admin();
     let mirror = options.mirror.stored(&admin).await?;
     let mut spec = mirror.spec.clone();
@@ -173,7 +173,11 @@ pub(super) async fn start(options: StartOptions) -> Result<(), Failure> {
     update(&admin, &mirror, &spec).await
 }
 
-async fn update(admin: &Admin, mirror: &MirrorStatus, spec: &MirrorSpec) -> Result<(), Failure> {
+async fn update(
+    admin: &Admin,
+    mirror: &MirrorStatus,
+    spec: &MirrorSpec,
+) -> Result<(), MirrorFailure> {
     let name = &mirror.name;
     let owner = &spec.owner;
     admin.update_mirror(name, spec).await?;

@@ -7,7 +7,7 @@ use odradek_connection::{Address, Connection, ConnectionOptions};
 use odradek_mirror::{SourceError, client_file, iam};
 use odradek_protocol::messages::metadata::MetadataRequest;
 
-use super::{CLIENT_ID, Failure};
+use super::{CLIENT_ID, MirrorFailure};
 use crate::{
     connection::{self, Servers, parse_servers},
     properties_file::{self, PropertiesFile},
@@ -34,7 +34,7 @@ pub(super) struct SourceOptions {
 
 impl SourceOptions {
     /// A mirror's address serves only without a file: credentials go where the user sends them.
-    fn config(&self, of_mirror: Option<&str>) -> Result<ClientConfig, Failure> {
+    fn config(&self, of_mirror: Option<&str>) -> Result<ClientConfig, MirrorFailure> {
         let file = self.source_config.as_ref();
         let named = file.map_or(of_mirror, |it| it.get("bootstrap.servers"));
         let servers = match (&self.source, named) {
@@ -46,12 +46,12 @@ impl SourceOptions {
                     .to_owned(),
             ),
         };
-        let servers = servers.map_err(Failure::Stopped)?;
+        let servers = servers.map_err(MirrorFailure::Stopped)?;
         let mut settings = connection::settings(CLIENT_ID, file, &servers);
         if !self.uses_iam() {
             return settings
                 .build(ClientConfig::from_properties)
-                .map_err(Failure::Stopped);
+                .map_err(MirrorFailure::Stopped);
         }
         let list = servers.list();
         let value = |key: &str| {
@@ -61,7 +61,7 @@ impl SourceOptions {
                 self.value(key)
             }
         };
-        let login = iam::login(value).map_err(Failure::Stopped)?;
+        let login = iam::login(value).map_err(MirrorFailure::Stopped)?;
         for key in iam::KEYS.map(|it| it.0).into_iter().chain(JAVA_IAM_KEYS) {
             settings = settings.without(key);
         }
@@ -70,14 +70,14 @@ impl SourceOptions {
             .unwrap_or_default()
             .to_ascii_uppercase();
         let Some(transport) = protocol.strip_prefix("SASL_") else {
-            return Err(Failure::Stopped(
+            return Err(MirrorFailure::Stopped(
                 "IAM needs security.protocol=SASL_SSL.".to_owned(),
             ));
         };
         let config = settings
             .with("security.protocol", transport)
             .build(ClientConfig::from_properties);
-        let mut config = config.map_err(Failure::Stopped)?;
+        let mut config = config.map_err(MirrorFailure::Stopped)?;
         config.security.login = Some(Arc::new(login));
         Ok(config)
     }
@@ -86,7 +86,7 @@ impl SourceOptions {
     pub(super) async fn working_config(
         &self,
         of_mirror: Option<&str>,
-    ) -> Result<ClientConfig, Failure> {
+    ) -> Result<ClientConfig, MirrorFailure> {
         let config = self.config(of_mirror)?;
         let mut failure = None::<SourceError>;
         let name = self
@@ -108,7 +108,7 @@ impl SourceOptions {
             .into_iter()
             .chain(unused)
             .collect();
-        Err(Failure::Stopped(lines.join("\n")))
+        Err(MirrorFailure::Stopped(lines.join("\n")))
     }
 
     pub(super) fn uses_iam(&self) -> bool {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use odradek_client::{Admin, Error, ErrorCode, admin::mirrors::MirrorStatus};
 use tokio::time::{Instant, sleep};
 
-use super::Failure;
+use super::MirrorFailure;
 use crate::output::complain;
 
 /// Each poll makes requests to the source, so the pause grows with the time of waiting.
@@ -25,8 +25,8 @@ pub(super) async fn until(
     admin: &Admin,
     name: &str,
     timeout: Duration,
-    mut waits_for: impl FnMut(&MirrorStatus) -> Result<Vec<String>, Failure>,
-) -> Result<Option<MirrorStatus>, Failure> {
+    mut waits_for: impl FnMut(&MirrorStatus) -> Result<Vec<String>, MirrorFailure>,
+) -> Result<Option<MirrorStatus>, MirrorFailure> {
     let began = Instant::now();
     let mut reported = BTreeSet::new();
     let mut reported_at = began;

@@ -26,7 +26,7 @@ use odradek_client::{
 use tokio::time::Instant;
 
 use self::{deserializer::DeserializeError, formatter::Formatter, schemas::Schemas};
-use crate::{Outcome, output, signals::EndSignals, suggest};
+use crate::{ToolOutcome, output, signals::EndSignals, suggest};
 
 /// How long one poll waits.
 const POLL: Duration = Duration::from_millis(500);
@@ -86,7 +86,7 @@ pub(crate) struct Printer {
 
 /// Why the reading ended early.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ReadFailure {
     #[error("{0}")]
     Client(#[from] Error),
     #[error("The topic '{topic}' does not exist{hint}")]
@@ -101,11 +101,11 @@ enum Failure {
 
 impl Printer {
     /// Prints the reader's records, closes the reader, and reports the end on standard error.
-    pub(crate) async fn run(mut self, admin: &Admin, mut reader: impl Reader) -> Outcome {
+    pub(crate) async fn run(mut self, admin: &Admin, mut reader: impl Reader) -> ToolOutcome {
         let mut signals = EndSignals::listen();
         let result = self.print_all(admin, &mut reader, &mut signals).await;
         let second_signal = async {
-            if !matches!(result, Ok(Outcome::Signalled(_))) {
+            if !matches!(result, Ok(ToolOutcome::Signalled(_))) {
                 signals.next().await;
             }
             signals.next().await
@@ -119,15 +119,15 @@ impl Printer {
             output::error(&format!("ERROR {error}"));
         }
         let outcome = match result {
-            Ok(Outcome::Done) if closed.is_err() => Outcome::Failed,
+            Ok(ToolOutcome::Done) if closed.is_err() => ToolOutcome::Failed,
             Ok(outcome) => outcome,
             // The reader has closed the pipe: exit silently.
-            Err(Failure::Output(error)) if error.kind() == ErrorKind::BrokenPipe => {
-                return Outcome::Done;
+            Err(ReadFailure::Output(error)) if error.kind() == ErrorKind::BrokenPipe => {
+                return ToolOutcome::Done;
             }
             Err(failure) => {
                 output::error(&format!("ERROR {failure}"));
-                Outcome::Failed
+                ToolOutcome::Failed
             }
         };
         output::error(&format!("Processed a total of {} messages", self.count));
@@ -140,7 +140,7 @@ impl Printer {
         admin: &Admin,
         reader: &mut impl Reader,
         signals: &mut EndSignals,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<ToolOutcome, ReadFailure> {
         let missing = tokio::select! {
             begun = reader.begin(admin) => begun?,
             signal = signals.next() => return Ok(signal),
@@ -170,14 +170,14 @@ impl Printer {
                     break;
                 }
                 if self.patience.unwrap_or_default() + DELAY_MAX < last_record_at.elapsed() {
-                    return Err(Failure::Unread);
+                    return Err(ReadFailure::Unread);
                 }
             }
             if let Some((topic, _)) = missing.take_if(|(_, since)| APPEARANCE <= since.elapsed()) {
                 check_topic(admin, topic).await?;
             }
         }
-        Ok(Outcome::Done)
+        Ok(ToolOutcome::Done)
     }
 
     async fn show<R: Reader>(
@@ -185,11 +185,11 @@ impl Printer {
         reader: &mut R,
         records: &[R::Record],
         lines: &mut Vec<u8>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ReadFailure> {
         let (fates, failure) = self.format::<R>(records, lines).await;
         if let Err(error) = write(lines).await {
             reader.settle(records, &[]);
-            return Err(Failure::Output(error));
+            return Err(ReadFailure::Output(error));
         }
         reader.settle(records, &fates);
         // Kafka's tool also counts the failed record.
@@ -237,14 +237,14 @@ impl Printer {
 }
 
 /// Fails if the topic still does not exist.
-async fn check_topic(admin: &Admin, topic: String) -> Result<(), Failure> {
+async fn check_topic(admin: &Admin, topic: String) -> Result<(), ReadFailure> {
     if !is_missing(admin, &topic).await? {
         return Ok(());
     }
     let topics = admin.list_topics().await?;
     let nearest = suggest::nearest(&topic, topics.keys().map(|name| &**name));
     let hint = nearest.map_or_else(String::new, |it| format!("; did you mean '{it}'?"));
-    Err(Failure::NoTopic { topic, hint })
+    Err(ReadFailure::NoTopic { topic, hint })
 }
 
 /// The end of each partition that `is_read`. Fails unless each leader answers.

@@ -7,14 +7,14 @@ use odradek_client::{
     admin::{offsets::ByPartition, reassignments::OngoingReassignment},
 };
 
-use super::{Failure, plan::Plan};
+use super::{ReassignFailure, plan::Plan};
 use crate::{
     output,
     tools::{joined, throttle},
 };
 
 /// Lists all reassignments in progress.
-pub(super) async fn list(admin: &Admin) -> Result<(), Failure> {
+pub(super) async fn list(admin: &Admin) -> Result<(), ReassignFailure> {
     let ongoing = admin.list_reassignments(None).await?;
     if ongoing.is_empty() {
         output::line("No partition reassignments found.");
@@ -33,7 +33,7 @@ pub(super) async fn verify(
     admin: &Admin,
     plan: &Plan,
     preserve_throttles: bool,
-) -> Result<(), Failure> {
+) -> Result<(), ReassignFailure> {
     let named: BTreeSet<_> = plan.partitions.keys().cloned().collect();
     let ongoing = admin.list_reassignments(Some(&named)).await?;
     let present = present(admin, plan).await?;
@@ -49,7 +49,7 @@ pub(super) async fn verify(
 }
 
 /// The current replicas of the plan's topics. Missing topics are skipped.
-async fn present(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>, Failure> {
+async fn present(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>, ReassignFailure> {
     let topics: Vec<_> = plan.topics().into_iter().collect();
     let mut present = ByPartition::new();
     if topics.is_empty() {

@@ -22,7 +22,7 @@ use odradek_rebalance::{AGE_MIN, observe};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Outcome, output,
+    ToolOutcome, output,
     progress::ProgressBar,
     signals::EndSignals,
     tools::{joined, log_dirs, reason},
@@ -99,7 +99,7 @@ pub(super) async fn carry_out(
     observed: &Cluster,
     left: Vec<Move<'_>>,
     most: usize,
-) -> Result<Outcome, Error> {
+) -> Result<ToolOutcome, Error> {
     let under_way = observed.under_way();
     let bytes = under_way.iter().chain(&left).map(Move::copied_bytes);
     let mut execution = Execution {
@@ -300,16 +300,16 @@ impl<'a> Execution<'a> {
         ));
     }
 
-    async fn finish(self) -> Outcome {
+    async fn finish(self) -> ToolOutcome {
         if !self.arrived.is_empty() {
             // If this fails, the cluster elects the preferred leaders itself a little later.
             let preferred = Election::Preferred;
             self.admin.elect_leaders(preferred, &self.arrived).await;
         }
         if self.refused == 0 {
-            Outcome::Done
+            ToolOutcome::Done
         } else {
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }

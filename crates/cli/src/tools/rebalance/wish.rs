@@ -50,7 +50,7 @@ enum By {
 
 /// Why the command failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
+pub(super) enum RebalanceFailure {
     #[error("{}", reason(.0))]
     Client(#[from] Error),
     #[error(transparent)]
@@ -82,7 +82,7 @@ enum Planner {
 }
 
 impl GoalOptions {
-    fn planner(&self) -> Result<Planner, Failure> {
+    fn planner(&self) -> Result<Planner, RebalanceFailure> {
         let usual = load::Options::default();
         let by_load = |by| {
             Planner::Load(load::Options {
@@ -94,11 +94,11 @@ impl GoalOptions {
         };
         let has_load_options = self.tolerance.is_some() || self.measured_for.is_some();
         Ok(match self.by.unwrap_or(By::Count) {
-            By::Count if has_load_options => return Err(Failure::NotByLoad),
+            By::Count if has_load_options => return Err(RebalanceFailure::NotByLoad),
             By::Count if self.replication_factor.is_some() => Planner::Count(Goal::Complete),
             By::Count if self.leaders_only => Planner::Count(Goal::EvenLeaders),
             By::Count => Planner::Count(Goal::Even),
-            By::Disk if self.leaders_only => return Err(Failure::LeadersByDisk),
+            By::Disk if self.leaders_only => return Err(RebalanceFailure::LeadersByDisk),
             By::Disk => by_load(load::By::Disk),
             By::Load => by_load(load::By::Load),
             By::Traffic => by_load(load::By::Traffic),
@@ -107,7 +107,7 @@ impl GoalOptions {
 }
 
 impl Wish {
-    pub(super) fn new(options: &GoalOptions) -> Result<Self, Failure> {
+    pub(super) fn new(options: &GoalOptions) -> Result<Self, RebalanceFailure> {
         let filter = options.topic.as_deref().map(TopicFilter::parse);
         Ok(Self {
             topics: options.topic.clone().zip(filter.transpose()?),
@@ -131,12 +131,12 @@ impl Wish {
     }
 
     /// Reads the input of [`plan`](Self::plan).
-    pub(super) async fn observe(&self, admin: &Admin) -> Result<Cluster, Failure> {
+    pub(super) async fn observe(&self, admin: &Admin) -> Result<Cluster, RebalanceFailure> {
         let mut cluster = observe(admin, self.age_min).await?;
         if let Some((typed, _)) = &self.topics
             && !cluster.visible().any(|it| self.concerns(&it.topic))
         {
-            return Err(Failure::NoTopic(typed.clone()));
+            return Err(RebalanceFailure::NoTopic(typed.clone()));
         }
         if self.is_by_load() {
             for it in &mut cluster.partitions {
@@ -154,7 +154,7 @@ impl Wish {
     }
 
     /// The moves that reach the goal.
-    pub(super) fn plan<'a>(&self, cluster: &'a Cluster) -> Result<Vec<Move<'a>>, Failure> {
+    pub(super) fn plan<'a>(&self, cluster: &'a Cluster) -> Result<Vec<Move<'a>>, RebalanceFailure> {
         Ok(match self.planner {
             Planner::Load(_) if self.is_postponed(cluster) => Vec::new(),
             Planner::Load(options) => load::plan(cluster, options)?,
@@ -192,7 +192,11 @@ impl Wish {
     }
 
     /// How many partitions still have to move after `moves` were carried out.
-    pub(super) async fn left(&self, admin: &Admin, moves: &[Move<'_>]) -> Result<usize, Failure> {
+    pub(super) async fn left(
+        &self,
+        admin: &Admin,
+        moves: &[Move<'_>],
+    ) -> Result<usize, RebalanceFailure> {
         let cluster = self.observe(admin).await?;
         if !self.is_by_load() {
             return Ok(self.plan(&cluster)?.len());

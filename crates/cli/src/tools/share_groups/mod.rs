@@ -23,16 +23,16 @@ pub(crate) use self::options::Options;
 use self::options::{Action, Reset};
 use super::group_admin::{
     self, complain,
-    failure::{Failure, exception, sentence},
+    failure::{GroupFailure, exception, sentence},
     planning, print_error, print_table,
     selection::{Groups, Scope, Subject, View},
 };
 use super::print_listing;
-use crate::{Outcome, output, usage};
+use crate::{ToolOutcome, output, usage};
 
 const KIND: &str = "share";
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let admin = &group_admin::admin(KIND, &options.connection, options.timeout);
     let given_up = options.given_up;
     let performed = match options.action() {
@@ -57,7 +57,7 @@ async fn listed(
         .await
 }
 
-async fn list(admin: &Admin, states: Option<Vec<GroupState>>) -> Result<Outcome, Failure> {
+async fn list(admin: &Admin, states: Option<Vec<GroupState>>) -> Result<ToolOutcome, GroupFailure> {
     let listed = listed(admin, states.clone().unwrap_or_default()).await?;
     Ok(print_listing(listed, |groups| match states {
         Some(_) => output::table(&tables::states(groups.into_values())),
@@ -70,7 +70,7 @@ async fn describe(
     groups: &Groups,
     view: View,
     given_up: bool,
-) -> Result<Outcome, Failure> {
+) -> Result<ToolOutcome, GroupFailure> {
     let ids = match groups {
         Groups::Named(ids) => ids.clone(),
         Groups::All => {
@@ -97,10 +97,10 @@ async fn describe(
             }
         }
     }
-    Ok(Outcome::Done)
+    Ok(ToolOutcome::Done)
 }
 
-async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failure> {
+async fn reset(admin: &Admin, reset: &Reset) -> Result<ToolOutcome, GroupFailure> {
     let group = &reset.group;
     let described = admin.describe_share_groups(std::slice::from_ref(group));
     match described.await.remove(group) {
@@ -126,16 +126,16 @@ async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failure> {
         }
     }
     print_table(&planning::table(&[(group.clone(), plan)].into()));
-    Ok(Outcome::Done)
+    Ok(ToolOutcome::Done)
 }
 
-fn refuse(reason: &str) -> Outcome {
+fn refuse(reason: &str) -> ToolOutcome {
     complain(reason);
-    Outcome::Failed
+    ToolOutcome::Failed
 }
 
 /// Deletes only groups that are listed as share groups, because the request deletes any kind.
-async fn delete(admin: &Admin, groups: Groups) -> Result<Outcome, Failure> {
+async fn delete(admin: &Admin, groups: Groups) -> Result<ToolOutcome, GroupFailure> {
     let listed = listed(admin, Vec::new()).await?;
     // Only a complete list proves that a group does not exist.
     let known = match &groups {
@@ -174,7 +174,7 @@ async fn delete_offsets(
     admin: &Admin,
     group: &str,
     mut topics: Vec<String>,
-) -> Result<Outcome, Failure> {
+) -> Result<ToolOutcome, GroupFailure> {
     topics.sort();
     topics.dedup();
     let results = match admin.delete_share_group_offsets(group, &topics).await {
@@ -188,8 +188,8 @@ async fn delete_offsets(
     };
     print_table(&tables::statuses(&results));
     Ok(if results.values().all(Result::is_ok) {
-        Outcome::Done
+        ToolOutcome::Done
     } else {
-        Outcome::Failed
+        ToolOutcome::Failed
     })
 }

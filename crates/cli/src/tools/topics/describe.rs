@@ -14,7 +14,7 @@ use odradek_client::{
     uuid_text,
 };
 
-use super::{Failure, Options, Topics};
+use super::{Options, Topics, TopicsFailure};
 use crate::output;
 
 /// Only the controller lists the moves, and a cluster without one is described too.
@@ -25,7 +25,7 @@ pub(super) async fn describe(
     admin: &Admin,
     options: &Options,
     topics: &Topics,
-) -> Result<(), Failure> {
+) -> Result<(), TopicsFailure> {
     let names: Vec<String> = topics.keys().map(ToString::to_string).collect();
     if names.is_empty() {
         return Ok(());

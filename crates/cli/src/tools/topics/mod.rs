@@ -18,7 +18,7 @@ use odradek_client::{
 use self::assignment::{Assignment, BadAssignment};
 use super::reason;
 use crate::{
-    Outcome,
+    ToolOutcome,
     connection::ConnectionOptions,
     output, suggest,
     topic_filter::{InvalidPattern, TopicFilter},
@@ -107,7 +107,7 @@ pub(crate) struct Options {
 
 /// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum TopicsFailure {
     #[error("{}", reason(.0))]
     Client(#[from] Error),
     #[error("Topic '{name}' does not exist as expected")]
@@ -133,7 +133,7 @@ enum Failure {
     Pattern(#[from] InvalidPattern),
 }
 
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(options: Options) -> ToolOutcome {
     let actions = [
         options.create,
         options.list,
@@ -161,23 +161,23 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
     let admin = Admin::new(options.connection.config("kafka-topics"));
     match act(&admin, &options).await {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ToolOutcome::Done,
         Err(failure) => {
             output::line(&format!("Error while executing topic command : {failure}"));
             output::flush();
             output::error(&format!("ERROR {failure} (kafka-topics)"));
-            if let Failure::NoSuchTopic {
+            if let TopicsFailure::NoSuchTopic {
                 meant: Some(meant), ..
             } = &failure
             {
                 output::error(&format!("did you mean '{meant}'?"));
             }
-            Outcome::Failed
+            ToolOutcome::Failed
         }
     }
 }
 
-async fn act(admin: &Admin, options: &Options) -> Result<(), Failure> {
+async fn act(admin: &Admin, options: &Options) -> Result<(), TopicsFailure> {
     if options.create {
         return create(admin, options).await;
     }
@@ -196,7 +196,7 @@ async fn act(admin: &Admin, options: &Options) -> Result<(), Failure> {
     }
 }
 
-async fn create(admin: &Admin, options: &Options) -> Result<(), Failure> {
+async fn create(admin: &Admin, options: &Options) -> Result<(), TopicsFailure> {
     let name = options.topic.clone().unwrap_or_default();
     let configs = configs(&options.config)?;
     if name.contains(['.', '_']) {
@@ -209,10 +209,10 @@ async fn create(admin: &Admin, options: &Options) -> Result<(), Failure> {
     let replication_factor = match options.replication_factor.map(i16::try_from) {
         None => None,
         Some(Ok(factor @ 1..)) => Some(factor),
-        Some(_) => return Err(Failure::ReplicationFactor),
+        Some(_) => return Err(TopicsFailure::ReplicationFactor),
     };
     if options.partitions.is_some_and(|partitions| partitions <= 0) {
-        return Err(Failure::Partitions);
+        return Err(TopicsFailure::Partitions);
     }
     for (key, value) in &configs {
         if let Some(warning) = topic_keys::warning(key, value) {
@@ -242,14 +242,14 @@ async fn create(admin: &Admin, options: &Options) -> Result<(), Failure> {
 }
 
 /// Neither a key nor a value may be empty.
-fn configs(given: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+fn configs(given: &[String]) -> Result<BTreeMap<String, String>, TopicsFailure> {
     let entry = |text: &String| {
         let (key, value) = text.split_once('=')?;
         let (key, value) = (key.trim(), value.trim());
         (!key.is_empty() && !value.is_empty()).then(|| (key.to_owned(), value.to_owned()))
     };
     let entries = given.iter().map(entry).collect::<Option<_>>();
-    entries.ok_or(Failure::Config)
+    entries.ok_or(TopicsFailure::Config)
 }
 
 fn assignments(options: &Options) -> Result<Option<Assignment>, BadAssignment> {
@@ -257,7 +257,7 @@ fn assignments(options: &Options) -> Result<Option<Assignment>, BadAssignment> {
     given.map(assignment::parse).transpose()
 }
 
-async fn alter(admin: &Admin, options: &Options, topics: Topics) -> Result<(), Failure> {
+async fn alter(admin: &Admin, options: &Options, topics: Topics) -> Result<(), TopicsFailure> {
     let assignments = assignments(options)?.unwrap_or_default();
     let growing = topics.into_values().map(|topic| NewPartitions {
         topic: topic.name.to_string(),
@@ -276,7 +276,7 @@ async fn alter(admin: &Admin, options: &Options, topics: Topics) -> Result<(), F
     first_failure(admin.create_partitions(growing).await?)
 }
 
-async fn delete(admin: &Admin, topics: &Topics) -> Result<(), Failure> {
+async fn delete(admin: &Admin, topics: &Topics) -> Result<(), TopicsFailure> {
     let names: Vec<String> = topics.keys().map(ToString::to_string).collect();
     if names.is_empty() {
         return Ok(());
@@ -284,7 +284,7 @@ async fn delete(admin: &Admin, topics: &Topics) -> Result<(), Failure> {
     first_failure(admin.delete_topics(&names).await?)
 }
 
-fn first_failure(results: Vec<(String, Result<(), Error>)>) -> Result<(), Failure> {
+fn first_failure(results: Vec<(String, Result<(), Error>)>) -> Result<(), TopicsFailure> {
     for (_, result) in results {
         result?;
     }
@@ -295,7 +295,7 @@ type Topics = BTreeMap<Arc<str>, Topic>;
 
 /// The selected topics. A topic that is given by name or id must exist, except with `--if-exists`
 /// or `--list`.
-async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
+async fn selected(admin: &Admin, options: &Options) -> Result<Topics, TopicsFailure> {
     let parse = if options.delete || options.alter {
         TopicFilter::parse_exactly
     } else {
@@ -310,7 +310,7 @@ async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
     if let Some(id) = options.topic_id.as_ref().filter(|_| options.describe) {
         topics.retain(|_, topic| uuid_text(topic.id) == *id);
         if topics.is_empty() && !is_optional {
-            return Err(Failure::NoSuchTopicId(id.clone()));
+            return Err(TopicsFailure::NoSuchTopicId(id.clone()));
         }
     } else if let (Some(filter), Some(name)) = (filter, &options.topic) {
         // Groups and transactions need the internal topics, so no pattern deletes one.
@@ -320,7 +320,7 @@ async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
         });
         if topics.is_empty() && !is_optional {
             let meant = suggest::nearest(name, all.keys().map(AsRef::as_ref));
-            return Err(Failure::NoSuchTopic {
+            return Err(TopicsFailure::NoSuchTopic {
                 name: name.clone(),
                 meant: meant.map(str::to_owned),
             });

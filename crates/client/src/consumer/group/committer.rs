@@ -62,11 +62,11 @@ struct Job {
 /// A commit in progress. It continues even if nobody waits for it.
 #[derive(Debug)]
 pub struct PendingCommit {
-    outcome: Outcome,
+    outcome: CommitOutcome,
 }
 
 #[derive(Debug)]
-enum Outcome {
+enum CommitOutcome {
     Known(Result<(), Error>),
     Awaited(oneshot::Receiver<Result<(), Error>>),
 }
@@ -74,35 +74,35 @@ enum Outcome {
 impl PendingCommit {
     /// Waits for the result of the commit. Cancellation safe.
     pub async fn wait(&mut self) -> Result<(), Error> {
-        if let Outcome::Awaited(outcome) = &mut self.outcome {
+        if let CommitOutcome::Awaited(outcome) = &mut self.outcome {
             let outcome = outcome.await.unwrap_or(Err(Error::Closed));
-            self.outcome = Outcome::Known(outcome);
+            self.outcome = CommitOutcome::Known(outcome);
         }
         match &self.outcome {
-            Outcome::Known(outcome) => outcome.clone(),
-            Outcome::Awaited(_) => Err(Error::Unanswered),
+            CommitOutcome::Known(outcome) => outcome.clone(),
+            CommitOutcome::Awaited(_) => Err(Error::Unanswered),
         }
     }
 
     /// The result, if it is known already.
     pub(crate) fn outcome(&mut self) -> Option<&Result<(), Error>> {
-        if let Outcome::Awaited(outcome) = &mut self.outcome {
+        if let CommitOutcome::Awaited(outcome) = &mut self.outcome {
             let outcome = match outcome.try_recv() {
                 Ok(outcome) => outcome,
                 Err(oneshot::error::TryRecvError::Empty) => return None,
                 Err(oneshot::error::TryRecvError::Closed) => Err(Error::Closed),
             };
-            self.outcome = Outcome::Known(outcome);
+            self.outcome = CommitOutcome::Known(outcome);
         }
         match &self.outcome {
-            Outcome::Known(outcome) => Some(outcome),
-            Outcome::Awaited(_) => None,
+            CommitOutcome::Known(outcome) => Some(outcome),
+            CommitOutcome::Awaited(_) => None,
         }
     }
 
     pub(crate) const fn known(outcome: Result<(), Error>) -> Self {
         Self {
-            outcome: Outcome::Known(outcome),
+            outcome: CommitOutcome::Known(outcome),
         }
     }
 }
@@ -146,7 +146,7 @@ impl Commits {
         let (outcome, awaited) = oneshot::channel();
         match self.queue.try_send(self.job(offsets, outcome)) {
             Ok(()) => PendingCommit {
-                outcome: Outcome::Awaited(awaited),
+                outcome: CommitOutcome::Awaited(awaited),
             },
             Err(mpsc::error::TrySendError::Full(_)) => {
                 PendingCommit::known(Err(Error::CommitsWaiting(WAITING_MAX)))

@@ -24,7 +24,7 @@ use super::{
         DELAY, REBALANCE, SESSION, World, protocols, request, settings, static_request,
     },
 };
-use crate::history::Outcome;
+use crate::history::RebalanceOutcome;
 
 const MOMENT: Duration = Duration::from_millis(1);
 

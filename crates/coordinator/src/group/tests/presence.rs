@@ -35,7 +35,7 @@ fn a_member_that_falls_silent_is_dead_after_its_session_timeout_and_not_before()
     assert_eq!(world.join_answer(joined).members.len(), 1);
     assert_error!(world.heartbeat(&members[1]), Err(GroupError::UnknownMember));
     let record = world.rebalances.first().unwrap();
-    assert_eq!(record.outcome, Outcome::Stable);
+    assert_eq!(record.outcome, RebalanceOutcome::Stable);
     world.settle();
     let record = world.rebalances.last().unwrap().to_string();
     assert!(
@@ -107,7 +107,14 @@ fn who_leaves_is_gone_at_once_and_the_last_one_leaves_an_empty_group() {
         .iter()
         .map(|record| record.outcome)
         .collect();
-    assert_eq!(outcomes, [Outcome::Stable, Outcome::Stable, Outcome::Empty]);
+    assert_eq!(
+        outcomes,
+        [
+            RebalanceOutcome::Stable,
+            RebalanceOutcome::Stable,
+            RebalanceOutcome::Empty
+        ]
+    );
 }
 
 #[test]

@@ -23,7 +23,7 @@ const DEFAULT_DELAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// One step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum ClaimStep {
     /// The cluster has a bucket now.
     Begin,
     /// The owner object with this generation is ours.
@@ -66,14 +66,14 @@ pub struct ClaimChange {
     /// The newest checkpoint that is known to be written.
     pub checkpoint: i64,
     /// The step.
-    pub step: Step,
+    pub step: ClaimStep,
 }
 
 /// Refuses a step that is based on an earlier state.
 pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Record>, Refusal> {
     let outdated = || Refusal::new(ErrorCode::InvalidUpdateVersion, "The claim has changed.");
     let Some(mut bucket) = image.tier.bucket_record() else {
-        if change.step != Step::Begin {
+        if change.step != ClaimStep::Begin {
             return Err(outdated());
         }
         return Ok(vec![begin(change.claim).into()]);
@@ -81,17 +81,17 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
     // These steps run beside the checkpoints, and hold whichever is the newest.
     let is_current = matches!(
         change.step,
-        Step::Sweep(_) | Step::AgeHolds { .. } | Step::Configure(_)
+        ClaimStep::Sweep(_) | ClaimStep::AgeHolds { .. } | ClaimStep::Configure(_)
     ) || bucket.checkpoint == change.checkpoint;
     if bucket.claim != change.claim || !is_current {
         return Err(outdated());
     }
     match (change.step, bucket.phase()) {
-        (Step::Own(generation), Phase::Claiming) => {
+        (ClaimStep::Own(generation), Phase::Claiming) => {
             bucket.phase = Phase::Owner as i8;
             bucket.generation = generation;
         }
-        (Step::Restore(generation, restore), Phase::Claiming) if image.topics.is_empty() => {
+        (ClaimStep::Restore(generation, restore), Phase::Claiming) if image.topics.is_empty() => {
             bucket.phase = Phase::Restoring as i8;
             bucket.generation = generation;
             bucket.checkpoint = restore.checkpoint.max(restore.newest_checkpoint);
@@ -102,14 +102,14 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             });
             bucket.restore = Some(restore);
         }
-        (Step::Attempt(id), Phase::Owner) => {
+        (ClaimStep::Attempt(id), Phase::Owner) => {
             if bucket.attempts.len() == ATTEMPTS_MAX {
                 bucket.attempts.remove(0);
             }
             bucket.attempts.push(id);
         }
         (
-            Step::Written {
+            ClaimStep::Written {
                 revision,
                 created_ms,
                 complete_ms,
@@ -120,19 +120,21 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             bucket.checkpoint_ms = created_ms;
             count_checkpoint(image, &mut bucket, complete_ms);
         }
-        (Step::Sweep(base), Phase::Owner)
+        (ClaimStep::Sweep(base), Phase::Owner)
             if !bucket.holds.iter().any(|it| it.is_below(&bucket, base)) =>
         {
             bucket.swept_to = bucket.swept_to.max(base);
         }
-        (Step::AgeHolds { now_ms, hold_ms }, _) => bucket.holds = holds::at(image, now_ms, hold_ms),
-        (Step::Configure(configs), _) => {
+        (ClaimStep::AgeHolds { now_ms, hold_ms }, _) => {
+            bucket.holds = holds::at(image, now_ms, hold_ms);
+        }
+        (ClaimStep::Configure(configs), _) => {
             bucket.controller_configs = configs;
         }
-        (Step::Fence(phase @ (Phase::Superseded | Phase::Twin)), Phase::Owner) => {
+        (ClaimStep::Fence(phase @ (Phase::Superseded | Phase::Twin)), Phase::Owner) => {
             bucket.phase = phase as i8;
         }
-        (Step::Abandon(claim), _) => return Ok(abandon(image, bucket, claim)),
+        (ClaimStep::Abandon(claim), _) => return Ok(abandon(image, bucket, claim)),
         _ => return Err(outdated()),
     }
     Ok(vec![bucket.into()])

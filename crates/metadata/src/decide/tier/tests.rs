@@ -8,7 +8,7 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::{
-    claim::{ClaimChange, Step, change_claim},
+    claim::{ClaimChange, ClaimStep, change_claim},
     configs, holds,
     pointers::{TAIL_CHECKPOINTS_MAX, alter_tier},
     restore::{Backup, checkpoint_records, next_entry},
@@ -23,14 +23,14 @@ use crate::{
 const CLAIM: Uuid = Uuid::from_u128(0xc1);
 
 fn begin(cluster: &mut Cluster) {
-    step(cluster, Step::Begin);
+    step(cluster, ClaimStep::Begin);
 }
 
 /// Broker 1 leads both partitions of the tiered topic `t`.
 fn owner() -> Cluster {
     let mut cluster = Cluster::new(2, &[&[1, 2], &[1, 2]]);
     begin(&mut cluster);
-    step(&mut cluster, Step::Own(1));
+    step(&mut cluster, ClaimStep::Own(1));
     set_tiered(&mut cluster, "true");
     let enable = change(&cluster, ENABLE, 0);
     assert!(alter(&mut cluster, enable));
@@ -46,7 +46,7 @@ fn set_tiered(cluster: &mut Cluster, value: &str) {
     cluster.commit(vec![record.into()]);
 }
 
-fn step(cluster: &mut Cluster, step: Step) {
+fn step(cluster: &mut Cluster, step: ClaimStep) {
     let checkpoint = cluster.image.tier.bucket().map_or(0, |it| it.checkpoint);
     let change = ClaimChange {
         claim: CLAIM,
@@ -58,10 +58,10 @@ fn step(cluster: &mut Cluster, step: Step) {
 
 fn write_checkpoint(cluster: &mut Cluster) {
     let revision = cluster.image.tier.revision();
-    step(cluster, Step::Attempt(Uuid::max()));
+    step(cluster, ClaimStep::Attempt(Uuid::max()));
     step(
         cluster,
-        Step::Written {
+        ClaimStep::Written {
             revision,
             created_ms: 1,
             complete_ms: 0,
@@ -188,7 +188,7 @@ fn an_old_leader_changes_nothing() {
 #[test]
 fn a_fenced_cluster_adds_no_object() {
     let mut cluster = owner();
-    step(&mut cluster, Step::Fence(Phase::Superseded));
+    step(&mut cluster, ClaimStep::Fence(Phase::Superseded));
     assert!(!apply(&mut cluster, UPLOAD, 10));
     assert!(!add_tail(&mut cluster, &[(0, 5)]));
 }
@@ -295,7 +295,7 @@ fn a_restore_keeps_ids_and_pointers_and_limits_old_positions() {
     begin(&mut new);
     step(
         &mut new,
-        Step::Restore(
+        ClaimStep::Restore(
             2,
             Restore {
                 number: 1,
@@ -350,14 +350,14 @@ fn hold(checkpoint: i64) -> Hold {
 #[test]
 fn of_a_sweep_and_a_hold_the_later_one_is_refused() {
     let mut cluster = owner();
-    step(&mut cluster, Step::Sweep(5));
+    step(&mut cluster, ClaimStep::Sweep(5));
     assert!(holds::add(&cluster.image, hold(4)).is_err());
     cluster.commit(vec![holds::add(&cluster.image, hold(6)).unwrap()]);
     let may_sweep = |base| {
         let change = ClaimChange {
             claim: CLAIM,
             checkpoint: 0,
-            step: Step::Sweep(base),
+            step: ClaimStep::Sweep(base),
         };
         change_claim(&cluster.image, change).is_ok()
     };
@@ -380,7 +380,7 @@ fn a_hold_covers_its_topic_for_the_stated_time() {
     for (now_ms, is_held) in ticks {
         step(
             &mut cluster,
-            Step::AgeHolds {
+            ClaimStep::AgeHolds {
                 now_ms,
                 hold_ms: 100,
             },

@@ -371,7 +371,7 @@ fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
 
 #[test]
 fn a_high_watermark_above_the_log_end_is_evidence_of_a_loss() {
-    use odradek_metadata::loss::{Loss, Step};
+    use odradek_metadata::loss::{Loss, LossStep};
 
     let alone = |leader| Assignment {
         leader,
@@ -383,9 +383,9 @@ fn a_high_watermark_above_the_log_end_is_evidence_of_a_loss() {
         ..Loss::default()
     };
     for (checkpoint, has_rebooted, step, records) in [
-        (150, true, Step::Settle, 30),
-        (120, true, Step::Withdraw, 0),
-        (120, false, Step::Settle, 0),
+        (150, true, LossStep::Settle, 30),
+        (120, true, LossStep::Withdraw, 0),
+        (120, false, LossStep::Settle, 0),
     ] {
         let open = |leader| ReplicaState::new(ME, &alone(leader), &Log, checkpoint, Instant::now());
         assert_eq!(

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::{
-    Step,
+    StepInput,
     claim::{Claim, Claims},
     protection::Version,
     route::{self, Route},
@@ -74,7 +74,7 @@ impl Entrance {
 }
 
 /// The entrances of all brokers but the `waiting` ones.
-pub(super) fn all(step: &Step<'_>, waiting: &BTreeSet<usize>) -> Vec<Entrance> {
+pub(super) fn all(step: &StepInput<'_>, waiting: &BTreeSet<usize>) -> Vec<Entrance> {
     let brokers = step.running.brokers();
     let prevailing = step.prevailing();
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
@@ -107,7 +107,7 @@ pub(super) fn all(step: &Step<'_>, waiting: &BTreeSet<usize>) -> Vec<Entrance> {
     entrances.collect()
 }
 
-fn entrance(step: &Step<'_>, claims: &Claims<'_>) -> Option<Entrance> {
+fn entrance(step: &StepInput<'_>, claims: &Claims<'_>) -> Option<Entrance> {
     let reach = claims.all.iter().map(|it| Reach::of(it.type_())).max()?;
     let (listener, is_held) =
         claims.settings(|it| it != ListenerType::Internal && Reach::of(it) == reach)?;
@@ -162,7 +162,7 @@ struct Slot<'a> {
 /// Clients of a node port never see its number in the Service, so these versions come last, and
 /// take a free number.
 fn slots<'a>(
-    step: &Step<'_>,
+    step: &StepInput<'_>,
     claims: &Claims<'a>,
     live: Option<&LiveService>,
     keeps_node_ports: bool,
@@ -211,7 +211,7 @@ fn slots<'a>(
 
 /// The node port of a version. A missing Service asks for the one that it had.
 fn node_port(
-    step: &Step<'_>,
+    step: &StepInput<'_>,
     name: &str,
     claim: Claim<'_>,
     live: Option<&LiveService>,
@@ -230,7 +230,7 @@ fn node_port(
 
 impl Slot<'_> {
     /// A target by name leads only to pods with that protection. The number leads to all versions.
-    fn port(&self, step: &Step<'_>) -> Option<Port> {
+    fn port(&self, step: &StepInput<'_>) -> Option<Port> {
         let followed = self.claims.iter().min_by_key(|it| !it.is_followed)?.version;
         let name = |it: Version<'_>| it.network.port_name(it.listener);
         let is_at_port = |it: &Version<'_>| it.pod_port() == followed.pod_port();

@@ -6,7 +6,7 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 
-use super::{Step, protection::Version};
+use super::{StepInput, protection::Version};
 use crate::crd::security::Listener;
 
 /// One port of the pods.
@@ -66,7 +66,7 @@ impl Clients {
 }
 
 /// The ports of the next listeners, and then those that only running ones have.
-pub(super) fn all(step: &Step<'_>) -> Vec<Gate> {
+pub(super) fn all(step: &StepInput<'_>) -> Vec<Gate> {
     let mut gates = Vec::<Gate>::new();
     let networks = [step.roll_to].into_iter().chain(step.networks);
     for port in networks.flat_map(Version::all).map(Version::pod_port) {
@@ -77,7 +77,7 @@ pub(super) fn all(step: &Step<'_>) -> Vec<Gate> {
     gates
 }
 
-fn gate(step: &Step<'_>, port: i32) -> Gate {
+fn gate(step: &StepInput<'_>, port: i32) -> Gate {
     let is_here = |it: &Version<'_>| it.pod_port() == port;
     let versions = || step.all().flat_map(Version::all).filter(is_here);
     let next = Version::all(step.roll_to).find(is_here);

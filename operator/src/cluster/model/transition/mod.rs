@@ -84,7 +84,7 @@ pub fn next(running: &Running, wanted: Wanted<'_>) -> Transition {
         None => protection::detour(&networks, wanted.network),
     };
     let roll_to = complete(detour.as_ref().unwrap_or(wanted.network));
-    let step = Step {
+    let step = StepInput {
         running,
         networks: &networks,
         roll_to: &roll_to,
@@ -130,7 +130,7 @@ impl Transition {
 }
 
 /// The input of all parts of a step.
-struct Step<'a> {
+struct StepInput<'a> {
     running: &'a Running,
     /// The networks of `running`, with the addresses that Kubernetes has now.
     networks: &'a [Network],
@@ -138,7 +138,7 @@ struct Step<'a> {
     wanted: Wanted<'a>,
 }
 
-impl Step<'_> {
+impl StepInput<'_> {
     /// The running networks, and then the next one.
     fn all(&self) -> impl Iterator<Item = &Network> {
         self.networks.iter().chain([self.roll_to])

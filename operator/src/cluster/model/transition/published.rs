@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use odradek_client::Address;
 
-use super::{Step, running::Allocated};
+use super::{StepInput, running::Allocated};
 use crate::{
     cluster::model::{endpoint::Endpoint, network::Network},
     crd::security::{Authentication, Listener},
@@ -14,7 +14,7 @@ use crate::{
 /// The most nodes in a `bootstrap.servers`.
 const BOOTSTRAP_NODES_MAX: usize = 3;
 
-pub(super) fn served(step: &Step<'_>, allocated: &Allocated) -> Served {
+pub(super) fn served(step: &StepInput<'_>, allocated: &Allocated) -> Served {
     let wanted = step.wanted.network;
     let enforces = |it: &Network| it.authorization.enabled;
     let mut all = step.all().chain([wanted]).flat_map(|it| &it.listeners);
@@ -31,7 +31,7 @@ pub(super) fn served(step: &Step<'_>, allocated: &Allocated) -> Served {
 }
 
 /// Whether no broker has other listeners than the next ones, and clients are told these.
-pub(super) fn is_final(step: &Step<'_>, allocated: &Allocated, served: &Served) -> bool {
+pub(super) fn is_final(step: &StepInput<'_>, allocated: &Allocated, served: &Served) -> bool {
     let next = listeners(step, allocated, step.roll_to);
     let told = |it: &ServedListener| (it.listener.name.clone(), it.bootstrap_servers.clone());
     step.networks.is_empty()
@@ -42,7 +42,11 @@ pub(super) fn is_final(step: &Step<'_>, allocated: &Allocated, served: &Served) 
             && served.listeners.iter().map(told).eq(next.iter().map(told))
 }
 
-fn listeners(step: &Step<'_>, allocated: &Allocated, network: &Network) -> Vec<ServedListener> {
+fn listeners(
+    step: &StepInput<'_>,
+    allocated: &Allocated,
+    network: &Network,
+) -> Vec<ServedListener> {
     let shared = step.wanted.names.listeners_certificate();
     let served = |listener: &Listener| {
         let mut all = step.all().chain([step.wanted.network]);
@@ -69,7 +73,7 @@ fn is_same_for_clients(one: &Listener, other: &Listener) -> bool {
 }
 
 fn bootstrap_servers(
-    step: &Step<'_>,
+    step: &StepInput<'_>,
     allocated: &Allocated,
     network: &Network,
     listener: &Listener,

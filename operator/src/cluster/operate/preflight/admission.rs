@@ -5,11 +5,11 @@
 
 use serde_json::Value;
 
-use super::{Failure, Pods, amounts::amount, text};
+use super::{Pods, PreflightFailure, amounts::amount, text};
 use crate::kubernetes::{difference::thousandths, refusals};
 
 /// Returns the pod, with the defaults of admission if they are known.
-pub(super) async fn check(pods: &Pods<'_>) -> Result<Value, Failure> {
+pub(super) async fn check(pods: &Pods<'_>) -> Result<Value, PreflightFailure> {
     let status = match pods.create(&pods.new, true).await {
         Err(kube::Error::Api(status)) => status,
         answer => return Ok(answer?),
@@ -24,20 +24,25 @@ pub(super) async fn check(pods: &Pods<'_>) -> Result<Value, Failure> {
     }
     let limits = ["cannot create resource", "does not support dry run"];
     Err(if limits.iter().any(|it| said.contains(it)) {
-        Failure::Skipped(said.to_owned())
+        PreflightFailure::Skipped(said.to_owned())
     } else if refusals::is_final(&status) {
-        Failure::Refused(format!(
+        PreflightFailure::Refused(format!(
             "{said}. {}. If the rule refuses only the operator, set spec.rollout.skipPreflight",
             refusals::remedy(said)
         ))
     } else {
-        Failure::Pending(said.to_owned())
+        PreflightFailure::Pending(said.to_owned())
     })
 }
 
 /// `excess` is `NAME, requested: cpu=1,pods=1, used: ...`, for the first quota that was exceeded.
 /// Its amounts include the defaults of a LimitRange, and injected sidecars.
-fn check_quota(quota: &Value, excess: &str, old: &Value, new: &Value) -> Result<(), Failure> {
+fn check_quota(
+    quota: &Value,
+    excess: &str,
+    old: &Value,
+    new: &Value,
+) -> Result<(), PreflightFailure> {
     let (exceeded, requested) = excess.split_once(", requested: ").unwrap_or_default();
     let requested = requested.split(", ").next().unwrap_or_default();
     let name = text(&quota["metadata"]["name"]);
@@ -59,7 +64,7 @@ fn check_quota(quota: &Value, excess: &str, old: &Value, new: &Value) -> Result<
         let used = &quota["status"]["used"][key];
         let others = (thousandths(used).unwrap_or(0) - freed).max(0);
         if 0 < needed && thousandths(hard).is_some_and(|hard| hard - others < needed) {
-            return Err(Failure::Refused(format!(
+            return Err(PreflightFailure::Refused(format!(
                 "it exceeds {key} of the ResourceQuota {name} ({} of {} used), even without the \
                  old pod. Raise the quota, or ask for less in spec.resources",
                 text(used),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Failure, items};
+use super::{PreflightFailure, items};
 use crate::kubernetes::difference::thousandths;
 
 /// The smallest memory budget for which a broker sizes its buffers.
@@ -48,7 +48,7 @@ pub(super) fn amount(pod: &Value, part: &str, resource: &str) -> i128 {
 }
 
 /// Refuses a limit below the minimum, unless the broker already runs with no more.
-pub(super) fn check_memory(old: &Value, new: &Value) -> Result<(), Failure> {
+pub(super) fn check_memory(old: &Value, new: &Value) -> Result<(), PreflightFailure> {
     let limit = |pod| {
         let broker = containers(pod).find(|it| it["name"] == "broker")?;
         thousandths(&broker["resources"]["limits"]["memory"]).filter(|it| 0 < *it)
@@ -57,7 +57,7 @@ pub(super) fn check_memory(old: &Value, new: &Value) -> Result<(), Failure> {
         .unwrap_or(i128::MAX)
         .min((MEMORY_MIB_MIN << 20) * 1000);
     if limit(new).is_some_and(|it| it < least) {
-        return Err(Failure::Refused(format!(
+        return Err(PreflightFailure::Refused(format!(
             "its buffers need at least {MEMORY_MIB_MIN}Mi. Raise spec.resources.limits.memory"
         )));
     }

@@ -35,7 +35,7 @@ use crate::{
 
 /// Why a check has not passed.
 #[derive(Debug, PartialEq, Eq)]
-enum Failure {
+enum PreflightFailure {
     /// The pod would not run. The text ends with the remedy.
     Refused(String),
     /// The answer is not known yet.
@@ -46,7 +46,7 @@ enum Failure {
     Skipped(String),
 }
 
-impl From<kube::Error> for Failure {
+impl From<kube::Error> for PreflightFailure {
     fn from(error: kube::Error) -> Self {
         match error {
             kube::Error::Api(it) if it.is_forbidden() => Self::Skipped(it.message),
@@ -118,18 +118,18 @@ pub(super) async fn check<B>(
 }
 
 /// The obstacle for a check, or else the reason why it was skipped.
-fn verdict(pod: &str, result: Result<(), Failure>) -> Result<Option<String>, Obstacle> {
+fn verdict(pod: &str, result: Result<(), PreflightFailure>) -> Result<Option<String>, Obstacle> {
     let says = |state, cause| format!("the next pod of {pod} {state}: {cause}");
     Err(match result {
         Ok(()) => return Ok(None),
-        Err(Failure::Skipped(it)) => return Ok(Some(it)),
-        Err(Failure::Refused(it)) => {
+        Err(PreflightFailure::Skipped(it)) => return Ok(Some(it)),
+        Err(PreflightFailure::Refused(it)) => {
             Obstacle::permanent("PreflightFailed", says("would not run", it))
         }
-        Err(Failure::Pending(it)) => {
+        Err(PreflightFailure::Pending(it)) => {
             Obstacle::temporary("RollBlocked", says("is being checked", it))
         }
-        Err(Failure::Unschedulable(it)) => {
+        Err(PreflightFailure::Unschedulable(it)) => {
             Obstacle::temporary("PodUnschedulable", says("needs a node", it))
         }
     })
@@ -146,7 +146,7 @@ pub(super) async fn can_return<B>(input: &StageInput<'_, B>, name: &str) -> bool
     let pods = Pods::new(input, pod_of(set, &set["spec"]["template"], name));
     matches!(
         admission::check(&pods).await,
-        Ok(_) | Err(Failure::Pending(_))
+        Ok(_) | Err(PreflightFailure::Pending(_))
     )
 }
 
@@ -197,7 +197,7 @@ impl<'a> Pods<'a> {
         format!("/api/v1/namespaces/{}/{resource}", self.names.namespace())
     }
 
-    async fn get(&self, path: &str, name: &str) -> Result<Option<Value>, Failure> {
+    async fn get(&self, path: &str, name: &str) -> Result<Option<Value>, PreflightFailure> {
         // No object has another name, and other characters have a meaning in a URL.
         let is_plain = |it: char| it.is_ascii_alphanumeric() || "-.".contains(it);
         if !name.starts_with(char::is_alphanumeric) || !name.chars().all(is_plain) {
@@ -214,7 +214,7 @@ impl<'a> Pods<'a> {
         }
     }
 
-    async fn list(&self, path: &str, fields: &str) -> Result<Vec<Value>, Failure> {
+    async fn list(&self, path: &str, fields: &str) -> Result<Vec<Value>, PreflightFailure> {
         let mut all = Vec::new();
         let visited = pages::visit(
             self.client,

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    Failure, Pods,
+    Pods, PreflightFailure,
     amounts::{amount, resources},
     items, text,
 };
@@ -29,7 +29,7 @@ pub(super) async fn check(
     new: &Value,
     settings: &PodSettings,
     volume: Option<&str>,
-) -> Result<NodeChoice, Failure> {
+) -> Result<NodeChoice, PreflightFailure> {
     let name = text(&pods.old["spec"]["nodeName"]);
     let Some(document) = pods.get("/api/v1/nodes", name).await? else {
         return Ok(NodeChoice::Same);
@@ -56,8 +56,10 @@ pub(super) async fn check(
     }
     let cause = format!("its volume is on the node {name}, which {lack}");
     Err(match fit {
-        Fit::Later => Failure::Unschedulable(cause),
-        Fit::Never | Fit::Now => Failure::Refused(format!("{cause}. Change the spec or the node")),
+        Fit::Later => PreflightFailure::Unschedulable(cause),
+        Fit::Never | Fit::Now => {
+            PreflightFailure::Refused(format!("{cause}. Change the spec or the node"))
+        }
     })
 }
 
@@ -80,7 +82,7 @@ async fn shortage<'a>(
     pods: &Pods<'_>,
     new: &'a Value,
     node: &Value,
-) -> Result<Option<&'a str>, Failure> {
+) -> Result<Option<&'a str>, PreflightFailure> {
     let mut grown = resources(new);
     grown.retain(|it| amount(&pods.old, "requests", it) < amount(new, "requests", it));
     let lacking = |others: &[Value]| {

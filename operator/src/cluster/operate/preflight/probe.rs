@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Failure, Pods, amounts::containers, items, node::NodeChoice, text};
+use super::{Pods, PreflightFailure, amounts::containers, items, node::NodeChoice, text};
 use crate::{
     cluster::{input::StageInput, observe::objects, resources::apply::only},
     kubernetes::refusals::is_final,
@@ -15,7 +15,7 @@ use crate::{
 /// The annotation with the pod as it was requested. Admission may change the pod itself.
 const REQUESTED: &str = "kafka.odradek.io/preflight";
 
-pub(super) async fn check(pods: &Pods<'_>, place: &NodeChoice) -> Result<(), Failure> {
+pub(super) async fn check(pods: &Pods<'_>, place: &NodeChoice) -> Result<(), PreflightFailure> {
     let Some(spec) = spec(&pods.old, &pods.new, place) else {
         return Ok(());
     };
@@ -27,7 +27,9 @@ pub(super) async fn check(pods: &Pods<'_>, place: &NodeChoice) -> Result<(), Fai
             return outcome(&probe);
         }
         delete(pods, &probe).await?;
-        return Err(Failure::Pending("an earlier check is ending".to_owned()));
+        return Err(PreflightFailure::Pending(
+            "an earlier check is ending".to_owned(),
+        ));
     }
     let metadata = json!({
         "name": name_of(pods),
@@ -37,7 +39,7 @@ pub(super) async fn check(pods: &Pods<'_>, place: &NodeChoice) -> Result<(), Fai
     });
     let probe = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec });
     match pods.create(&probe, false).await {
-        Err(kube::Error::Api(it)) if is_final(&it) => Err(Failure::Skipped(it.message)),
+        Err(kube::Error::Api(it)) if is_final(&it) => Err(PreflightFailure::Skipped(it.message)),
         created => outcome(&created?),
     }
 }
@@ -56,17 +58,17 @@ fn name_of(pods: &Pods<'_>) -> String {
     format!("{}-preflight", pods.names.brokers())
 }
 
-async fn read(pods: &Pods<'_>) -> Result<Option<Value>, Failure> {
+async fn read(pods: &Pods<'_>) -> Result<Option<Value>, PreflightFailure> {
     let name = name_of(pods);
     match pods.get(&pods.path("pods"), &name).await? {
-        Some(it) if it["metadata"]["annotations"][REQUESTED].is_null() => {
-            Err(Failure::Skipped(format!("another pod has the name {name}")))
-        }
+        Some(it) if it["metadata"]["annotations"][REQUESTED].is_null() => Err(
+            PreflightFailure::Skipped(format!("another pod has the name {name}")),
+        ),
         probe => Ok(probe),
     }
 }
 
-async fn delete(pods: &Pods<'_>, probe: &Value) -> Result<(), Failure> {
+async fn delete(pods: &Pods<'_>, probe: &Value) -> Result<(), PreflightFailure> {
     let api = objects::pods(pods.client, pods.names);
     let uid = &probe["metadata"]["uid"];
     api.delete(&name_of(pods), &only(text(uid))).await?;
@@ -143,14 +145,18 @@ fn both(first: &Value, second: &Value) -> Value {
         .collect()
 }
 
-fn outcome(probe: &Value) -> Result<(), Failure> {
+fn outcome(probe: &Value) -> Result<(), PreflightFailure> {
     let status = &probe["status"];
     if let Some(it) = items(&status["conditions"]).find(|it| it["reason"] == "Unschedulable") {
-        return Err(Failure::Unschedulable(text(&it["message"]).to_owned()));
+        return Err(PreflightFailure::Unschedulable(
+            text(&it["message"]).to_owned(),
+        ));
     }
     // The kubelet has rejected or evicted the pod.
     if status["phase"] == "Failed" && status["reason"].is_string() {
-        return Err(Failure::Skipped(text(&status["message"]).to_owned()));
+        return Err(PreflightFailure::Skipped(
+            text(&status["message"]).to_owned(),
+        ));
     }
     let all = || items(&status["containerStatuses"]);
     for container in all() {
@@ -159,7 +165,7 @@ fn outcome(probe: &Value) -> Result<(), Failure> {
         let image = text(&container["image"]);
         let reason = text(&waiting["reason"]);
         if reason.contains("Image") || reason.starts_with("CreateContainer") {
-            return Err(Failure::Refused(format!(
+            return Err(PreflightFailure::Refused(format!(
                 "{image}: {reason}: {}. Correct spec.image or spec.pod, or name the registry's \
                  Secret in spec.pod.imagePullSecrets",
                 text(&waiting["message"])
@@ -168,14 +174,16 @@ fn outcome(probe: &Value) -> Result<(), Failure> {
         let said = text(&end["message"]).trim();
         let is_foreign = said.contains("no such file") || said.contains("exec format error");
         if container["name"] == "broker" && is_foreign {
-            return Err(Failure::Refused(format!(
+            return Err(PreflightFailure::Refused(format!(
                 "{image}: {said}. Correct spec.image"
             )));
         }
     }
     if all().next().is_none() || all().any(|it| it["state"]["waiting"].is_object()) {
         let name = text(&probe["metadata"]["name"]);
-        return Err(Failure::Pending(format!("{name} pulls its images")));
+        return Err(PreflightFailure::Pending(format!(
+            "{name} pulls its images"
+        )));
     }
     Ok(())
 }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Failure, Pods, items};
+use super::{Pods, PreflightFailure, items};
 
 /// The keys that a pod needs, by the resource and name of their object.
 type References<'a> = BTreeMap<(&'static str, &'a str), BTreeSet<&'a str>>;
 
 const CLAIMS: &str = "persistentvolumeclaims";
 
-pub(super) async fn check(pods: &Pods<'_>) -> Result<(), Failure> {
+pub(super) async fn check(pods: &Pods<'_>) -> Result<(), PreflightFailure> {
     let mut references = References::new();
     collect(&pods.new["spec"], &mut references);
     for ((resource, name), keys) in references {
@@ -24,14 +24,14 @@ pub(super) async fn check(pods: &Pods<'_>) -> Result<(), Failure> {
             pods.get(&path, name).await?
         };
         let Some(object) = object else {
-            return Err(Failure::Refused(format!(
+            return Err(PreflightFailure::Refused(format!(
                 "{resource}/{name} is missing. Create it, or correct its name in the KafkaCluster"
             )));
         };
         let lacks =
             |key: &&str| object["data"][key].is_null() && object["binaryData"][key].is_null();
         if let Some(key) = keys.into_iter().find(lacks) {
-            return Err(Failure::Refused(format!(
+            return Err(PreflightFailure::Refused(format!(
                 "{resource}/{name} has no key {key}. Add it, or correct the key in the KafkaCluster"
             )));
         }

@@ -28,7 +28,7 @@ use crate::{
             task::Task,
         },
         observe::{
-            broker_admin::{Failure, Orders},
+            broker_admin::{Orders, QueryFailure},
             objects::{Observed, nodes, pods},
             pods::BrokerPod,
         },
@@ -71,8 +71,8 @@ enum Halt {
     Needed(Report),
 }
 
-impl From<Failure> for Halt {
-    fn from(failure: Failure) -> Self {
+impl From<QueryFailure> for Halt {
+    fn from(failure: QueryFailure) -> Self {
         Self::Unknown(failure.message)
     }
 }

@@ -33,7 +33,7 @@ pub(super) type Identity = (i64, i16);
 
 /// One request.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Step {
+pub(super) enum TransactorStep {
     Init,
     AddPartitions,
     AddOffsets,
@@ -82,12 +82,13 @@ impl Session {
         }
     }
 
-    fn version(&self, step: Step) -> i16 {
+    fn version(&self, step: TransactorStep) -> i16 {
         let (older, newer) = match step {
-            Step::Produce(_) | Step::Update(_) | Step::LateProduce | Step::UnaddedProduce => {
-                (11, 12)
-            }
-            Step::FetchOffset => (7, 7),
+            TransactorStep::Produce(_)
+            | TransactorStep::Update(_)
+            | TransactorStep::LateProduce
+            | TransactorStep::UnaddedProduce => (11, 12),
+            TransactorStep::FetchOffset => (7, 7),
             _ => (3, 5),
         };
         if self.is_newer { newer } else { older }
@@ -102,46 +103,54 @@ impl Session {
         encode(&request, 3)
     }
 
-    pub(super) fn request(&self, step: Step, world: &mut World) -> Bytes {
+    pub(super) fn request(&self, step: TransactorStep, world: &mut World) -> Bytes {
         let now_ms = world.now_ms;
         let version = self.version(step);
         match step {
-            Step::Init => encode(&self.init(), version),
-            Step::AddPartitions => encode(&self.add_partitions(), version),
-            Step::AddOffsets => encode(&self.add_offsets(), version),
-            Step::Produce(partition) => encode(&self.produce(partition, now_ms), version),
-            Step::LateProduce | Step::UnaddedProduce => encode(&self.produce(0, now_ms), version),
-            Step::Update(topic) => encode(&self.update(topic, world), version),
-            Step::CommitOffset => encode(&self.commit_offset(), version),
-            Step::End { is_commit } => encode(&self.end(self.identity, is_commit), version),
-            Step::LateEnd {
+            TransactorStep::Init => encode(&self.init(), version),
+            TransactorStep::AddPartitions => encode(&self.add_partitions(), version),
+            TransactorStep::AddOffsets => encode(&self.add_offsets(), version),
+            TransactorStep::Produce(partition) => encode(&self.produce(partition, now_ms), version),
+            TransactorStep::LateProduce | TransactorStep::UnaddedProduce => {
+                encode(&self.produce(0, now_ms), version)
+            }
+            TransactorStep::Update(topic) => encode(&self.update(topic, world), version),
+            TransactorStep::CommitOffset => encode(&self.commit_offset(), version),
+            TransactorStep::End { is_commit } => {
+                encode(&self.end(self.identity, is_commit), version)
+            }
+            TransactorStep::LateEnd {
                 identity,
                 is_commit,
             } => encode(&self.end(identity, is_commit), version),
-            Step::FetchOffset => encode(&self.fetch_offset(), version),
+            TransactorStep::FetchOffset => encode(&self.fetch_offset(), version),
         }
     }
 
     /// Applies the response if it is a success, and returns its error code.
     pub(super) fn take_answer(
         &mut self,
-        step: Step,
+        step: TransactorStep,
         answer: &Bytes,
         ledger: &mut Ledger,
     ) -> Result<ErrorCode, String> {
         let version = self.version(step);
         Ok(match step {
-            Step::Init => {
+            TransactorStep::Init => {
                 let answer = decode::<InitProducerIdRequest>(answer, version)?;
                 self.adopt((answer.producer_id, answer.producer_epoch));
                 answer.error_code
             }
-            Step::AddPartitions => {
+            TransactorStep::AddPartitions => {
                 let answer = decode::<AddPartitionsToTxnRequest>(answer, version)?;
                 answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             }
-            Step::AddOffsets => decode::<AddOffsetsToTxnRequest>(answer, version)?.error_code,
-            Step::Produce(_) | Step::LateProduce | Step::UnaddedProduce => {
+            TransactorStep::AddOffsets => {
+                decode::<AddOffsetsToTxnRequest>(answer, version)?.error_code
+            }
+            TransactorStep::Produce(_)
+            | TransactorStep::LateProduce
+            | TransactorStep::UnaddedProduce => {
                 let answer = decode::<ProduceRequest>(answer, version)?;
                 let partition = &answer.responses[0].partition_responses[0];
                 if !partition.error_code.is_error() {
@@ -150,23 +159,23 @@ impl Session {
                 }
                 partition.error_code
             }
-            Step::Update(topic) => {
+            TransactorStep::Update(topic) => {
                 let answer = decode::<ProduceRequest>(answer, version)?;
                 let code = answer.responses[0].partition_responses[0].error_code;
                 self.update_sequences[topic] += i32::from(!code.is_error());
                 code
             }
-            Step::CommitOffset => {
+            TransactorStep::CommitOffset => {
                 let answer = decode::<TxnOffsetCommitRequest>(answer, version)?;
                 answer.topics[0].partitions[0].error_code
             }
-            Step::End { .. } => {
+            TransactorStep::End { .. } => {
                 let answer = decode::<EndTxnRequest>(answer, version)?;
                 self.adopt((answer.producer_id, answer.producer_epoch));
                 answer.error_code
             }
-            Step::LateEnd { .. } => decode::<EndTxnRequest>(answer, version)?.error_code,
-            Step::FetchOffset => {
+            TransactorStep::LateEnd { .. } => decode::<EndTxnRequest>(answer, version)?.error_code,
+            TransactorStep::FetchOffset => {
                 let answer = decode::<OffsetFetchRequest>(answer, version)?;
                 if answer.error_code.is_error() {
                     return Ok(answer.error_code);

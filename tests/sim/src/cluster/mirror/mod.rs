@@ -21,7 +21,7 @@ mod topics;
 
 use std::task::{Context, Poll, Waker};
 
-use crate::{faults::AccidentKind, outcome::Outcome, panics, trace::Trace};
+use crate::{faults::AccidentKind, outcome::RunOutcome, panics, trace::Trace};
 use sites::Sites;
 
 /// The other accidents change the names or the number of the machines.
@@ -41,7 +41,7 @@ pub(crate) fn run(
     seed: u64,
     relay: Option<fastrand::Rng>,
     trace: Trace,
-) -> Outcome {
+) -> RunOutcome {
     let sites = Sites::new(brokers, accidents, seed, trace);
     if let Some(mut random) = relay {
         for site in sites.both() {

@@ -11,7 +11,7 @@ use crate::{
     cluster::Cluster,
     faults::{AccidentKind, Event, MirrorEvent},
     network::Network,
-    outcome::Outcome,
+    outcome::RunOutcome,
     peer::Peer,
     trace::Trace,
 };
@@ -195,7 +195,7 @@ impl Sites {
         self.0.borrow_mut().clusters[0].world.count(event);
     }
 
-    pub(super) fn into_outcome(self, result: Result<(), String>) -> Outcome {
+    pub(super) fn into_outcome(self, result: Result<(), String>) -> RunOutcome {
         let State {
             clusters: [mut first, second],
             trace,
@@ -204,7 +204,7 @@ impl Sites {
         for (event, count) in second.world.events {
             *first.world.events.entry(event).or_default() += count;
         }
-        Outcome::new(result, first.world, trace)
+        RunOutcome::new(result, first.world, trace)
     }
 }
 

@@ -21,7 +21,7 @@ mod target;
 use odradek_client::Admin;
 use odradek_mirror::{InvalidPattern, Selection};
 
-use super::{Failure, admin, patterns, source::SourceOptions};
+use super::{MirrorFailure, admin, patterns, source::SourceOptions};
 use crate::{connection::ConnectionOptions, output};
 
 #[derive(Debug, clap::Args)]
@@ -76,7 +76,7 @@ impl Plan {
     }
 }
 
-pub(super) async fn run(options: Options) -> Result<(), Failure> {
+pub(super) async fn run(options: Options) -> Result<(), MirrorFailure> {
     let config = options.source.working_config(None).await?;
     let uses_iam = options.source.uses_iam();
     let servers: Vec<_> = config
@@ -87,7 +87,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     let source = Admin::new(config);
     if let Some(principal) = &options.grants {
         if !principal.contains(':') {
-            return Err(Failure::Stopped(format!(
+            return Err(MirrorFailure::Stopped(format!(
                 "A principal has a type, as in User:{principal}."
             )));
         }
@@ -123,7 +123,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     }
     match findings.missing_permissions.len() + findings.problems.len() {
         0 => Ok(()),
-        count => Err(Failure::Stopped(format!(
+        count => Err(MirrorFailure::Stopped(format!(
             "The check has found {count} problem(s)."
         ))),
     }

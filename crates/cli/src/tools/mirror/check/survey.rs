@@ -28,7 +28,7 @@ use super::{
     findings::{Findings, Topic},
 };
 use crate::tools::{
-    mirror::{Failure, grouped::Grouped, patterns},
+    mirror::{MirrorFailure, grouped::Grouped, patterns},
     reason,
 };
 
@@ -64,7 +64,11 @@ pub(super) struct Survey<'a> {
     pub(super) notes: Grouped,
 }
 
-pub(super) async fn read(source: &Admin, plan: &Plan, uses_iam: bool) -> Result<Findings, Failure> {
+pub(super) async fn read(
+    source: &Admin,
+    plan: &Plan,
+    uses_iam: bool,
+) -> Result<Findings, MirrorFailure> {
     let included = patterns::split(&plan.topics);
     let topics = plan.topics()?;
     let groups = Selection::new(&patterns::split(&plan.groups), &[])?;

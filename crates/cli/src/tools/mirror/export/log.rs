@@ -16,7 +16,7 @@ use odradek_protocol::messages::offset_for_leader_epoch::{
 };
 use tokio::time::Instant;
 
-use crate::tools::mirror::Failure;
+use crate::tools::mirror::MirrorFailure;
 
 /// A range that ends with a transaction marker takes one empty poll.
 const POLL_TIMEOUT: Duration = Duration::from_millis(50);
@@ -151,7 +151,7 @@ pub(super) async fn shared_end(
 }
 
 impl Reader<'_> {
-    pub(super) async fn next(&mut self) -> Result<Option<ConsumerRecord>, Failure> {
+    pub(super) async fn next(&mut self) -> Result<Option<ConsumerRecord>, MirrorFailure> {
         let consumer = &mut self.logs.consumer;
         let mut moved_at = Instant::now();
         while self.polled.as_slice().is_empty() && !self.unread.is_empty() {
@@ -161,7 +161,7 @@ impl Reader<'_> {
                 self.unread.start = position;
                 moved_at = Instant::now();
             } else if self.logs.timeout < moved_at.elapsed() {
-                return Err(Failure::Stopped(format!(
+                return Err(MirrorFailure::Stopped(format!(
                     "no record arrives at offset {}, because a transaction is open or the leader \
                      is down; export again later",
                     self.unread.start

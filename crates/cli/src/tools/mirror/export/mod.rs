@@ -23,7 +23,7 @@ use odradek_client::{
 use serde_json::{Value, json};
 
 use self::log::{Logs, shared_end};
-use super::{CLIENT_ID, Failure, MirrorOptions, patterns, source::SourceOptions};
+use super::{CLIENT_ID, MirrorFailure, MirrorOptions, patterns, source::SourceOptions};
 use crate::output::{complain, say};
 
 #[derive(Debug, clap::Args)]
@@ -48,14 +48,14 @@ struct Export {
     failures: usize,
 }
 
-pub(super) async fn run(options: Options) -> Result<(), Failure> {
+pub(super) async fn run(options: Options) -> Result<(), MirrorFailure> {
     let promoted = Logs::open(options.mirror.connection.config(CLIENT_ID)).await?;
     let mirror = options.mirror.stored(&promoted.admin).await?;
     let mut topics = patterns::select(&mirror, &options.topics)?;
     topics.retain(|it| !it.is_read_only());
     if topics.is_empty() {
         let message = "None of these topics is promoted. Run this on the cluster that took over.";
-        return Err(Failure::Stopped(message.to_owned()));
+        return Err(MirrorFailure::Stopped(message.to_owned()));
     }
     let source = Logs::open(
         options
@@ -66,7 +66,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     .await?;
     if source.admin.describe_cluster().await?.cluster_id != mirror.source_cluster_id {
         let message = "That cluster is not the mirror's source: its id differs. Check --source.";
-        return Err(Failure::Stopped(message.to_owned()));
+        return Err(MirrorFailure::Stopped(message.to_owned()));
     }
     // After a planned switch, an Odradek source continues the same log with our own records.
     let reversed = source.admin.list_mirrors().await.unwrap_or_default();
@@ -75,7 +75,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         !theirs.any(|it| it.is_read_only() && it.id == topic.source_id)
     });
     let path = options.output.display();
-    let unwritable = |error: io::Error| Failure::Stopped(format!("write {path}: {error}"));
+    let unwritable = |error: io::Error| MirrorFailure::Stopped(format!("write {path}: {error}"));
     let mut new = OpenOptions::new();
     let file = new
         .write(true)
@@ -96,7 +96,9 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
     export.file.get_ref().sync_all().map_err(unwritable)?;
     say(&format!("Exported {} record(s) to {path}.", export.records));
     if 0 < export.failures {
-        return Err(Failure::Stopped("The export is incomplete.".to_owned()));
+        return Err(MirrorFailure::Stopped(
+            "The export is incomplete.".to_owned(),
+        ));
     }
     Ok(())
 }
@@ -131,7 +133,7 @@ impl Export {
         &mut self,
         at: &TopicPartition,
         copy: Option<&MirrorPartition>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), MirrorFailure> {
         let shared_end = match copy.and_then(MirrorPartition::shared_end) {
             Some(end) => shared_end(&self.source, &self.promoted, at, end).await?,
             None => 0,
@@ -153,7 +155,8 @@ impl Export {
             }
             if kept.as_ref().is_none_or(|it| it.offset != record.offset) {
                 let written = writeln!(self.file, "{}", line(&record));
-                written.map_err(|error| Failure::Stopped(format!("write the file: {error}")))?;
+                written
+                    .map_err(|error| MirrorFailure::Stopped(format!("write the file: {error}")))?;
                 self.records += 1;
             }
         }
@@ -162,7 +165,7 @@ impl Export {
                 "the source has deleted the offsets {first} to {}",
                 start - 1
             );
-            return Err(Failure::Stopped(message));
+            return Err(MirrorFailure::Stopped(message));
         }
         Ok(())
     }
