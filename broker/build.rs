@@ -23,7 +23,7 @@ fn loggers() -> io::Result<Vec<String>> {
     for name in folders(Path::new("../crates"))? {
         let manifest = fs::read_to_string(format!("../crates/{name}/Cargo.toml"));
         let logs = manifest.is_ok_and(|it| it.contains("\ntracing.workspace"));
-        if logs && !["cli", "log-queue"].contains(&name.as_str()) {
+        if logs && name != "cli" {
             loggers.push(format!("odradek_{}", name.replace('-', "_")));
         }
     }

@@ -243,7 +243,7 @@ impl Broker {
         runtime.spawn(async move {
             let signal = signals.next().await;
             tracing::warn!("ended by a second {signal}; the next start will recover");
-            odradek_log_queue::flush();
+            odradek_log_queue::close();
             #[expect(
                 clippy::disallowed_methods,
                 reason = "to end without the rest is the point"

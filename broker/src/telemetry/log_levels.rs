@@ -91,7 +91,7 @@ impl Levels {
     }
 
     fn of_target(&self, target: &str) -> LevelFilter {
-        if [PANIC, LEVEL_CHANGE, odradek_log_queue::TARGET].contains(&target) {
+        if [PANIC, LEVEL_CHANGE].contains(&target) {
             return LevelFilter::INFO;
         }
         // The longest prefix sorts last.

@@ -47,7 +47,7 @@ pub type Filter = Targets;
 /// Starts the log of the whole process, with its panics. Fails if there is one already.
 pub fn begin(format: Format, filter: &Filter, mask: Mask) -> Result<(), TryInitError> {
     log_levels::update(|levels| *levels = Levels::new(filter));
-    let writer = Masked(Arc::new(mask), LogQueue::default());
+    let writer = Masked(Arc::new(mask), odradek_log_queue::queue());
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
     let layer: Box<dyn Layer<Registry> + Send + Sync> = match format {
         Format::Json => lines.json().flatten_event(true).boxed(),
@@ -91,11 +91,7 @@ impl MakeWriter<'_> for Masked {
     type Writer = Self;
 
     fn make_writer(&self) -> Self {
-        Self(Arc::clone(&self.0), self.1)
-    }
-
-    fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self {
-        Self(Arc::clone(&self.0), self.1.make_writer_for(metadata))
+        Self(Arc::clone(&self.0), self.1.clone())
     }
 }
 

@@ -4,6 +4,9 @@
 //! the next line. The first unescaped `=`, `:` or blank ends the key. `\t`, `\n`, `\r`, `\f` and
 //! `\u` with four hexadecimal digits are escapes, and any other escaped character stands for
 //! itself. As in Java, a value keeps the blanks at its end.
+//!
+//! The crate `java-properties` differs from Java: it refuses escaped surrogate pairs, which the
+//! operator writes, and `\u` in a comment, and it drops a last line that ends in a backslash.
 
 /// The size limit of a properties file. A file with all of Kafka's keys has a few dozen KiB.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -12,7 +12,6 @@ use std::{
 
 use axum::{Router, extract::State, http::header, routing::get};
 use kube::ResourceExt;
-use odradek_log_queue::LogQueue;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text::encode},
@@ -31,7 +30,7 @@ use crate::crd::{cluster::KafkaCluster, conditions::ConditionStatus};
 pub fn log() {
     let lines = tracing_subscriber::fmt::layer()
         .json()
-        .with_writer(LogQueue::default());
+        .with_writer(odradek_log_queue::queue());
     tracing_subscriber::registry()
         .with(lines.with_filter(logged()))
         .init();

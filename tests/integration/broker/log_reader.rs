@@ -1,10 +1,6 @@
 //! The programs that read and rotate a broker's log can neither stall nor kill it.
 
-use std::{
-    io::{self, Read},
-    process::Command,
-    thread,
-};
+use std::{io, process::Command};
 
 use odradek_harness::{broker, http, port, process::Running, wait};
 use rustix::process::Signal;
@@ -13,10 +9,10 @@ use tempfile::TempDir;
 use crate::cli::said_by;
 
 #[test]
-fn a_stuck_reader_stalls_no_client_and_later_gets_the_count_and_the_last_lines() {
+fn a_stuck_reader_stalls_no_client_and_does_not_hold_up_the_stop() {
     let folder = TempDir::new().unwrap();
     let [port, admin_port] = [port::unused(), port::unused()];
-    let (mut reader, writer) = io::pipe().unwrap();
+    let (_reader, writer) = io::pipe().unwrap();
     let mut command = Command::new(broker::binary());
     for setting in [
         format!("listeners=PLAINTEXT://127.0.0.1:{port}"),
@@ -27,6 +23,7 @@ fn a_stuck_reader_stalls_no_client_and_later_gets_the_count_and_the_last_lines()
     ] {
         command.args(["--override", &setting]);
     }
+    command.stdout(writer.try_clone().unwrap());
     command.args(["--log-filter", "debug"]).stderr(writer);
     let mut broker = Running::start("the broker", &mut command).unwrap();
     drop(command);
@@ -49,12 +46,5 @@ fn a_stuck_reader_stalls_no_client_and_later_gets_the_count_and_the_last_lines()
     });
 
     broker.signal(Signal::TERM).unwrap();
-    let reading = thread::spawn(move || {
-        let mut log = String::new();
-        reader.read_to_string(&mut log).map(|_| log)
-    });
     assert!(wait::until("the stop", || broker.exit_status().unwrap()).success());
-    let log = reading.join().unwrap().unwrap();
-    assert!(log.contains("log lines were dropped"));
-    assert!(log.contains("stopping because of SIGTERM"));
 }
