@@ -1,15 +1,12 @@
 //! Asks a running broker whether it is ready, for the health check of a container.
 
-use std::{
-    io::{self, Read, Write},
-    net::{IpAddr, TcpStream},
-    time::Duration,
-};
+use std::{io, net::IpAddr, time::Duration};
 
+use bytes::Bytes;
 use odradek_config::{Config, listeners::Address};
+use odradek_connection::http::{HttpError, Server};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
-const ANSWER_BYTES_MAX: u64 = 4096;
 
 /// Why the broker does not count as ready.
 #[derive(Debug, thiserror::Error)]
@@ -19,7 +16,10 @@ pub enum NotReady {
     NoPort,
     /// The broker does not run, or has not opened its admin port yet.
     #[error("the admin port {0} does not answer")]
-    Silent(Address, #[source] io::Error),
+    Silent(Address, #[source] HttpError),
+    /// The probe itself has failed.
+    #[error(transparent)]
+    Runtime(#[from] io::Error),
     /// The broker says so, with this reason.
     #[error("the broker is not ready: {0}")]
     Refused(String),
@@ -29,28 +29,24 @@ pub enum NotReady {
 pub fn ask(config: &Config) -> Result<(), NotReady> {
     let address = config.admin_listener.clone().filter(|it| it.port != 0);
     let address = address.ok_or(NotReady::NoPort)?;
-    let answer = get(&address).map_err(|error| NotReady::Silent(address, error))?;
-    if answer.split(' ').nth(1) == Some("200") {
+    let host = &address.host;
+    let is_any = host.is_empty() || host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
+    let server = Server {
+        address: odradek_connection::Address {
+            host: if is_any { "localhost" } else { host }.into(),
+            port: address.port,
+        },
+        tls: None,
+    };
+    let request = axum::http::Request::get("/readyz").header("host", "localhost");
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let answer = runtime.block_on(server.send(request, Bytes::new(), ANSWER_TIME_MAX));
+    let answer = answer.map_err(|error| NotReady::Silent(address, error))?;
+    if answer.status().is_success() {
         return Ok(());
     }
-    let (_, reason) = answer.split_once("\r\n\r\n").unwrap_or_default();
+    let reason = String::from_utf8_lossy(answer.body());
     Err(NotReady::Refused(reason.trim().to_owned()))
-}
-
-fn get(address: &Address) -> io::Result<String> {
-    let is_any = address
-        .host
-        .parse::<IpAddr>()
-        .is_ok_and(|ip| ip.is_unspecified());
-    let host = if is_any || address.host.is_empty() {
-        "localhost"
-    } else {
-        &address.host
-    };
-    let mut stream = TcpStream::connect((host, address.port))?;
-    stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
-    stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
-    Ok(answer)
 }
