@@ -80,6 +80,9 @@ enum Command {
         /// node may be running, as in a container.
         #[arg(long, conflicts_with = "execute")]
         at_next_start: bool,
+        /// Prints the plan and the next steps as JSON.
+        #[arg(long)]
+        json: bool,
     },
     /// Prints the cluster id, the node id and the directory id of the data folder.
     Info {
@@ -214,6 +217,7 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
             config,
             execute,
             at_next_start,
+            json,
         } => {
             let timing = match (execute, at_next_start) {
                 (true, _) => Timing::Now,
@@ -221,9 +225,15 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
                 _ => Timing::Never,
             };
             let config = load(config)?.config;
-            let plan = recover_quorum(&config, timing);
-            let plan = plan.map_err(|error| masked(&config, &error.into()))?;
-            println!("{}", config.settings.mask().apply(&plan));
+            let report = recover_quorum(&config, timing);
+            let report = report.map_err(|error| masked(&config, &error.into()))?;
+            let mask = config.settings.mask();
+            let [plan, advice] = [&report.plan, &report.advice].map(|it| mask.apply(it));
+            if json {
+                println!("{}", serde_json::json!({"plan": plan, "advice": advice}));
+            } else {
+                println!("{plan}\n{advice}");
+            }
         }
         Command::Info { config } => {
             let config = load(config)?.config;

@@ -32,9 +32,6 @@ const RECENT: SignedDuration = SignedDuration::from_mins(5);
 /// and has none left to begin after `--cancel`. The throttle limits their rate.
 const ALL_AT_ONCE: &str = "--concurrent-moves=65535";
 
-/// The beginning of the last line of a preview that has moves.
-const NOT_EXECUTED: &str = "Nothing was changed.";
-
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
@@ -63,6 +60,14 @@ pub(crate) struct Options {
     /// spec.rebalance.throttleMiBps.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     throttle_mibps: Option<u32>,
+}
+
+/// The output of `odradek rebalance --json`.
+#[derive(serde::Deserialize)]
+struct Plan {
+    moves: usize,
+    moving: usize,
+    summary: String,
 }
 
 pub(crate) fn run(
@@ -104,14 +109,14 @@ pub(crate) fn run(
         return Ok(());
     }
     check(cluster, &brokers).context("nothing was moved")?;
-    let preview = tools.output("rebalance", &arguments)?;
-    let Some((plan, _)) = preview.split_once(NOT_EXECUTED) else {
-        output::line(preview.trim_end());
-        return Ok(());
-    };
+    let plan = tools.output("rebalance", &[&arguments[..], &["--json"]].concat())?;
+    let plan: Plan = serde_json::from_str(&plan).context("read the plan")?;
     // The tool plans again, and may choose other partitions when their sizes have changed. So only
     // the sum is printed here, and the moves are printed at the end.
-    output::line(plan.lines().last().unwrap_or_default());
+    output::line(&plan.summary);
+    if plan.moves + plan.moving == 0 {
+        return Ok(());
+    }
     await_settled(kubectl, cluster, &brokers, settle).context("nothing was moved")?;
     arguments.extend(["--execute", ALL_AT_ONCE]);
     output::line("The moves begin. They continue after Ctrl-C; --cancel ends them.");

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 
 use crate::{
     brokers::{self, Broker, CONTAINER},
@@ -38,17 +38,24 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// Runs `odradek-broker recover-quorum`, and returns the plan without its last line, which is
-    /// advice for a node outside of Kubernetes.
+    /// Runs `odradek-broker recover-quorum`, and returns the plan without the advice, which is for
+    /// a node outside of Kubernetes.
     fn plan(self, kubectl: &Kubectl, flags: &[&str]) -> anyhow::Result<String> {
         let config = format!("--config={}", self.config_file);
-        let program = [&["odradek-broker", "recover-quorum", &config], flags].concat();
+        let program = [
+            &["odradek-broker", "recover-quorum", "--json", &config],
+            flags,
+        ]
+        .concat();
         let place = (self.pod, CONTAINER);
         let Finished { printed, failure } = kubectl.exec(place, &program, "", Some(ANSWER_MAX))?;
         if let Some(failure) = failure {
             bail!(failure);
         }
-        let (plan, _advice) = printed.trim_end().rsplit_once('\n').unwrap_or_default();
+        let printed: serde_json::Value = serde_json::from_str(&printed)?;
+        let plan = printed["plan"]
+            .as_str()
+            .context("the broker printed no plan")?;
         Ok(plan.trim_end().to_owned())
     }
 }

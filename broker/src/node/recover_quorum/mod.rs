@@ -80,8 +80,17 @@ pub enum Timing {
     AtNextStart,
 }
 
+/// The words for the user.
+#[derive(Debug)]
+pub struct Report {
+    /// What the recovery does.
+    pub plan: String,
+    /// The next steps.
+    pub advice: String,
+}
+
 /// Returns the plan for the user, and carries it out as `timing` says.
-pub fn recover_quorum(config: &Config, timing: Timing) -> Result<String, RecoveryError> {
+pub fn recover_quorum(config: &Config, timing: Timing) -> Result<Report, RecoveryError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().build()?;
     runtime.block_on(recover_on(&Machine::real(), config, timing))
@@ -97,7 +106,11 @@ pub(super) async fn if_requested(machine: &Machine, config: &Config) -> Result<(
             tracing::warn!("the quorum is not recovered: the request for that has expired");
         }
         Some(Request::Valid) => match recover_on(machine, config, Timing::Now).await {
-            Ok(plan) => plan.lines().for_each(|line| tracing::warn!("{line}")),
+            Ok(Report { plan, advice }) => {
+                for line in plan.lines().chain(advice.lines()) {
+                    tracing::warn!("{line}");
+                }
+            }
             Err(error @ (RecoveryError::Refused(_) | RecoveryError::NoController)) => {
                 let error = ErrorChain(&error);
                 tracing::warn!(%error, "the quorum is not recovered, despite the request");
@@ -112,7 +125,7 @@ async fn recover_on(
     machine: &Machine,
     config: &Config,
     timing: Timing,
-) -> Result<String, RecoveryError> {
+) -> Result<Report, RecoveryError> {
     let disk = &machine.disk;
     let folder = &config.storage.directory;
     let shown = || folder.display().to_string();
@@ -148,7 +161,7 @@ async fn recover_on(
         modified_ms: survivor.modified_ms,
         now_ms: machine.clock.now_ms(),
     };
-    let ending = match timing {
+    let advice = match timing {
         Timing::Never => plan::NOTHING_CHANGED.to_owned(),
         Timing::AtNextStart => {
             request::write(&**disk, folder, plan.now_ms)?;
@@ -159,7 +172,8 @@ async fn recover_on(
             plan.next_steps(&kept)
         }
     };
-    Ok(format!("{plan}\n{ending}"))
+    let plan = plan.to_string();
+    Ok(Report { plan, advice })
 }
 
 fn identity(

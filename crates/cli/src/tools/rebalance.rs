@@ -18,6 +18,7 @@ use odradek_client::{
     admin::{offsets::ByPartition, reassignments::Reassignment},
 };
 use odradek_placement::{load::Cluster, moves::Move};
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{reason, throttle};
@@ -45,6 +46,9 @@ pub(crate) struct Options {
     /// Cancel all active reassignments in the cluster, and remove their throttles.
     #[arg(long, conflicts_with_all = ["execute", "topic", "throttle", "by", "leaders_only"])]
     cancel: bool,
+    /// Print only the size of the plan and its summary, as JSON.
+    #[arg(long, conflicts_with_all = ["execute", "cancel"])]
+    json: bool,
     #[command(flatten)]
     goal: wish::GoalOptions,
     /// The maximum replication rate to or from each broker, in bytes per second.
@@ -78,7 +82,14 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<ToolOutcome, Reba
     let observed = wish.observe(admin).await?;
     let moves = wish.plan(&observed)?;
     let under_way = observed.under_way();
-    tell(&wish, &observed, &moves, &under_way, options.throttle);
+    let summary = summary(&wish, &observed, &moves, options.throttle);
+    if options.json {
+        let plan = json!({"moves": moves.len(), "moving": under_way.len(), "summary": summary});
+        output::line(&plan.to_string());
+        return Ok(ToolOutcome::Done);
+    }
+    tell(&wish, &observed, &moves, under_way.len());
+    output::line(&summary);
     if moves.is_empty() && under_way.is_empty() {
         if options.execute && options.throttle.is_some() {
             clear_throttles(admin, BTreeSet::new()).await?;
@@ -86,6 +97,7 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<ToolOutcome, Reba
         return Ok(ToolOutcome::Done);
     }
     if !options.execute {
+        // The kubectl plugin of c5e893fb looks for the first sentence.
         output::line("Nothing was changed. Add --execute to run this plan.");
         return Ok(ToolOutcome::Done);
     }
@@ -109,20 +121,10 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<ToolOutcome, Reba
     Ok(outcome)
 }
 
-fn tell(
-    wish: &Wish,
-    observed: &Cluster,
-    moves: &[Move<'_>],
-    under_way: &[Move<'_>],
-    throttle: Option<u64>,
-) {
-    let else_ = if under_way.is_empty() {
-        ""
-    } else {
-        let count = under_way.len();
-        output::line(&format!("{count} partition(s) are already moving."));
-        " else"
-    };
+fn tell(wish: &Wish, observed: &Cluster, moves: &[Move<'_>], moving: usize) {
+    if 0 < moving {
+        output::line(&format!("{moving} partition(s) are already moving."));
+    }
     if !moves.is_empty() {
         output::table(&report::moves(moves));
         output::line("");
@@ -134,14 +136,16 @@ fn tell(
         ));
         output::line("");
     }
-    let shortfall = wish.shortfall(observed, moves);
-    if let Some(shortfall) = &shortfall {
-        output::line(shortfall);
-    }
-    if !moves.is_empty() {
-        output::line(&format!("{}.", report::summary(moves, throttle)));
-    } else if shortfall.is_none() {
-        output::line(&format!("Nothing{else_} has to move."));
+}
+
+fn summary(wish: &Wish, observed: &Cluster, moves: &[Move<'_>], throttle: Option<u64>) -> String {
+    let sum = || format!("{}.", report::summary(moves, throttle));
+    match wish.shortfall(observed, moves) {
+        Some(shortfall) if moves.is_empty() => shortfall,
+        Some(shortfall) => format!("{shortfall}\n{}", sum()),
+        None if !moves.is_empty() => sum(),
+        None if observed.under_way().is_empty() => "Nothing has to move.".to_owned(),
+        None => "Nothing else has to move.".to_owned(),
     }
 }
 

@@ -11,6 +11,10 @@ fn uneven() -> Fake {
     let fake = Fake::new();
     let preview = format!("{PLAN}Nothing was changed. Add --execute to run this plan.\n");
     fake.answer("rebalance", &preview);
+    fake.answer(
+        "plan",
+        &json!({"moves": 1, "moving": 0, "summary": "1 partition changes."}),
+    );
     fake.answer("execute", &format!("{PLAN}All partitions are in place.\n"));
     fake
 }
@@ -64,7 +68,10 @@ fn the_preview_and_the_moves_have_the_same_goal() {
 #[test]
 fn an_even_cluster_is_left_alone() {
     let fake = Fake::new();
-    fake.answer("rebalance", "Nothing has to move.\n");
+    fake.answer(
+        "plan",
+        &json!({"moves": 0, "moving": 0, "summary": "Nothing has to move."}),
+    );
     let run = fake.run("rebalance demo --execute");
     run.succeeds_with("Nothing has to move.");
     assert!(fake.calls("--execute").is_empty());

@@ -2,7 +2,8 @@ use serde_json::json;
 
 use crate::fake::{Fake, pods};
 
-const PLAN: &str = "Node 1 becomes the only voter.\nOther brokers: 1.\n\nStop this node.\n";
+const PLAN: &str =
+    r#"{"plan": "Node 1 becomes the only voter.\nOther brokers: 1.\n", "advice": "Stop it."}"#;
 
 /// A cluster in which only the second broker has kept its volume.
 fn lost_quorum() -> Fake {
