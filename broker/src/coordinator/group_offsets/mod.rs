@@ -6,11 +6,13 @@
 //!
 //! - [`staged`]: offsets that wait for the end of a transaction
 //! - [`origin`]: how the offsets from the source of a mirror differ from the others
+//! - [`position`]: where a group goes on after a loss or a forced promotion
 //!
 //! The offsets are in sorted vectors, not maps: most groups have few offsets, there may be 100 000
 //! groups, and a commit replaces an existing entry.
 
 pub(super) mod origin;
+pub(super) mod position;
 mod staged;
 
 use std::sync::Arc;

@@ -21,7 +21,7 @@ use super::{CommittedOffset, Origin, tombstone};
 use crate::{
     coordinator::{
         Coordinator,
-        group_offsets::origin::{loss_epoch_of_commit, meant_epoch},
+        group_offsets::position::{loss_epoch_of_commit, meant_epoch},
         shard::{Shard, ShardState},
         state_log::{Appending, InTransaction, Marker, StateLogError, StateRecord},
     },
