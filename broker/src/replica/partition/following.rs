@@ -1,29 +1,23 @@
-//! Changes the log of a follower: appends the leader's records, and truncates records that the
-//! leader does not have.
-//!
-//! Appends and truncations block, so they run on the disk pool.
+//! Appends the leader's records to the log of a follower. That blocks, so it runs on the disk pool.
 //!
 //! **Invariant:** the log changes only while this replica still follows in the leader epoch of the
-//! caller's request.
+//! caller's request. After each attempt, also a failed one, the state has the log's true end.
 
 use std::{
-    ops::Range,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use bytes::Bytes;
-use odradek_metadata::loss::Cause;
 use odradek_protocol::{
     LeaderEpoch,
-    messages::alter_partition::LogSummary,
     records::{Batches, RecordBatch},
 };
 use odradek_replication::{
-    LogFailure, ReplicaState,
+    ReplicaState,
     state::{
         follow::{Following, LeaderOffsets, Source},
-        permits::{Cut, TruncationPermit},
+        permits::LogStartPermit,
     },
 };
 use odradek_storage::{
@@ -172,17 +166,7 @@ impl Partition {
         // Some of the records may be in the log even if others failed.
         let log_end = self.view.log_end_offset();
         let log_start = self.update(|it| it.copied(epoch, told, log_end));
-        // This call frees the memory of ended transactions. A leader makes the call during fetches,
-        // but a follower may get no fetches.
-        self.last_stable();
-        // The log start moves even if the append has failed. Otherwise a follower with a full disk
-        // could never delete a segment.
-        let advanced = log.advance_log_start(&log_start);
-        if matches!(advanced, Ok(true)) {
-            self.assert_offsets_in_order();
-            // The offset must be written to a checkpoint file.
-            self.services.wakeups.note_change();
-        }
+        let advanced = self.finish_copy(log, &log_start);
         appended?;
         advanced?;
         if is_joining && told.high_watermark <= log_end {
@@ -191,6 +175,24 @@ impl Partition {
         }
         self.note_flush_ms(log);
         Ok(log_end)
+    }
+
+    /// Ends each attempt to copy records, also a failed one: otherwise a replica with a full disk
+    /// could never delete a segment. Returns whether the log start has moved.
+    pub(super) fn finish_copy(
+        &self,
+        log: &mut GuardedLog,
+        log_start: &LogStartPermit,
+    ) -> Result<bool, FollowError> {
+        // This call frees the memory of ended transactions, also without a consumer.
+        self.last_stable();
+        let has_moved = log.advance_log_start(log_start)?;
+        if has_moved {
+            self.assert_offsets_in_order();
+            // The offset must be written to a checkpoint file.
+            self.services.wakeups.note_change();
+        }
+        Ok(has_moved)
     }
 
     pub(super) fn append_from_leader(
@@ -238,76 +240,6 @@ impl Partition {
             result?;
         }
         Ok(())
-    }
-
-    /// Removes records, after [`prepare_cuts`](crate::replica::cuts::prepare_cuts). A log that
-    /// starts again may get the state of its `history`. Returns the log end.
-    pub(crate) fn truncate(
-        &self,
-        permit: TruncationPermit,
-        history: Option<HistoryState>,
-    ) -> Result<i64, FollowError> {
-        let Some(mut log) = self.lock_log() else {
-            self.update(|it| it.cancel_truncation(&permit));
-            return Err(FollowError::Closed);
-        };
-        let high_watermark = self.high_watermark();
-        let loses_nothing = history.is_some();
-        let truncation = self.update(|it| it.begin_truncation(permit, &self.view));
-        let truncation = truncation.ok_or(FollowError::EpochOver)?;
-        if !self.state(ReplicaState::is_electable) {
-            // The records may be committed. A failure has taken the directory offline.
-            let _ = log.unmark_synced();
-        }
-        let changed = log.truncate(&truncation, history, self.services.clock.now_ms());
-        let log_end = self.view.log_end_offset();
-        self.cleaning.truncated(log_end);
-        // The log may be empty although the state of its history could not be written.
-        let has_restarted =
-            truncation.cut() == Cut::RestartAt(log_end) && self.local_start().0 == log_end;
-        if log.is_broken() {
-            self.update(|it| it.failed(LogFailure::Truncation));
-        }
-        if changed.is_ok() || has_restarted && !log.is_broken() {
-            let lost = self.update(|it| it.truncated(truncation, log_end));
-            self.assert_offsets_in_order();
-            if !lost.is_empty() && !loses_nothing {
-                self.report_loss(&lost, high_watermark);
-            }
-        } else {
-            self.update(|it| it.truncation_failed(&truncation, log_end));
-        }
-        changed?;
-        Ok(log_end)
-    }
-
-    fn report_loss(&self, lost: &Range<i64>, high_watermark: i64) {
-        if lost.start < high_watermark {
-            self.has_lost(
-                Cause::UncleanElection,
-                lost.start..lost.end.min(high_watermark),
-            );
-        }
-        let counter = &self.services.metrics.unclean_election_lost_records;
-        counter.inc_by((lost.end - lost.start).cast_unsigned());
-        tracing::warn!(
-            partition = %self.identity,
-            first_offset = lost.start,
-            last_offset = lost.end - 1,
-            high_watermark,
-            "records are lost because of an unclean election"
-        );
-    }
-
-    /// The log, for an election in `epoch`. Blocks until the writes of earlier epochs are done.
-    pub(crate) fn log_summary(&self, epoch: LeaderEpoch) -> Option<LogSummary> {
-        let log = self.lock_log()?;
-        let summary = self.state(|it| it.log_summary(epoch, &self.view))?;
-        Some(if log.is_broken() {
-            self.offsets_to_store().unreadable_log()
-        } else {
-            summary
-        })
     }
 
     /// Locks the log, if this replica follows in `epoch`.

@@ -112,18 +112,10 @@ impl PartitionMirror<'_> {
             .partition
             .update(|it| it.mirrored(source_start, log_end, Instant::now()));
         self.partition.services.start_syncs();
-        // This call frees the memory of ended transactions, also without a consumer.
-        self.partition.last_stable();
         if let Some(partition) = self.partition.this.upgrade() {
             partition.note_flush_ms(log);
         }
-        if log
-            .advance_log_start(&log_start)
-            .map_err(FollowError::from)?
-        {
-            self.partition.assert_offsets_in_order();
-            // The offset must be written to a checkpoint file.
-            self.partition.services.wakeups.note_change();
+        if self.partition.finish_copy(log, &log_start)? {
             self.partition.watchers.notify();
         }
         appended?;

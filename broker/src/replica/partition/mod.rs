@@ -6,8 +6,8 @@
 //! - [`guarded_log`]: the log, which removes records only for a permit.
 //! - [`append_queue`]: the appends that wait; [`writer`]: writes them to the log.
 //! - [`acknowledged`]: the records with `acks=1` that a planned election must keep.
-//! - [`leading`]: the leader's view of its followers; [`following`]: appends and truncations that
-//!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
+//! - [`leading`]: the leader's view of its followers; [`following`], [`truncation`]: what the
+//!   leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
 //!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters, and for the backup.
 //! - [`relaying`], [`outbox`]: the records that reach other racks through the bucket.
@@ -63,6 +63,7 @@ pub(super) mod space;
 pub(super) mod stored;
 pub(super) mod syncs;
 pub(super) mod tiering;
+mod truncation;
 mod unsynced;
 mod upkeep;
 pub(super) mod wakeups;
