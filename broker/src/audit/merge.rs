@@ -1,8 +1,9 @@
 //! Merges the repeats of logins, denials and accesses. The first event of an interval is written at
 //! once, and the count of its repeats at the end of the interval.
 //!
-//! **Bound:** a client that varies its user name or the resource of its denials gets a hundred
-//! lines in an interval. Otherwise it could push the changes out of the rotating files.
+//! **Invariant:** every refusal is counted, and its sender cannot choose how many lines that takes.
+//! Otherwise it could push the changes out of the rotating files. So each new line is charged to a
+//! [`Shares`] account, and a refusal loses the fields that tell it from others until it fits.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -58,7 +59,7 @@ impl Repeats {
 pub(super) struct Merger {
     hasher: RandomState,
     first: BTreeMap<u64, (Event, Repeats)>,
-    refusals_by_client: BTreeMap<u64, u32>,
+    shares: Shares,
     /// By [`table`].
     bytes: [usize; 3],
     /// Shared by the successes that found no room. Their repeats are not reported.
@@ -75,7 +76,15 @@ impl Merger {
         let is_refusal = event.outcome != EventOutcome::Success;
         let is_full = BYTES_MAX <= self.bytes[table(&event)];
         if is_refusal && !self.first.contains_key(&self.key(&event)) {
-            self.blur(&mut event, is_full);
+            let excess = if is_full {
+                Some(Excess::Memory)
+            } else {
+                self.shares.charge(&self.hasher, &event)
+            };
+            match excess {
+                Some(excess) => excess.blur(&mut event),
+                None => self.bytes[table(&event)] += Shares::BYTES_PER_CHARGE,
+            }
         }
         let key = self.key(&event);
         if let Some((_, repeats)) = self.first.get(&key) {
@@ -116,33 +125,58 @@ impl Merger {
         self.hasher
             .hash_one((who, what, event.outcome, &event.detail, &event.acl))
     }
+}
 
-    /// Removes what a client can vary, if it has had its share, or if there is no room.
-    fn blur(&mut self, event: &mut Event, is_full: bool) {
-        let table = table(event);
+/// The lines of refusals in this interval, by client and by principal.
+#[derive(Debug, Default)]
+struct Shares(BTreeMap<u64, u32>);
+
+/// The account that has no room for another line.
+#[derive(Debug, Clone, Copy)]
+enum Excess {
+    Client,
+    Principal,
+    Memory,
+}
+
+impl Shares {
+    const BYTES_PER_CHARGE: usize = 2 * size_of::<(u64, u32)>();
+
+    /// Charges a new line to its sender, unless an account is used up.
+    fn charge(&mut self, hasher: &RandomState, event: &Event) -> Option<Excess> {
+        let actor = event.actor.as_ref()?;
+        // The name in a failed login is whatever the client likes.
+        let known = (event.kind == Kind::Denial).then_some(&actor.principal);
+        let client = hasher.hash_one((known, actor.address.ip()));
+        let principal = known.map(|it| hasher.hash_one(it));
+        let used = |key| self.0.get(&key).copied().unwrap_or(0);
+        if principal.is_some_and(|it| DENIALS_OF_PRINCIPAL_MAX <= used(it)) {
+            return Some(Excess::Principal);
+        }
+        if REFUSALS_MAX <= used(client) {
+            return Some(Excess::Client);
+        }
+        let group_bytes: usize = actor.groups.iter().map(String::len).sum();
+        let weight = 1 + (group_bytes / GROUP_BYTES_PER_REFUSAL) as u32;
+        for key in principal.into_iter().chain([client]) {
+            *self.0.entry(key).or_default() += weight;
+        }
+        None
+    }
+}
+
+impl Excess {
+    /// Keeps only the fields that name the account, so that its further refusals share one line.
+    fn blur(self, event: &mut Event) {
         let Some(actor) = &mut event.actor else {
             return;
         };
-        let group_bytes: usize = actor.groups.iter().map(String::len).sum();
-        let weight = 1 + (group_bytes / GROUP_BYTES_PER_REFUSAL) as u32;
-        let known = (event.kind == Kind::Denial).then_some(&actor.principal);
-        let client = self.hasher.hash_one((known, actor.address.ip()));
-        let principal = known.map(|it| self.hasher.hash_one(it));
-        let count = |key| self.refusals_by_client.get(&key).copied().unwrap_or(0);
         let nowhere = (Ipv4Addr::UNSPECIFIED, 0).into();
-        if is_full {
-            *actor = Actor::new(MANY, nowhere, MANY);
-        } else if principal.is_some_and(|it| DENIALS_OF_PRINCIPAL_MAX <= count(it)) {
-            actor.address = nowhere;
-        } else if count(client) < REFUSALS_MAX {
-            for key in principal.into_iter().chain([client]) {
-                *self.refusals_by_client.entry(key).or_default() += weight;
-            }
-            self.bytes[table] += 2 * size_of::<(u64, u32)>();
-            return;
-        }
-        if event.kind == Kind::Login {
-            actor.principal = MANY.into();
+        match self {
+            Self::Client if event.kind == Kind::Login => actor.principal = MANY.into(),
+            Self::Client => {}
+            Self::Principal => actor.address = nowhere,
+            Self::Memory => *actor = Actor::new(MANY, nowhere, MANY),
         }
         actor.groups = Arc::default();
         if let Some((_, name)) = &mut event.resource {
