@@ -138,7 +138,7 @@ fn check_receiver(
 pub(super) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion,
-        api_keys: vec![advertised(ApiKey::ApiVersions.into())],
+        api_keys: vec![advertised(ApiKey::ApiVersions)],
         ..Default::default()
     }
 }

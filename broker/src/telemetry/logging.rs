@@ -16,7 +16,7 @@ use std::{
 
 use odradek_config::mask::Mask;
 use odradek_log_queue::LogQueue;
-use tracing::{Metadata, level_filters::LevelFilter};
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     Layer, Registry,
     field::RecordFields,

@@ -119,7 +119,7 @@ async fn merge(
             ResponseHeader::decode(&mut decoder, KEY, version)
                 .and_then(|_| Message::decode(&mut decoder, version))
                 .map_err(|error| CloseConnection::NotForwarded {
-                    key: KEY.into(),
+                    key: KEY,
                     reason: error.to_string(),
                 })?;
         merged.throttle_time_ms = merged.throttle_time_ms.max(response.throttle_time_ms);

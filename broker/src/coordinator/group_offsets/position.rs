@@ -19,13 +19,11 @@ impl CommittedOffset {
         let partition = topic.and_then(|it| it.partition(index));
         let after_loss = partition.and_then(|it| it.first_reused_after(self.epoch()));
         let rewritten = after_loss.into_iter().chain(self.end_of_copy(image, index));
-        match rewritten.min().filter(|first| *first < self.offset) {
-            Some(first) => (first, None),
-            None => {
-                let before_loss = partition.and_then(epoch_before_possible_loss);
-                (self.offset, self.leader_epoch.or(before_loss))
-            }
+        if let Some(first) = rewritten.min().filter(|first| *first < self.offset) {
+            return (first, None);
         }
+        let before_loss = partition.and_then(epoch_before_possible_loss);
+        (self.offset, self.leader_epoch.or(before_loss))
     }
 
     /// Where a forced promotion has parted this log from the source's, which a copied offset counts.
