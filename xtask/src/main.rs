@@ -80,7 +80,6 @@ mod replicas;
 mod s3;
 mod security;
 mod sim;
-mod slow_calls;
 mod soak;
 mod statistics;
 mod tidy;

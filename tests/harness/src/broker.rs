@@ -15,6 +15,7 @@ use tempfile::TempDir;
 
 use crate::{
     log_errors, port,
+    preload::Preload,
     process::Running,
     program,
     server::{self, Probe, Program, Server},
@@ -355,6 +356,22 @@ impl Broker {
     /// Sets an environment variable for the next start.
     pub fn set_variable(&mut self, name: &'static str, value: &OsStr) {
         self.server.variables.push((name, value.to_owned()));
+    }
+
+    /// Starts the broker again with a preloaded library of its own, in `folder`.
+    ///
+    /// # Panics
+    /// When the library cannot be built, or the broker does not become ready.
+    pub fn restart_preloaded(&mut self, folder: &Path, clock_error_s: i64) -> Preload {
+        let folder = folder.join(self.port().to_string());
+        let preload = Preload::build(&folder, 0, None).expect("cc is installed");
+        preload
+            .set_clock_error(clock_error_s)
+            .expect("the file is open");
+        self.stop();
+        self.set_variable("LD_PRELOAD", preload.library().as_os_str());
+        self.start_again();
+        preload
     }
 
     /// Waits until the broker is ready.

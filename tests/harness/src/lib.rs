@@ -6,6 +6,8 @@
 //! - [`server`]: how Odradek or Apache Kafka is started, and when it is ready
 //! - [`cluster`]: the voters of a new cluster, and a cluster into which faults are injected
 //! - [`http`]: single requests to loopback
+//! - [`preload`]: faults in the calls of a broker
+//! - [`proxy`], [`s3_proxy`]: faults in TCP connections, and in requests to an object store
 //! - [`power`]: what a power cut takes from the disk of a broker
 //! - [`log_errors`]: an unexpected error in a broker's log fails the run
 //!
@@ -29,8 +31,11 @@ pub mod http;
 pub mod log_errors;
 pub mod port;
 pub mod power;
+pub mod preload;
 pub mod process;
 pub mod program;
+pub mod proxy;
+pub mod s3_proxy;
 pub mod server;
 mod skip;
 pub mod wait;

@@ -8,43 +8,39 @@ use std::{
     fs,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use anyhow::Context;
 use tempfile::TempDir;
 
-use crate::process;
+use crate::preload::Preload;
+
+const NOTES: &str = "syncs";
 
 /// The record of the syncs of any number of brokers.
 #[derive(Debug)]
 pub struct Power {
     folder: TempDir,
+    preload: Preload,
 }
 
 impl Power {
     /// Compiles the library with `cc`.
     pub fn new() -> anyhow::Result<Self> {
-        let power = Self {
-            folder: TempDir::new()?,
-        };
-        let source = power.folder.path().join("power.c");
-        fs::write(&source, include_str!("power.c"))?;
-        let mut cc = Command::new("cc");
-        cc.args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC"]);
-        cc.arg(format!("-DNOTES=\"{}\"", power.notes().display()));
-        process::output(cc.arg("-o").arg(power.library()).arg(source))?;
-        Ok(power)
+        let folder = TempDir::new()?;
+        let preload = Preload::build(folder.path(), 0, Some(&folder.path().join(NOTES)))?;
+        Ok(Self { folder, preload })
     }
 
     /// The library that notes the syncs. A broker needs it from its first start on, because a
     /// file without a note counts as never synced.
     pub fn library(&self) -> PathBuf {
-        self.folder.path().join("power.so")
+        self.preload.library().to_owned()
     }
 
-    fn notes(&self) -> PathBuf {
-        self.folder.path().join("syncs")
+    /// The file in which another copy of the library can note its syncs.
+    pub fn notes(&self) -> PathBuf {
+        self.folder.path().join(NOTES)
     }
 
     /// Shortens the segments of a killed broker, and returns how many bytes they have lost.

@@ -1,30 +1,55 @@
-// A library for LD_PRELOAD that makes calls slow, or lets them fail. The compiler gets SYNC_MS, and
-// in SWITCHES the name of a file with a byte for each variant of `Switch` in slow_calls.rs.
+// A library for LD_PRELOAD that makes calls slow or lets them fail, shifts the time of day, and
+// notes syncs. preload.rs gives the compiler SYNC_MS, and the names of the files SWITCHES and NOTES.
 
 #define _GNU_SOURCE
+#include <assert.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { SLOW_DNS, FAILING_DNS, JITTER, FAILING_SYNCS, STUCK_LOG, HUNG_DISK, SICK_DISK, SWITCH_COUNT };
 
-static const char all_off[SWITCH_COUNT];
-static const volatile char *is_on = all_off;
+// A byte for each variant of `Switch`, and the error of the clock.
+struct switches {
+  char is_on[8];
+  int64_t clock_error_s;
+};
+static_assert(SWITCH_COUNT <= 8, "each switch has a byte");
 
-__attribute__((constructor)) static void map_switches(void) {
+static const struct switches all_off;
+static const volatile struct switches *switches = &all_off;
+#define IS_ON(name) switches->is_on[name]
+
+static int notes = -1;
+static __typeof__(clock_gettime) *next_clock;
+
+__attribute__((constructor)) static void open_files(void) {
   int file = open(SWITCHES, O_RDONLY | O_CLOEXEC);
-  is_on = mmap(NULL, SWITCH_COUNT, PROT_READ, MAP_SHARED, file, 0);
+  switches = mmap(NULL, sizeof all_off, PROT_READ, MAP_SHARED, file, 0);
   close(file);
+  notes = open(NOTES, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  next_clock = dlsym(RTLD_NEXT, "clock_gettime");
   srandom(getpid());
+}
+
+// An allocator may ask for the time before the constructor has run.
+int clock_gettime(clockid_t clock, struct timespec *time) {
+  int result = next_clock ? next_clock(clock, time) : syscall(SYS_clock_gettime, clock, time);
+  if (clock == CLOCK_REALTIME) {
+    time->tv_sec += switches->clock_error_s;
+  }
+  return result;
 }
 
 // Declares `next` as the function that this library hides.
@@ -46,7 +71,7 @@ static void sleep_until(struct timespec end) {
 }
 
 static void jitter(void) {
-  long lot = is_on[JITTER] ? random() % 1000 : 1000;
+  long lot = IS_ON(JITTER) ? random() % 1000 : 1000;
   if (lot < 60) {
     sleep_until(after(random() % (lot < 3 ? 120000 : 8000)));
   }
@@ -70,24 +95,30 @@ ssize_t pread64(int file, void *to, size_t size, off64_t at) {
   FIND_NEXT(pread64);
   jitter();
   ssize_t result = next(file, to, size, at);
-  if (is_on[JITTER] && random() % 500 == 0) {
+  if (IS_ON(JITTER) && random() % 500 == 0) {
     sleep_until(after(random() % 1000000));
   }
   return result;
 }
 
 static int sync_slowly(int (*next)(int), int file) {
-  while (is_on[HUNG_DISK]) {
+  while (IS_ON(HUNG_DISK)) {
     sleep_until(after(10000));
   }
   char link[32], path[PATH_MAX] = "";
   snprintf(link, sizeof link, "/proc/self/fd/%d", file);
-  if (is_on[FAILING_SYNCS] && readlink(link, path, sizeof path - 1) > 0 && !strstr(path, "__quorum")) {
+  // Only the bytes from before the call are certain to be durable after it.
+  struct stat before;
+  int is_known = fstat(file, &before) == 0 && readlink(link, path, sizeof path - 1) > 0;
+  if (IS_ON(FAILING_SYNCS) && is_known && !strstr(path, "__quorum")) {
     errno = EIO;
     return -1;
   }
-  struct timespec end = after((is_on[SICK_DISK] ? 2000 : SYNC_MS) * 1000L);
+  struct timespec end = after((IS_ON(SICK_DISK) ? 2000 : SYNC_MS) * 1000L);
   int result = next(file);
+  if (result == 0 && is_known && 0 <= notes) {
+    dprintf(notes, "%ju %jd %s\n", (uintmax_t)before.st_ino, (intmax_t)before.st_size, path);
+  }
   sleep_until(end);
   jitter();
   return result;
@@ -104,7 +135,7 @@ static int is_log(int file) {
 
 ssize_t write(int file, const void *from, size_t size) {
   FIND_NEXT(write);
-  while (is_on[STUCK_LOG] && is_log(file)) {
+  while (IS_ON(STUCK_LOG) && is_log(file)) {
     sleep_until(after(10000));
   }
   return next(file, from, size);
@@ -113,10 +144,10 @@ ssize_t write(int file, const void *from, size_t size) {
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
                 struct addrinfo **result) {
   FIND_NEXT(getaddrinfo);
-  if (is_on[FAILING_DNS]) {
+  if (IS_ON(FAILING_DNS)) {
     return EAI_AGAIN;
   }
-  if (is_on[SLOW_DNS]) {
+  if (IS_ON(SLOW_DNS)) {
     sleep_until(after(1200000));
   }
   return next(host, service, hints, result);

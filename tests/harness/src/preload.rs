@@ -1,4 +1,4 @@
-//! Slow and failing calls for unchanged brokers, which preload `slow_calls.c`.
+//! Slow and failing calls and a wrong clock for unchanged brokers, which preload `preload.c`.
 //!
 //! The library sees only calls through the C library, such as those of Rust's standard library.
 
@@ -11,15 +11,16 @@ use std::{
 
 use anyhow::{Context, ensure};
 
-use crate::workspace;
+use crate::process;
 
-const LIBRARY: &str = "slow_calls.so";
+const LIBRARY: &str = "preload.so";
 
 /// The faults that can change while a broker runs. Each is a byte of a file, in this order.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Switch {
+pub enum Switch {
     /// A lookup takes 1.2 s.
     SlowDns,
+    /// A lookup fails.
     FailingDns,
     /// One file call in eight is late by up to 8 ms, a few by up to 120 ms, and a few reads by
     /// up to a second.
@@ -34,45 +35,61 @@ pub(crate) enum Switch {
     SickDisk,
 }
 
-pub(crate) struct SlowCalls {
+/// One copy of the library, with its own switches.
+#[derive(Debug)]
+pub struct Preload {
     library: PathBuf,
     switches: fs::File,
 }
 
-impl SlowCalls {
-    pub(crate) fn build(folder: &Path, fsync_ms: u16) -> anyhow::Result<Self> {
+impl Preload {
+    /// Compiles the library in `folder`. Each sync takes at least `fsync_ms`, and appends the inode,
+    /// the size and the path of its file to `notes`.
+    pub fn build(folder: &Path, fsync_ms: u16, notes: Option<&Path>) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
-        let path = folder.join("switches");
-        fs::write(&path, [0; 8])?;
+        let [switches, source] = ["switches", "preload.c"].map(|it| folder.join(it));
+        fs::write(&switches, [0; 16])?;
+        fs::write(&source, include_str!("preload.c"))?;
         let built = Self {
             library: folder.join(LIBRARY),
-            switches: fs::File::options().write(true).open(&path)?,
+            switches: fs::File::options().write(true).open(&switches)?,
         };
+        let notes = notes.unwrap_or_else(|| Path::new(""));
         let mut command = Command::new("cc");
-        command.arg(workspace::root().join("xtask/src/slow_calls.c"));
+        command.arg(source);
         command.args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-ldl"]);
         command.arg(format!("-DSYNC_MS={fsync_ms}"));
-        command.arg(format!("-DSWITCHES=\"{}\"", path.display()));
+        command.arg(format!("-DSWITCHES=\"{}\"", switches.display()));
+        command.arg(format!("-DNOTES=\"{}\"", notes.display()));
         command.arg("-o").arg(&built.library);
-        workspace::output(&mut command).context("build the library that slows calls")?;
+        process::output(&mut command).context("build the preloaded library")?;
         Ok(built)
     }
 
-    /// The words before a command that make it load the library, and then the `next` one.
-    pub(crate) fn wrapper(&self, next: Option<&Path>) -> Vec<String> {
-        let next = next.map(|it| format!(":{}", it.display()));
-        let libraries = format!("{}{}", self.library.display(), next.unwrap_or_default());
-        vec!["env".to_owned(), format!("LD_PRELOAD={libraries}")]
+    /// The file for `LD_PRELOAD`.
+    pub fn library(&self) -> &Path {
+        &self.library
+    }
+
+    /// The words before a command that make it load the library.
+    pub fn wrapper(&self) -> Vec<String> {
+        let variable = format!("LD_PRELOAD={}", self.library.display());
+        vec!["env".to_owned(), variable]
+    }
+
+    /// Puts the time of day ahead by this many seconds.
+    pub fn set_clock_error(&self, seconds: i64) -> anyhow::Result<()> {
+        Ok(self.switches.write_all_at(&seconds.to_ne_bytes(), 8)?)
     }
 
     /// Applies to the next call of each process that has loaded this library.
-    pub(crate) fn set(&self, switch: Switch, is_on: bool) -> anyhow::Result<()> {
+    pub fn set(&self, switch: Switch, is_on: bool) -> anyhow::Result<()> {
         Ok(self.switches.write_all_at(&[is_on.into()], switch as u64)?)
     }
 }
 
 /// A broker without the library would pass without having had the faults.
-pub(crate) fn check_loaded(pid: u32) -> anyhow::Result<()> {
+pub fn check_loaded(pid: u32) -> anyhow::Result<()> {
     ensure!(
         fs::read_to_string(format!("/proc/{pid}/maps"))?.contains(LIBRARY),
         "the broker has not loaded {LIBRARY}: LD_PRELOAD needs a dynamically linked program, \
@@ -90,12 +107,12 @@ mod tests {
     #[test]
     fn a_wrapped_program_has_bad_fsyncs_and_bad_dns() -> anyhow::Result<()> {
         let folder = tempfile::tempdir()?;
-        let calls = SlowCalls::build(folder.path(), 200)?;
+        let calls = Preload::build(folder.path(), 200, None)?;
         let duration_ms = |words: &[&str]| {
             let begin = Instant::now();
             let mut command = Command::new("env");
-            command.current_dir(&folder).args(calls.wrapper(None));
-            workspace::output(command.args(words)).map(|_| begin.elapsed().as_millis())
+            command.current_dir(&folder).args(calls.wrapper());
+            process::output(command.args(words)).map(|_| begin.elapsed().as_millis())
         };
         assert!(200 <= duration_ms(&["sync", "switches"])?);
         calls.set(Switch::FailingSyncs, true)?;

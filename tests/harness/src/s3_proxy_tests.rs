@@ -1,8 +1,9 @@
 //! Each fault, as a client and a server see it.
 
-use odradek_harness::wait;
+use std::net::TcpListener;
 
 use super::*;
+use crate::wait;
 
 const REQUEST: &str = "PUT /b/k?partNumber=1&uploadId=u HTTP/1.1\r\nContent-Length: 4\r\n\r\nbody";
 const ANSWER: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -15,7 +16,7 @@ fn start() -> (Proxy, mpsc::Receiver<Vec<u8>>) {
     let (outbox, inbox) = mpsc::channel();
     thread::spawn(move || {
         for mut stream in server.incoming().flatten() {
-            if let Ok((_, bytes)) = read_request(&mut BufReader::new(&stream)) {
+            if let Ok(Message { bytes, .. }) = Message::read(&mut BufReader::new(&stream)) {
                 outbox.send(bytes).unwrap();
                 stream.write_all(ANSWER.as_bytes()).unwrap();
             }

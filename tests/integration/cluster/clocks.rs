@@ -1,15 +1,11 @@
 //! A broker with a wrong clock deletes nothing by age, and an idle group keeps its offsets.
-//!
-//! A small library replaces `clock_gettime` in the broker's process.
-
-use std::{fs, os::unix::fs::symlink};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_harness::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, preload::Preload, wait};
 use odradek_protocol::{ErrorCode, messages::list_offsets::EARLIEST_TIMESTAMP};
 use tempfile::TempDir;
 
-use super::{Cluster, NODES, followers::admin_of, preload};
+use super::{Cluster, NODES, followers::admin_of};
 use crate::{
     broker::admin_port::{metric, status},
     cli::said,
@@ -26,41 +22,24 @@ const DAY_S: i64 = 24 * 3600;
 
 const CHECK_INTERVAL: &str = "log.retention.check.interval.ms";
 
-/// Adds the seconds in the target of the symbolic link `CLOCK_ERROR` to the time of day.
-const LIBRARY: &str = r#"
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int clock_gettime(clockid_t clock, struct timespec *time) {
-    char seconds[32] = {0};
-    int result = syscall(SYS_clock_gettime, clock, time);
-    if (clock == CLOCK_REALTIME && 0 < readlink(getenv("CLOCK_ERROR"), seconds, 31))
-        time->tv_sec += atol(seconds);
-    return result;
-}"#;
-
 /// The wall clock of one broker.
-pub(super) struct WallClock(TempDir);
+pub(super) struct WallClock {
+    preload: Preload,
+    _folder: TempDir,
+}
 
 impl WallClock {
     /// Starts `broker` again, with a clock that is ahead by `error_s` seconds.
     pub(super) fn install(broker: &mut Broker, error_s: i64) -> Self {
-        let clock = Self(TempDir::new().unwrap());
-        let link = clock.0.path().join("error");
-        let library = preload::compile(LIBRARY, clock.0.path());
-        clock.set_error(error_s);
-        broker.stop();
-        broker.set_variable("LD_PRELOAD", library.as_os_str());
-        broker.set_variable("CLOCK_ERROR", link.as_os_str());
-        broker.start_again();
-        clock
+        let folder = TempDir::new().unwrap();
+        Self {
+            preload: broker.restart_preloaded(folder.path(), error_s),
+            _folder: folder,
+        }
     }
 
     fn set_error(&self, error_s: i64) {
-        let next = self.0.path().join("next");
-        symlink(error_s.to_string(), &next).unwrap();
-        fs::rename(next, self.0.path().join("error")).unwrap();
+        self.preload.set_clock_error(error_s).unwrap();
     }
 }
 

@@ -1,8 +1,9 @@
 //! Brokers that are alive, on a network that works only in part.
 
-use std::{net::TcpStream, sync::Arc};
+use std::{net::TcpStream, time::Duration};
 
 use odradek_client::admin::topics::NewTopic;
+use odradek_harness::proxy::{BUSY_BYTES, Proxy};
 use odradek_harness::{port, wait};
 use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 
@@ -10,7 +11,6 @@ use super::{
     Cluster, Plan, address,
     followers::{admin_of, create_on},
     place,
-    proxy::{BUSY_BYTES, Proxy},
 };
 use crate::{
     broker::admin_port::metric,
@@ -32,8 +32,8 @@ const SETTINGS: [(&str, &str); 5] = [
 /// A cluster with a proxy before each inter-broker listener and each controller listener.
 struct Proxied {
     cluster: Cluster,
-    peers: Vec<Arc<Proxy>>,
-    controllers: Vec<Arc<Proxy>>,
+    peers: Vec<Proxy>,
+    controllers: Vec<Proxy>,
 }
 
 impl Proxied {
@@ -44,8 +44,8 @@ impl Proxied {
         let mut controllers = Vec::new();
         let mut brokers = Vec::new();
         for (_, port, _) in &mut plan.voters {
-            let proxy = Proxy::to(*port).await;
-            ports.push(std::mem::replace(port, proxy.port));
+            let proxy = Proxy::to(*port, Duration::ZERO).unwrap();
+            ports.push(std::mem::replace(port, proxy.port()));
             controllers.push(proxy);
         }
         let options = [
@@ -54,11 +54,11 @@ impl Proxied {
         ];
         for (&(node, advertised, _), bound) in plan.voters.iter().zip(ports) {
             let peer = port::unused();
-            let proxy = Proxy::to(peer).await;
+            let proxy = Proxy::to(peer, Duration::ZERO).unwrap();
             let controller = format!(",CONTROLLER://{}", address(advertised));
             let listeners = format!(
                 "PLAINTEXT://127.0.0.1:0,PEER://{}{controller}",
-                address(proxy.port)
+                address(proxy.port())
             );
             let setup = SETTINGS
                 .iter()

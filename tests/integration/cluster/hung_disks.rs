@@ -1,45 +1,28 @@
 //! A broker whose disk stops answering is fenced, and returns with the disk.
 
-use std::{fs, path::PathBuf};
-
 use odradek_client::admin::topics::NewTopic;
-use odradek_harness::{broker::Broker, http, wait};
+use odradek_harness::{
+    broker::Broker,
+    http,
+    preload::{Preload, Switch},
+    wait,
+};
 use tempfile::TempDir;
 
 use super::{
     Cluster, NODES,
     followers::{FOLLOWER, admin_of},
     operating::create,
-    place, preload,
+    place,
 };
 use crate::{
     broker::admin_port::metric,
     librdkafka::client::{send_all, values},
 };
 
-/// Each sync waits while the file `HUNG_DISK` exists.
-const LIBRARY: &str = r#"
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-static int sync_later(long call, int file) {
-    while (!access(getenv("HUNG_DISK"), F_OK)) usleep(10000);
-    return syscall(call, file);
-}
-int fsync(int file) { return sync_later(SYS_fsync, file); }
-int fdatasync(int file) { return sync_later(SYS_fdatasync, file); }
-"#;
-
-/// Starts `broker` again. Its disk hangs while the returned file exists.
-fn make_hangable(broker: &mut Broker, folder: &TempDir) -> PathBuf {
-    let switch = folder.path().join(broker.port().to_string());
-    broker.stop();
-    let library = folder.path().join("library.so");
-    broker.set_variable("LD_PRELOAD", library.as_os_str());
-    broker.set_variable("HUNG_DISK", switch.as_os_str());
+fn make_hangable(broker: &mut Broker, folder: &TempDir) -> Preload {
     broker.allow_error("the disk has not answered");
-    broker.start_again();
-    switch
+    broker.restart_preloaded(folder.path(), 0)
 }
 
 fn wait_for_readiness(broker: &Broker, code: u16) {
@@ -52,7 +35,6 @@ fn wait_for_readiness(broker: &Broker, code: u16) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_active_controller_resigns_and_is_fenced() {
     let folder = TempDir::new().unwrap();
-    preload::compile(LIBRARY, folder.path());
     let mut cluster = Cluster::start();
     let switches = NODES.map(|node| make_hangable(cluster.broker_mut(node), &folder));
     let is_active = |node: &i32| {
@@ -64,7 +46,7 @@ async fn an_active_controller_resigns_and_is_fenced() {
     });
     let others: Vec<_> = NODES.into_iter().filter(|it| *it != hung).collect();
     let switch = &switches[place(hung)];
-    fs::write(switch, "").unwrap();
+    switch.set(Switch::HungDisk, true).unwrap();
 
     let topic = NewTopic {
         assignments: vec![vec![hung, others[0], others[1]]],
@@ -79,7 +61,7 @@ async fn an_active_controller_resigns_and_is_fenced() {
     wait_for_readiness(cluster.broker(hung), 503);
     send_all(&cluster.producer(), "t", Some(0), &values("v", 10)).await;
 
-    fs::remove_file(switch).unwrap();
+    switch.set(Switch::HungDisk, false).unwrap();
     creating.abort();
     wait_for_readiness(cluster.broker(hung), 200);
     cluster.wait_for("t", |it| it.isr.len() == 3).await;
@@ -88,7 +70,6 @@ async fn an_active_controller_resigns_and_is_fenced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_broker_without_a_vote_is_fenced_when_it_cannot_create_a_log() {
     let folder = TempDir::new().unwrap();
-    preload::compile(LIBRARY, folder.path());
     let cluster = Cluster::start();
     let mut hung = cluster.plan.launch_follower(FOLLOWER);
     hung.wait_until_ready();
@@ -96,7 +77,7 @@ async fn an_idle_broker_without_a_vote_is_fenced_when_it_cannot_create_a_log() {
     let switch = make_hangable(&mut hung, &folder);
     create(&cluster, "alone", &[FOLLOWER]).await;
     send_all(&cluster.producer(), "alone", Some(0), &values("v", 1)).await;
-    fs::write(&switch, "").unwrap();
+    switch.set(Switch::HungDisk, true).unwrap();
 
     create(&cluster, "t", &[FOLLOWER, 1, 2]).await;
     wait_for_readiness(&hung, 503);
@@ -104,7 +85,7 @@ async fn an_idle_broker_without_a_vote_is_fenced_when_it_cannot_create_a_log() {
     send_all(&cluster.producer(), "t", Some(0), &values("v", 10)).await;
     cluster.wait_for("alone", |it| it.leader.is_none()).await;
 
-    fs::remove_file(switch).unwrap();
+    switch.set(Switch::HungDisk, false).unwrap();
     wait_for_readiness(&hung, 200);
     send_all(&cluster.producer(), "alone", Some(0), &values("v", 1)).await;
     cluster.wait_for("t", |it| it.isr.len() == 3).await;

@@ -5,7 +5,7 @@
 //! - [`failover`]: how clients find the next leader, and when the old one leads again.
 //! - [`degraded`]: the responses to clients and operators while replicas are missing.
 //! - [`disks`]: replicas that are damaged, deleted or without space.
-//! - [`hung_disks`]: disks that stop answering, made by [`preload`].
+//! - [`hung_disks`]: disks that stop answering.
 //! - [`file_sweep`]: each kind of damage to each kind of file.
 //! - [`power_loss`]: all replicas lose what they have not synced.
 //! - [`damaged_coordinators`]: a changed bit in the log of a coordinator.
@@ -14,7 +14,7 @@
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: transactions stay atomic when any broker is killed.
 //! - [`liveness`]: how dead brokers and slow followers are found.
-//! - [`grey_failures`]: blocked ports, dropped connections and slow links, made by [`proxy`].
+//! - [`grey_failures`]: blocked ports, dropped connections and slow links.
 //! - [`frozen`]: brokers that hang, and close no connection.
 //! - [`copies`]: the copy of a data folder displaces no broker.
 //! - [`bucket`]: new replicas and restores with tiered storage.
@@ -74,10 +74,8 @@ mod outage_reports;
 mod overload;
 mod pinning;
 mod power_loss;
-mod preload;
 mod preparation;
 mod protected;
-mod proxy;
 mod queues;
 mod quotas;
 mod racks;

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use odradek_harness::s3_proxy::{
+    Fault,
+    Request::{DeleteRelay, ListRelay, ReadRelay, WriteRelay},
+};
 use odradek_harness::{http, wait};
 use rdkafka::producer::{FutureRecord, Producer as _};
 use serde_json::Value;
 
 use super::{
     load::{IDEMPOTENT, LEADER_ONLY, Load, committed},
-    store::{
-        Fault,
-        Operation::{Delete, Get, List, Put},
-    },
     zones::{SHORT_WAIT, Setting, Zones, eventually},
 };
 use crate::{
@@ -26,9 +26,10 @@ fn the_isr_stays_whole_under_steady_load_on_a_slow_store() {
         ("replica.lag.time.max.ms", "9000"),
         ("replication.bucket.interval.ms", "250"),
     ]);
-    zones
-        .store
-        .inject(&[Put, Get], Fault::Delay(Duration::from_millis(400)));
+    zones.store.inject(
+        &[WriteRelay, ReadRelay],
+        Fault::Slow(Duration::from_millis(400)),
+    );
     let load = Load::start(&zones, "t", LEADER_ONLY);
     let began = Instant::now();
     // A leader notices a slow follower after at most 1.5 times the lag time.
@@ -48,10 +49,13 @@ fn a_missing_short_or_changed_object_is_replaced_by_the_records_of_the_leader() 
     // The CRC of a batch covers its records, but not its base offset and its leader epoch.
     let [offset, epoch, record] = [7, 15, 72].map(Fault::Changed);
     for fault in [Fault::Missing, Fault::Short, offset, epoch, record] {
-        let before = (zones.store.count(Get).faults, zones.direct(2, "download"));
-        zones.store.inject(&[Get], fault);
+        let before = (
+            zones.store.count(ReadRelay).faults,
+            zones.direct(2, "download"),
+        );
+        zones.store.inject(&[ReadRelay], fault);
         zones.write("t", "a record that stays whole");
-        assert!(before.0 < zones.store.count(Get).faults, "{fault:?}");
+        assert!(before.0 < zones.store.count(ReadRelay).faults, "{fault:?}");
         assert!(before.1 < zones.direct(2, "download"), "{fault:?}");
         zones.store.repair();
         zones.write_until_relayed("t", &[2, 3]);
@@ -66,13 +70,13 @@ fn records_go_directly_while_requests_hang() {
 
 #[test]
 fn records_go_directly_while_the_store_throttles() {
-    falls_back_and_returns(Fault::Throttle);
+    falls_back_and_returns(Fault::Unavailable);
 }
 
 fn falls_back_and_returns(fault: Fault) {
     let zones = Zones::relaying(&[SHORT_WAIT]);
     let load = Load::start(&zones, "t", IDEMPOTENT);
-    for (operation, reason) in [(Get, "download"), (Put, "upload")] {
+    for (operation, reason) in [(ReadRelay, "download"), (WriteRelay, "upload")] {
         zones.store.inject(&[operation], fault);
         eventually("a request fails", || {
             0 < zones.store.count(operation).faults
@@ -94,9 +98,11 @@ fn a_direct_topic_is_acknowledged_while_a_download_hangs() {
     let zones = Zones::relaying(&[]);
     zones.create("direct", "1:2:3", &[("replication.path", "direct")]);
     zones.assert_all_relayed(|| {
-        zones.store.inject(&[Get], Fault::Hang);
+        zones.store.inject(&[ReadRelay], Fault::Hang);
         zones.append("t", "waits");
-        eventually("both downloads hang", || 2 <= zones.store.count(Get).faults);
+        eventually("both downloads hang", || {
+            2 <= zones.store.count(ReadRelay).faults
+        });
         (0..5).for_each(|_| zones.write("direct", "passes"));
         for node in [2, 3] {
             assert!(zones.log(node, "t", 0).len() < zones.log(1, "t", 0).len());
@@ -110,9 +116,10 @@ fn a_direct_topic_is_acknowledged_while_a_download_hangs() {
 #[test]
 fn a_broker_restarts_follows_and_leads_while_the_store_answers_503() {
     let mut zones = Zones::relaying(&[SHORT_WAIT]);
-    zones
-        .store
-        .inject(&[Put, Get, Delete, List], Fault::Throttle);
+    zones.store.inject(
+        &[WriteRelay, ReadRelay, DeleteRelay, ListRelay],
+        Fault::Unavailable,
+    );
     assert!(zones.broker_mut(1).stop().success());
     zones.broker_mut(1).start_again();
     zones.assert_replicated("t");
@@ -161,8 +168,8 @@ fn only_the_partitions_of_a_saturated_producer_go_directly() {
     let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1")]);
     zones.create("beside", "1:2:3", &[]);
     zones.write_until_relayed("beside", &[2, 3]);
-    let delay = Fault::Delay(Duration::from_millis(200));
-    zones.store.inject(&[Put, Get], delay);
+    let delay = Fault::Slow(Duration::from_millis(200));
+    zones.store.inject(&[WriteRelay, ReadRelay], delay);
     let settings = [
         IDEMPOTENT,
         ("batch.num.messages", "1"),
@@ -180,11 +187,11 @@ fn only_the_partitions_of_a_saturated_producer_go_directly() {
 
     // The commits of `t` no longer wait for the downloads of its neighbour.
     zones.store.repair();
-    zones.store.inject(&[Get], Fault::Hang);
-    let faults = zones.store.count(Get).faults;
+    zones.store.inject(&[ReadRelay], Fault::Hang);
+    let faults = zones.store.count(ReadRelay).faults;
     zones.append("beside", "waits");
     eventually("both downloads hang", || {
-        faults + 2 <= zones.store.count(Get).faults
+        faults + 2 <= zones.store.count(ReadRelay).faults
     });
     (0..5).for_each(|_| zones.write("t", "probe"));
     assert!(zones.log(2, "beside", 0).len() < zones.log(1, "beside", 0).len());
@@ -195,8 +202,8 @@ fn only_the_partitions_of_a_saturated_producer_go_directly() {
 #[test]
 fn a_saturated_producer_with_acks_1_goes_directly_too() {
     let zones = Zones::relaying(&[("replication.bucket.backlog.ms", "1")]);
-    let delay = Fault::Delay(Duration::from_millis(200));
-    zones.store.inject(&[Put, Get], delay);
+    let delay = Fault::Slow(Duration::from_millis(200));
+    zones.store.inject(&[WriteRelay, ReadRelay], delay);
     let settings = [
         LEADER_ONLY,
         ("batch.num.messages", "1"),
@@ -229,9 +236,11 @@ fn a_transaction_on_a_direct_topic_ends_while_the_markers_of_a_relayed_one_wait(
     zones.create("direct", remote, &[("replication.path", "direct")]);
     zones.write_until_relayed("relayed", &[2]);
     let [slow, quick] = [("slow", "relayed"), ("quick", "direct")].map(|it| begin(it.0, it.1));
-    zones.store.inject(&[Put], Fault::Hang);
+    zones.store.inject(&[WriteRelay], Fault::Hang);
     slow.commit_transaction(wait::PATIENCE).unwrap();
-    eventually("the upload hangs", || 0 < zones.store.count(Put).faults);
+    eventually("the upload hangs", || {
+        0 < zones.store.count(WriteRelay).faults
+    });
     quick.commit_transaction(wait::PATIENCE).unwrap();
     let coordinator = zones.broker(zones.leader("__transaction_state"));
     eventually("the direct topic has its marker", || {
@@ -243,7 +252,9 @@ fn a_transaction_on_a_direct_topic_ends_while_the_markers_of_a_relayed_one_wait(
 #[test]
 fn a_refused_listing_is_a_problem_and_no_fallback() {
     let zones = Zones::relaying(&[SHORT_WAIT]);
-    zones.store.inject(&[Delete, List], Fault::Throttle);
+    zones
+        .store
+        .inject(&[DeleteRelay, ListRelay], Fault::Unavailable);
     let problem = wait::until("a problem", || {
         zones.write("t", "probe");
         problems(&zones)

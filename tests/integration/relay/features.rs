@@ -2,6 +2,10 @@
 
 use std::thread;
 
+use odradek_harness::s3_proxy::{
+    Fault,
+    Request::{ReadSegment, WriteRelay},
+};
 use odradek_harness::wait::PATIENCE;
 use odradek_protocol::{
     ErrorCode,
@@ -14,10 +18,6 @@ use rdkafka::producer::Producer as _;
 
 use super::{
     load::committed,
-    store::{
-        Fault,
-        Operation::{ColdRead, Put},
-    },
     zones::{NODES, Setting, URL, Zones, eventually},
 };
 use crate::{
@@ -60,7 +60,7 @@ async fn transactions_and_their_markers_are_relayed_and_their_internal_topic_is_
     eventually("the last marker", || committed(&zones, "t") == expected);
     zones.assert_replicated("t");
     assert_eq!(not_relayed(), before);
-    assert!(zones.store.count(Put).bytes <= zones.log(1, "t", 0).len() as u64);
+    assert!(zones.store.count(WriteRelay).bytes <= zones.log(1, "t", 0).len() as u64);
 
     zones.broker_mut(1).kill();
     eventually("a former follower hides the aborted records", || {
@@ -117,11 +117,11 @@ fn a_topic_is_tiered_and_relayed_at_one_url_and_a_backfill_delays_no_producer() 
     let end = zones.write_with_acks("t", "probe", -1) + 1;
     wait_until_tiered(zones.broker(1), "t", end);
 
-    zones.store.inject(&[ColdRead], Fault::Hang);
+    zones.store.inject(&[ReadSegment], Fault::Hang);
     thread::scope(|scope| {
         let backfill = scope.spawn(|| committed(&zones, "t"));
         eventually("a cold read hangs", || {
-            0 < zones.store.count(ColdRead).faults
+            0 < zones.store.count(ReadSegment).faults
         });
         zones.assert_all_relayed(|| append(zones.broker(1), "t", 10..20));
         assert!(!backfill.is_finished());
@@ -159,7 +159,7 @@ fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
     assert_eq!(ann.take(), [(first..second, 1)]);
     ann.tell(first..second, ACCEPT);
     zones.assert_all_relayed(|| {
-        zones.store.inject(&[Put], Fault::Hang);
+        zones.store.inject(&[WriteRelay], Fault::Hang);
         zones.append("t", "second");
         assert_eq!(ann.take_within(300), []);
         zones.store.repair();
@@ -176,7 +176,7 @@ fn the_largest_timestamp_is_found_while_newer_records_wait_for_the_bucket() {
     let mut wire = Wire::connect(zones.broker(1));
     let before = offset_at(&mut wire, "t", MAX_TIMESTAMP);
     assert!(0 <= before.0);
-    zones.store.inject(&[Put], Fault::Hang);
+    zones.store.inject(&[WriteRelay], Fault::Hang);
     zones.append("t", "waits");
     assert_eq!(offset_at(&mut wire, "t", MAX_TIMESTAMP), before);
     zones.store.repair();

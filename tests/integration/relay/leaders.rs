@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use odradek_harness::s3_proxy::{
+    Fault,
+    Request::{ReadRelay, WriteRelay},
+};
+
 use super::{
     load::committed,
-    store::{
-        Fault,
-        Operation::{Get, Put},
-    },
     zones::{Zones, eventually},
 };
 use crate::{bucket::numbers, raw::config};
@@ -16,9 +17,11 @@ use crate::{bucket::numbers, raw::config};
 #[test]
 fn the_upload_of_a_dead_leader_does_not_replace_the_records_of_its_successor() {
     let mut zones = Zones::relaying(&[]);
-    zones.store.inject(&[Get], Fault::Hang);
+    zones.store.inject(&[ReadRelay], Fault::Hang);
     zones.append("t", "lost");
-    eventually("both downloads hang", || 2 <= zones.store.count(Get).faults);
+    eventually("both downloads hang", || {
+        2 <= zones.store.count(ReadRelay).faults
+    });
     zones.broker_mut(1).kill();
     eventually("broker 2 leads", || zones.leader("t") == 2);
     // A leader that has not heard of its election would drop a record without an answer.
@@ -34,8 +37,8 @@ fn the_upload_of_a_dead_leader_does_not_replace_the_records_of_its_successor() {
 #[test]
 fn a_record_with_acks_1_survives_the_death_of_its_leader() {
     let mut zones = Zones::relaying(&[]);
-    let delay = Fault::Delay(Duration::from_millis(400));
-    zones.store.inject(&[Put, Get], delay);
+    let delay = Fault::Slow(Duration::from_millis(400));
+    zones.store.inject(&[WriteRelay, ReadRelay], delay);
     zones.assert_all_relayed(|| {
         for number in 0..3 {
             zones.write_with_acks("t", &number.to_string(), 1);
@@ -54,8 +57,8 @@ fn acks_1_is_answered_below_the_min_isr_when_the_remaining_follower_has_the_reco
     let leader = zones.broker(1);
     config::set(leader, config::TOPIC, "t", "min.insync.replicas", "3");
     assert!(zones.broker_mut(3).stop().success());
-    let delay = Fault::Delay(Duration::from_millis(200));
-    zones.store.inject(&[Put, Get], delay);
+    let delay = Fault::Slow(Duration::from_millis(200));
+    zones.store.inject(&[WriteRelay, ReadRelay], delay);
     zones.write_with_acks("t", "kept", 1);
     assert_eq!(zones.log(2, "t", 0), zones.log(1, "t", 0));
 }
@@ -64,9 +67,11 @@ fn acks_1_is_answered_below_the_min_isr_when_the_remaining_follower_has_the_reco
 fn a_clean_stop_does_not_wait_for_a_download() {
     let mut zones = Zones::relaying(&[]);
     zones.write_with_acks("t", "kept", 1);
-    zones.store.inject(&[Get], Fault::Hang);
+    zones.store.inject(&[ReadRelay], Fault::Hang);
     zones.append("t", "probe");
-    eventually("both downloads hang", || 2 <= zones.store.count(Get).faults);
+    eventually("both downloads hang", || {
+        2 <= zones.store.count(ReadRelay).faults
+    });
     assert!(zones.broker_mut(1).stop().success());
     zones.store.repair();
     zones.broker_mut(1).start_again();

@@ -1,8 +1,9 @@
 //! Each relay object is deleted in the end, by its writer or by another broker.
 
+use odradek_harness::s3_proxy::{Fault, Request::DeleteRelay};
+
 use super::{
     load::{LEADER_ONLY, Load},
-    store::{Fault, Operation::Delete},
     zones::{NODES, SHORT_WAIT, Zones, eventually},
 };
 use crate::broker::admin_port::metric;
@@ -10,7 +11,7 @@ use crate::broker::admin_port::metric;
 /// A cluster with objects that broker 1 cannot delete yet.
 fn with_undeleted_objects() -> Zones {
     let zones = Zones::relaying(&[SHORT_WAIT]);
-    zones.store.inject(&[Delete], Fault::Throttle);
+    zones.store.inject(&[DeleteRelay], Fault::Unavailable);
     zones.write_until_relayed("t", &[2, 3]);
     zones
 }
@@ -68,7 +69,7 @@ fn a_throttled_deletion_bounds_the_objects_and_catches_up() {
         ("replication.bucket.interval.ms", "10"),
         ("replication.bucket.wait.ms", "500"),
     ]);
-    zones.store.inject(&[Delete], Fault::Throttle);
+    zones.store.inject(&[DeleteRelay], Fault::Unavailable);
     let load = Load::start(&zones, "t", LEADER_ONLY);
     // Each step has its own deadline, so a busy machine only needs longer.
     for count in [300, 600, 900] {

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use odradek_harness::s3_proxy::Request::{ReadRelay, WriteRelay};
 use odradek_protocol::{
     ErrorCode,
     messages::produce::{PartitionProduceData, ProduceResponse},
@@ -9,7 +10,6 @@ use odradek_protocol::{
 
 use super::{
     load::{IDEMPOTENT, LEADER_ONLY, Load},
-    store::Operation::{Get, Put},
     zones::{NODES, Zones, batch, eventually},
 };
 use crate::{
@@ -30,9 +30,9 @@ fn a_switch_of_the_path_every_second_causes_no_duplicate_and_no_gap() {
         zones.switch("t", path);
         zones.switch("u", path);
         eventually(&format!("the path is {path}"), || {
-            let before = zones.store.count(Get).requests;
+            let before = zones.store.count(ReadRelay).requests;
             zones.write("t", "probe");
-            let is_relayed = before < zones.store.count(Get).requests;
+            let is_relayed = before < zones.store.count(ReadRelay).requests;
             is_relayed == (path == "bucket") && Duration::from_secs(1) < began.elapsed()
         });
     }
@@ -52,8 +52,8 @@ fn a_follower_in_the_rack_of_the_leader_downloads_nothing() {
     }
     zones.assert_replicated("t");
     assert_eq!(zones.downloaded(3), 0);
-    assert_eq!(zones.downloaded(2), zones.store.count(Get).bytes);
-    assert_eq!(zones.uploaded(1), zones.store.count(Put).bytes);
+    assert_eq!(zones.downloaded(2), zones.store.count(ReadRelay).bytes);
+    assert_eq!(zones.uploaded(1), zones.store.count(WriteRelay).bytes);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn low_traffic_goes_directly_before_and_after_a_burst() {
         zones.write("t", "small");
     }
     assert_ne!(zones.direct(1, "low_traffic"), 0);
-    assert_eq!(zones.store.count(Put).requests, 0);
+    assert_eq!(zones.store.count(WriteRelay).requests, 0);
 
     let large = "x".repeat(200_000);
     eventually("the burst is relayed", || {
@@ -95,19 +95,21 @@ fn many_partitions_share_one_put_in_each_interval() {
     });
     request.topic_data[0].partition_data.extend(others);
     let mut relays_all = || {
-        let due = zones.store.count(Get).bytes + 2 * PARTITIONS as u64 * batch("wide").len() as u64;
+        let due =
+            zones.store.count(ReadRelay).bytes + 2 * PARTITIONS as u64 * batch("wide").len() as u64;
         let response: ProduceResponse = wire.call(produce::VERSION, &request);
         let mut partitions = response.responses[0].partition_responses.iter();
-        partitions.all(|it| it.error_code == ErrorCode::None) && due <= zones.store.count(Get).bytes
+        partitions.all(|it| it.error_code == ErrorCode::None)
+            && due <= zones.store.count(ReadRelay).bytes
     };
     eventually("all partitions are relayed", &mut relays_all);
 
     let began = Instant::now();
-    let before = zones.store.count(Put).requests;
+    let before = zones.store.count(WriteRelay).requests;
     for _ in 0..8 {
         assert!(relays_all());
     }
-    let puts = zones.store.count(Put).requests - before;
+    let puts = zones.store.count(WriteRelay).requests - before;
     let intervals = began.elapsed().as_millis() as u64 / 250;
     assert!(
         puts <= intervals + 2,

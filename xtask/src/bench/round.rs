@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::preload::Preload;
 use odradek_harness::server::Program;
 
 use super::{
@@ -25,10 +26,7 @@ use super::{
     slow_disks, sustained, synced,
     testbed::{Setup, Testbed},
 };
-use crate::{
-    credentials::Credentials, loop_disk::LoopDisk, memory_limit::MemoryLimit, peer::Peer,
-    slow_calls::SlowCalls,
-};
+use crate::{credentials::Credentials, loop_disk::LoopDisk, memory_limit::MemoryLimit, peer::Peer};
 
 /// Rows that share a cluster, each with its title and its share of the warm-up. Java compiles code
 /// after many calls, so small requests get most of the time.
@@ -110,7 +108,7 @@ impl Rounds<'_> {
         }
         if self.rows.contains(&Row::Synced) {
             let folder = &self.bench.folder;
-            let build = || SlowCalls::build(folder, synced::SYNC_MS);
+            let build = || Preload::build(folder, synced::SYNC_MS, None);
             if let Some(slow_calls) = self.attempt("slow syncs", build) {
                 self.run_stage(
                     &[(Row::Synced, synced::TITLE, 0.5)],
@@ -312,7 +310,7 @@ impl Rounds<'_> {
             let prepare = || {
                 let limit = MemoryLimit::enforced(sustained::MEMORY_MIB, bench.port)?;
                 let made: anyhow::Result<Vec<_>> = disks.brokers.iter().map(make).collect();
-                let slow_calls = SlowCalls::build(&bench.folder, disks.sync_ms)?;
+                let slow_calls = Preload::build(&bench.folder, disks.sync_ms, None)?;
                 anyhow::Ok((limit, made?, slow_calls))
             };
             let (limit, made, slow_calls) = match prepare() {
@@ -323,7 +321,7 @@ impl Rounds<'_> {
                 let setup = Setup {
                     limit: Some(&limit),
                     own_disks: made.iter().map(|(id, it)| (*id, &*it.folder)).collect(),
-                    wrapper: slow_calls.wrapper(None),
+                    wrapper: slow_calls.wrapper(),
                     ..bystander::setup()
                 };
                 let measured = Testbed::start(bench, client, subject, &program, 0, &setup)

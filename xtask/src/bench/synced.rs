@@ -5,7 +5,7 @@ use super::{
     rows::{Row, number},
     testbed::{Setup, Testbed},
 };
-use crate::slow_calls::SlowCalls;
+use odradek_harness::preload::Preload;
 
 pub(super) const TITLE: &str = "fsync of 5 ms, 600 partitions, 3 000 records/s";
 pub(super) const SYNC_MS: u16 = 5;
@@ -15,10 +15,10 @@ pub(super) const MOST: &str = "most with a p99 under 100 ms, records/s";
 const RATES: [u32; 8] = [375, 750, 1500, 3000, 6000, 12_000, 24_000, 48_000];
 const CARRIED_MS: f64 = 100.0;
 
-pub(super) fn setup<'a>(slow_calls: &SlowCalls) -> Setup<'a> {
+pub(super) fn setup<'a>(slow_calls: &Preload) -> Setup<'a> {
     Setup {
         name: "synced",
-        wrapper: slow_calls.wrapper(None),
+        wrapper: slow_calls.wrapper(),
         settings: vec!["log.flush.interval.messages=1".to_owned()],
         ..Setup::default()
     }

@@ -10,16 +10,14 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::proxy::Proxy;
 use odradek_harness::{
     cluster::Cluster,
     process,
     server::{Program, more_listeners},
 };
 
-use super::{
-    link,
-    source::{Kind, SETTINGS},
-};
+use super::source::{Kind, SETTINGS};
 use crate::{credentials::Credentials, workspace};
 
 const SCRIPT_LIMIT: Duration = Duration::from_mins(20);
@@ -43,7 +41,8 @@ const LIVED_IN: &[&str] = &[
 pub(super) fn migration(kind: Kind, folder: &Path, port: u16) -> anyhow::Result<()> {
     let mirrors = folder.join("mirrors");
     let security = secure_listener(kind, &Credentials::make(&mirrors)?, port)?;
-    let distant = link::start(port + 2, ROUND_TRIP)?;
+    let link = Proxy::to(port + 2, ROUND_TRIP)?;
+    let distant = link.port();
     let own = port + 2;
     let listener = |port| format!("SASL_SSL://127.0.0.1:{port}");
     let advertised = |line: &str| {

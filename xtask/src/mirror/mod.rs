@@ -2,7 +2,6 @@
 //!
 //! - [`applications`]: a bank, Kafka Streams and two groups move while brokers are killed
 //! - [`guides`]: the commands of the migration guide and of the standby page, as printed
-//! - [`link`]: the distance to the source
 //! - [`source`]: Kafka with KRaft or with ZooKeeper
 //! - [`tool`]: `odradek mirror`
 //!
@@ -10,7 +9,6 @@
 
 mod applications;
 mod guides;
-mod link;
 mod source;
 pub(crate) mod tool;
 

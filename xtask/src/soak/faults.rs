@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use odradek_harness::cluster::{Listener, network};
+use odradek_harness::preload::Switch;
 
 use super::{
     crowd::{self, Job},
@@ -17,7 +18,7 @@ use super::{
     settings::STORE_LATENCY,
     storage, topics,
 };
-use crate::{layout::Layout, memory_limit::BROKERS, s3::Outage, slow_calls::Switch};
+use crate::{layout::Layout, memory_limit::BROKERS, s3::Outage};
 
 /// The lengths of pauses, used in turn. Some are below the session timeout, some above it, and one
 /// is above the maximum lag time of a follower.

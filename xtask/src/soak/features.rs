@@ -1,11 +1,12 @@
 //! Turns the features on and off, with the tools that an administrator has.
 
+use odradek_harness::preload::Switch;
 use std::collections::BTreeSet;
 
 use anyhow::Context;
 
 use super::{plan::Feature, rig::Rig};
-use crate::{memory_limit::BROKERS, slow_calls::Switch, workspace};
+use crate::{memory_limit::BROKERS, workspace};
 
 /// The share of the requests to the store that get a fault.
 const STORE_FAULTS_PERCENT: u32 = 5;

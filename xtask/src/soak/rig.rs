@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::preload::{self, Preload, Switch};
 use odradek_harness::{
     cluster::{Cluster, Launch, network},
     port::first_free,
@@ -31,7 +32,6 @@ use crate::{
     loop_disk::LoopDisk,
     memory_limit::{BROKERS, MemoryLimit},
     relay::Store,
-    slow_calls::{self, SlowCalls, Switch},
     witness::Witness,
     workspace,
 };
@@ -68,7 +68,7 @@ pub(super) struct Rig<'a> {
 
 /// The surroundings of the first three brokers.
 pub(super) struct Machines {
-    calls: BTreeMap<i32, SlowCalls>,
+    calls: BTreeMap<i32, Preload>,
     /// Empty if this machine cannot mount disks, or if no fault needs them.
     pub(super) disks: BTreeMap<i32, LoopDisk>,
     pub(super) power: Power,
@@ -78,11 +78,19 @@ pub(super) struct Machines {
 impl Machines {
     fn new(plan: &Plan, folder: &Path) -> anyhow::Result<Self> {
         let needs_disks = |it| matches!(it, &Fault::SlowDisk | &Fault::FullDisk);
+        let power = Power::new()?;
+        let notes = plan
+            .faults
+            .contains(&Fault::PowerCut)
+            .then(|| power.notes());
         let mut calls = BTreeMap::new();
         let mut disks = BTreeMap::new();
         for id in BROKERS {
             let folder = folder.join(format!("machine-{id}"));
-            calls.insert(id, SlowCalls::build(&folder, plan.fsync_ms)?);
+            calls.insert(
+                id,
+                Preload::build(&folder, plan.fsync_ms, notes.as_deref())?,
+            );
             if network::is_own() && plan.faults.iter().any(needs_disks) {
                 match LoopDisk::create(&folder.join("disk"), DISK_MEGABYTES) {
                     Ok(disk) => drop(disks.insert(id, disk)),
@@ -94,20 +102,15 @@ impl Machines {
         Ok(Self {
             calls,
             disks,
-            power: Power::new()?,
+            power,
             limit: crowd.map(|it| MemoryLimit::new(it.memory_mib, plan.port, it.no_cgroup)),
         })
     }
 
     fn launch(&self, plan: &Plan) -> Launch {
-        let power = self.power.library();
-        let power = plan.faults.contains(&Fault::PowerCut).then_some(&*power);
-        let wrapper = |(&id, calls): (&i32, &SlowCalls)| {
+        let wrapper = |(&id, calls): (&i32, &Preload)| {
             let limit = self.limit.as_ref().map(|it| it.wrapper(id));
-            (
-                id,
-                [limit.unwrap_or_default(), calls.wrapper(power)].concat(),
-            )
+            (id, [limit.unwrap_or_default(), calls.wrapper()].concat())
         };
         let disks = self.disks.iter().map(|(id, it)| (*id, it.folder.clone()));
         Launch {
@@ -164,7 +167,7 @@ impl<'a> Rig<'a> {
         let first = programs.last_release.as_ref().unwrap_or(&programs.broker);
         let cluster =
             Cluster::start_with(machines.launch(plan), first, folder, port, 3, &settings)?;
-        cluster.pids().try_for_each(slow_calls::check_loaded)?;
+        cluster.pids().try_for_each(preload::check_loaded)?;
         let standby = plan.has_everything.then(|| {
             let folder = folder.join("standby");
             Cluster::start(

@@ -6,11 +6,12 @@
 use std::{path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Context, ensure};
+use odradek_harness::preload::Switch;
 use odradek_harness::process::Running;
 use serde::Deserialize;
 
 use super::{features::Features, plan::Feature, rig::Rig};
-use crate::{layout::Layout, loop_disk::LoopDisk, memory_limit::BROKERS, slow_calls::Switch};
+use crate::{layout::Layout, loop_disk::LoopDisk, memory_limit::BROKERS};
 
 const SLOW_BYTES_PER_SECOND: u64 = 4_000_000;
 
