@@ -7,7 +7,7 @@ step_shellcheck() {
   shellcheck --external-sources .ci/* scripts/* bin/{odradek-broker,kubectl-odradek,programs.sh} \
     packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/scenarios/chart/offline \
     crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
-    operator/plugin/tests/plugin/kubectl xtask/src/mirror/*.sh tests/api-server/*
+    operator/plugin/tests/plugin/kubectl xtask/rigs/src/mirror/*.sh tests/api-server/*
   grep -rlZ '^#!/bin/bash' packaging/image | xargs -0 shellcheck --external-sources tests/image/*
   # The runner starts scenarios with `bash -e`, and they source commands that it takes from the docs.
   shellcheck --shell=bash --external-sources --check-sourced --severity=warning \
@@ -205,7 +205,7 @@ step_console() {
 }
 
 # Tests the operator on a real Kubernetes: kind, or a cluster that scripts start on this machine
-# (xtask/src/kubernetes.rs). To run another scenario, give its name to `cargo xtask e2e`.
+# (xtask/rigs/src/kubernetes.rs). To run another scenario, give its name to `cargo xtask e2e`.
 step_kubernetes() {
   # shellcheck disable=SC2154  # set by .ci/run
   if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && [ -d "$clone/../shared/kube" ]; then

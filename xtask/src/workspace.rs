@@ -7,46 +7,46 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-pub(crate) use odradek_harness::process::{is_installed, output};
+pub use odradek_harness::process::{is_installed, output};
 use odradek_harness::program::prebuilt;
 
 /// The folder of the root manifest.
-pub(crate) fn root() -> &'static Path {
+pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
         .expect("xtask is a folder of the workspace")
 }
 
 /// Reads a text file whose path is relative to the root.
-pub(crate) fn read(path: &str) -> anyhow::Result<String> {
+pub fn read(path: &str) -> anyhow::Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("read {path}"))
 }
 
 /// The variable that moves cargo's build directory.
-pub(crate) const TARGET_VARIABLE: &str = "CARGO_TARGET_DIR";
+pub const TARGET_VARIABLE: &str = "CARGO_TARGET_DIR";
 
 /// Cargo's build directory: `target`, unless [`TARGET_VARIABLE`] names another.
-pub(crate) fn target() -> PathBuf {
+pub fn target() -> PathBuf {
     root().join(std::env::var_os(TARGET_VARIABLE).unwrap_or_else(|| "target".into()))
 }
 
 /// Gives a build with other compiler flags its own part of a moved build directory. Otherwise the
 /// builds would wait for each other's lock.
-pub(crate) fn separate_target(command: &mut Command, name: &str) {
+pub fn separate_target(command: &mut Command, name: &str) {
     if std::env::var_os(TARGET_VARIABLE).is_some() {
         command.env(TARGET_VARIABLE, target().join(name));
     }
 }
 
 /// Keeps other runs out of a [`target_folder`] until the result is dropped.
-pub(crate) fn lock(name: &str) -> anyhow::Result<fs::File> {
+pub fn lock(name: &str) -> anyhow::Result<fs::File> {
     let folder = fs::File::open(target_folder(name)?)?;
     folder.lock().with_context(|| format!("lock {name}"))?;
     Ok(folder)
 }
 
 /// A folder in [`target`] for downloads and runs, created if needed.
-pub(crate) fn target_folder(name: &str) -> anyhow::Result<PathBuf> {
+pub fn target_folder(name: &str) -> anyhow::Result<PathBuf> {
     let folder = target().join(name);
     fs::create_dir_all(&folder).with_context(|| format!("create {}", folder.display()))?;
     Ok(folder)
@@ -54,7 +54,7 @@ pub(crate) fn target_folder(name: &str) -> anyhow::Result<PathBuf> {
 
 /// Every file of the repository as it would be committed now, relative to the root, sorted. Without
 /// git, as in an unpacked archive: every file outside of `target`.
-pub(crate) fn files() -> anyhow::Result<Vec<String>> {
+pub fn files() -> anyhow::Result<Vec<String>> {
     let mut files = if root().join(".git").exists() {
         let arguments = ["ls-files", "--cached", "--others", "--exclude-standard"];
         let mut command = Command::new("git");
@@ -89,7 +89,7 @@ fn files_below(folder: &Path, root: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Synchronizes another folder with the files of the workspace. Unchanged files keep their
 /// modification times, so that cargo builds only the changes.
-pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
+pub fn copy_to(copy: &Path) -> anyhow::Result<()> {
     let files = files()?;
     fs::create_dir_all(copy)?;
     for gone in files_below(copy, copy)? {
@@ -111,15 +111,15 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
 
 /// If this variable is set, debug builds replace optimised builds. They build faster, but are
 /// useless for measurements.
-pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
+pub const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
 
 /// Whether [`DEBUG_VARIABLE`] is set.
-pub(crate) fn is_debug_wanted() -> bool {
+pub fn is_debug_wanted() -> bool {
     std::env::var_os(DEBUG_VARIABLE).is_some()
 }
 
 /// Builds a program, optimised, and returns its path.
-pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
+pub fn build_release(program: &str) -> anyhow::Result<PathBuf> {
     match prebuilt(program) {
         Some(path) => Ok(path),
         None if is_debug_wanted() => build_debug(program),
@@ -129,11 +129,7 @@ pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
 
 /// Like [`build_release`], in any copy of the workspace. Each copy needs its own `target`: cargo
 /// would take the crates of one copy for those of another.
-pub(crate) fn build_release_in(
-    root: &Path,
-    target: &Path,
-    program: &str,
-) -> anyhow::Result<PathBuf> {
+pub fn build_release_in(root: &Path, target: &Path, program: &str) -> anyhow::Result<PathBuf> {
     let package = match program {
         "odradek" => "odradek-cli",
         _ => program,
@@ -144,12 +140,12 @@ pub(crate) fn build_release_in(
 }
 
 /// Builds the client that puts load on a broker, optimised, and returns its path.
-pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
+pub fn build_load() -> anyhow::Result<PathBuf> {
     build_release("odradek-load")
 }
 
 /// Builds the Go program in a folder of `xtask/clients`, and returns its path.
-pub(crate) fn build_go(folder: &str) -> anyhow::Result<PathBuf> {
+pub fn build_go(folder: &str) -> anyhow::Result<PathBuf> {
     let program = target_folder("go")?.join(folder.replace('/', "-"));
     let mut command = Command::new("go");
     command.current_dir(root().join("xtask/clients").join(folder));
@@ -162,7 +158,7 @@ pub(crate) fn build_go(folder: &str) -> anyhow::Result<PathBuf> {
 ///
 /// It builds all programs: for a single one, cargo would compile the dependencies again without the
 /// features of the tests.
-pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
+pub fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
     if let Some(path) = prebuilt(program) {
         return Ok(path);
     }
@@ -175,14 +171,14 @@ fn cargo_build(root: &Path, target: &Path, flags: &[&str]) -> anyhow::Result<()>
 }
 
 /// The command that runs cargo in a copy of the workspace.
-pub(crate) fn cargo(root: &Path, target: &Path) -> Command {
+pub fn cargo(root: &Path, target: &Path) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root).env(TARGET_VARIABLE, target);
     command
 }
 
 /// Runs a command to its end, with inherited input and output.
-pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
+pub fn run(command: &mut Command) -> anyhow::Result<()> {
     let status = command
         .status()
         .with_context(|| format!("start {command:?}"))?;

@@ -200,6 +200,7 @@ const CRATES: &[(&str, &[&str])] = &[
         &["odradek-client", "odradek-features", "odradek-protocol"],
     ),
     ("xtask", &["odradek-harness"]),
+    ("xtask-rigs", &["odradek-harness", "xtask"]),
 ];
 
 #[derive(Deserialize)]

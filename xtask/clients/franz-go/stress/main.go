@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// The fields are described in xtask/src/soak/crowd.rs.
+// The fields are described in xtask/rigs/src/soak/crowd.rs.
 type status struct {
 	progress
 	Audit          audit  `json:"audit"`

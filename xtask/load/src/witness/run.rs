@@ -134,7 +134,7 @@ impl Run {
         self.is_stopped.store(true, Ordering::Relaxed);
     }
 
-    /// The fields are described in xtask/src/witness.rs.
+    /// The fields are described in xtask/rigs/src/witness.rs.
     pub(super) fn status(&self) -> Value {
         let ledger = self.ledger();
         let mut observed = self.observed();

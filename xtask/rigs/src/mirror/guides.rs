@@ -133,7 +133,7 @@ fn play(
     let tool = workspace::build_debug("odradek")?;
     let log = File::create(folder.join("commands.log"))?;
     let mut bash = Command::new("bash");
-    bash.arg(workspace::root().join("xtask/src/mirror").join(script))
+    bash.arg(workspace::root().join("xtask/rigs/src/mirror").join(script))
         .current_dir(folder)
         .envs(variables.iter().cloned())
         .env(

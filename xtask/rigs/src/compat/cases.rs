@@ -240,7 +240,7 @@ pub(super) fn named(names: &[String]) -> anyhow::Result<Vec<&'static Case>> {
         .iter()
         .find(|name| CASES.iter().all(|case| case.name != **name))
     {
-        anyhow::bail!("{unknown} is not a case; xtask/src/compat/cases.rs lists the cases");
+        anyhow::bail!("{unknown} is not a case; xtask/rigs/src/compat/cases.rs lists the cases");
     }
     let wanted = |case: &&Case| names.is_empty() || names.iter().any(|name| name == case.name);
     Ok(CASES.iter().filter(wanted).collect())

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Plays docs/operations/standby.md: a switch, the switch back, a disaster, the repair and a drill.
-# shellcheck source=xtask/src/mirror/steps.sh
+# shellcheck source=xtask/rigs/src/mirror/steps.sh
 . "${0%/*}/steps.sh"
 
 bin/kafka-topics.sh --bootstrap-server "$EAST" --create --topic orders --partitions 1

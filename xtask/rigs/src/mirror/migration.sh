@@ -1,7 +1,7 @@
 #!/bin/bash
 # Plays docs/from-kafka.md. The user mirror has only the rights that the page grants. Kafka is open
 # where it has no ACL, and the page must not change that.
-# shellcheck source=xtask/src/mirror/steps.sh
+# shellcheck source=xtask/rigs/src/mirror/steps.sh
 . "${0%/*}/steps.sh"
 
 on_kafka=(--bootstrap-server "$KAFKA_PLAINTEXT")

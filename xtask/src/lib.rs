@@ -1,0 +1,3 @@
+//! What both programs of `cargo xtask` share.
+
+pub mod workspace;
