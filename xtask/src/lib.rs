@@ -1,3 +1,3 @@
-//! What both programs of `cargo xtask` share.
+//! The code that both programs of `cargo xtask` share.
 
 pub mod workspace;

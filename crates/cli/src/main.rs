@@ -26,8 +26,8 @@
 //! - `usage`: parses options and reports usage errors
 //! - `words`: sizes, and text from outside, for a terminal
 //!
-//! **Invariant:** a tool reports only through its [`ToolOutcome`] and the standard streams. A closed
-//! pipe ends it silently.
+//! **Invariant:** a tool reports only through its [`ToolOutcome`] and the standard streams. A
+//! closed pipe ends it silently.
 
 mod admin_port;
 mod arguments;

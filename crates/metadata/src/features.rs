@@ -76,6 +76,11 @@ pub const REQUIRED: i16 = 32;
 const FIRST_AS_WRITTEN_ONCE: i16 = 1;
 
 impl MetadataImage {
+    /// A log of a lower level must replay to the image that its build had.
+    pub(crate) fn remembers_deleted_copies(&self) -> bool {
+        DURABILITY <= self.metadata_version()
+    }
+
     /// The level of [`METADATA_VERSION`] in use: no record above it is written.
     pub fn metadata_version(&self) -> i16 {
         match self.features.get(METADATA_VERSION) {

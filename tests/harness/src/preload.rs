@@ -43,8 +43,8 @@ pub struct Preload {
 }
 
 impl Preload {
-    /// Compiles the library in `folder`. Each sync takes at least `fsync_ms`, and appends the inode,
-    /// the size and the path of its file to `notes`.
+    /// Compiles the library in `folder`. Each sync takes at least `fsync_ms`, and appends the
+    /// inode, the size and the path of its file to `notes`.
     pub fn build(folder: &Path, fsync_ms: u16, notes: Option<&Path>) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let [switches, source] = ["switches", "preload.c"].map(|it| folder.join(it));

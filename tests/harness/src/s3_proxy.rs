@@ -87,7 +87,7 @@ pub struct Counts {
 pub struct Count {
     /// All that no outage has stopped.
     pub requests: u64,
-    /// Those that got a fault.
+    /// The requests that got a fault.
     pub faults: u64,
     /// The bodies of those that the server has answered, and of their answers.
     pub bytes: u64,

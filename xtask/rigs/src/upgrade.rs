@@ -6,8 +6,8 @@
 //! 3. The cluster raises each feature to its highest level.
 //! 4. Each broker restarts once more, now with metadata that only the new program can read.
 //!
-//! No client may see an error, and no record and no committed offset may be lost. Data and logs stay
-//! in `target/upgrade`.
+//! No client may see an error, and no record and no committed offset may be lost. Data and logs
+//! stay in `target/upgrade`.
 
 mod groups;
 

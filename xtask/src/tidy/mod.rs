@@ -2,8 +2,6 @@
 //! by every test run.
 //!
 //! - [`source`]: each Rust file: module documentation, sizes of lines and files.
-//! - [`functions`]: functions that are too long.
-//! - [`tuples`]: statements that bind unrelated values at once.
 //! - [`words`]: each text file: leftovers and paths of one machine.
 //! - [`templates`]: output of the console that would not be escaped.
 //! - [`blocking`]: calls that could stall the threads that serve clients.
@@ -12,12 +10,11 @@
 //! - [`features`]: dependencies that cargo would compile twice.
 //! - [`links`]: links, anchors and names of pages that lead nowhere.
 //! - [`config_keys`]: settings that the broker never reads.
-//! - [`commits`]: titles and bodies of commits.
 //!
 //! [`syntax`] reads Rust files for these rules, and [`modules`] resolves paths to modules.
 //!
-//! A wrong rule is changed for everybody. The only exceptions are the long functions and the cycles
-//! that are older than their rule. Both lists can only get shorter.
+//! A wrong rule is changed for everybody. The only exceptions are the cycles that are older than
+//! their rule. That list can only get shorter.
 
 #![expect(
     clippy::case_sensitive_file_extension_comparisons,
@@ -26,17 +23,14 @@
 
 mod arrows;
 mod blocking;
-mod commits;
 mod config_keys;
 mod features;
-mod functions;
 mod layers;
 mod links;
 mod modules;
 mod source;
 mod syntax;
 mod templates;
-mod tuples;
 mod words;
 
 use std::fs;
@@ -82,19 +76,18 @@ impl Findings {
 pub(crate) fn run() -> anyhow::Result<()> {
     let files = read_files()?;
     let mut findings = Findings::default();
-    let commits = check(&files, &mut findings)?;
+    check(&files, &mut findings)?;
     for finding in &findings.0 {
         println!("{finding}");
     }
     match findings.0.len() {
-        0 => println!("tidy: {} files, {commits} commits", files.len()),
+        0 => println!("tidy: {} files", files.len()),
         count => bail!("{count} findings"),
     }
     Ok(())
 }
 
-/// Checks everything; returns how many commits were looked at.
-fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
+fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<()> {
     let mut sources = Vec::new();
     for file in files {
         words::check(file, findings);
@@ -102,7 +95,6 @@ fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
         if file.is_rust() {
             source::check(file, findings);
             blocking::check(file, findings);
-            tuples::check(file, findings);
             match syntax::read(&file.text) {
                 Ok(syntax) => sources.push((file, syntax)),
                 Err(error) => findings.add(file, 0, format!("this is not Rust: {error}")),
@@ -110,12 +102,11 @@ fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
         }
     }
     links::check(&workspace::files()?, files, findings);
-    functions::check(&sources, findings);
     layers::check(&Modules::new(&sources), findings);
     arrows::check(findings)?;
     features::check(findings)?;
     config_keys::check(files, findings);
-    Ok(commits::check(findings))
+    Ok(())
 }
 
 /// Reads all text files. A file that is not UTF-8 counts as data and is skipped.

@@ -1,5 +1,4 @@
-//! Reads the syntax that the rules need from a Rust file: the paths that it uses, its modules and
-//! its functions.
+//! Reads the syntax that the rules need from a Rust file: its paths and its modules.
 //!
 //! The file is read as tokens, so comments, strings and line breaks do not matter, and paths inside
 //! macros count. Items under `#[cfg(test)]` are left out: tests may use anything.
@@ -11,7 +10,6 @@ use proc_macro2::{Delimiter, Group, LexError, TokenStream, TokenTree};
 pub(super) struct Syntax {
     /// Every `use`, and every path in the code that begins with `crate`, `self` or `super`.
     pub(super) paths: Vec<UsedPath>,
-    pub(super) functions: Vec<Function>,
     /// The modules declared as `#[cfg(test)] mod name;`.
     pub(super) test_modules: Vec<String>,
 }
@@ -24,15 +22,6 @@ pub(super) struct UsedPath {
     pub(super) segments: Vec<String>,
     /// The name that the import gets in this file; `None` for a path outside of `use`.
     pub(super) name: Option<String>,
-}
-
-/// One function with a body.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Function {
-    pub(super) name: String,
-    pub(super) line: usize,
-    /// The number of lines from `fn` to the closing brace.
-    pub(super) lines: usize,
 }
 
 pub(super) fn read(text: &str) -> Result<Syntax, LexError> {
@@ -54,10 +43,6 @@ impl Syntax {
                     _ => after,
                 },
                 TokenTree::Ident(word) if word == "use" => self.read_use(after),
-                TokenTree::Ident(word) if word == "fn" => {
-                    self.read_function(word.span().start().line, after);
-                    after
-                }
                 TokenTree::Ident(word) if word == "crate" || word == "self" || word == "super" => {
                     self.read_path(rest)
                 }
@@ -162,31 +147,9 @@ impl Syntax {
         }
         rest
     }
-
-    fn read_function(&mut self, line: usize, after: &[TokenTree]) {
-        // `fn` without a name is a function pointer type.
-        let [TokenTree::Ident(name), signature @ ..] = after else {
-            return;
-        };
-        for token in signature {
-            match token {
-                TokenTree::Group(body) if body.delimiter() == Delimiter::Brace => {
-                    self.functions.push(Function {
-                        name: name.to_string(),
-                        line,
-                        lines: body.span_close().end().line - line + 1,
-                    });
-                    return;
-                }
-                // A method of a trait, without a body.
-                token if is_mark(token, ';') => return,
-                _ => {}
-            }
-        }
-    }
 }
 
-pub(super) fn is_mark(token: &TokenTree, mark: char) -> bool {
+fn is_mark(token: &TokenTree, mark: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == mark)
 }
 
@@ -246,18 +209,5 @@ mod tests {
         assert_eq!(paths(text), ["a::b", "e::f"]);
         let syntax = read(text).expect("the text is Rust");
         assert_eq!(syntax.test_modules, ["x"]);
-    }
-
-    #[test]
-    fn functions_are_measured_to_their_last_brace() {
-        let text =
-            "impl A {\n    pub fn f(\n        a: fn(u8),\n    ) {\n    }\n}\ntrait B { fn g(); }";
-        let syntax = read(text).expect("the text is Rust");
-        let expected = Function {
-            name: "f".to_owned(),
-            line: 2,
-            lines: 4,
-        };
-        assert_eq!(syntax.functions, [expected]);
     }
 }

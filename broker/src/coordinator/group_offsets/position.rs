@@ -26,7 +26,7 @@ impl CommittedOffset {
         (self.offset, self.leader_epoch.or(before_loss))
     }
 
-    /// Where a forced promotion has parted this log from the source's, which a copied offset counts.
+    /// A copied offset counts the source's log, from which a forced promotion parts here.
     fn end_of_copy(&self, image: &MetadataImage, index: i32) -> Option<i64> {
         let topic = image.mirrors.topic(self.topic_id)?;
         let has_parted = self.origin == Origin::Copied && topic.is_promoted() && topic.is_forced();

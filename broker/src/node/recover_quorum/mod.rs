@@ -83,7 +83,7 @@ pub enum Timing {
 /// The words for the user.
 #[derive(Debug)]
 pub struct Report {
-    /// What the recovery does.
+    /// The changes of the recovery.
     pub plan: String,
     /// The next steps.
     pub advice: String,

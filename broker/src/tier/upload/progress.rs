@@ -162,7 +162,7 @@ impl Tier {
         }
     }
 
-    /// Returns the ages of this broker's uploads, and of the checkpoint that it has found at its start.
+    /// Returns the ages of this broker's uploads, and of the checkpoint from before its start.
     fn update_freshness(&self, image: &MetadataImage) -> [Duration; 2] {
         let freshness = &mut *self.freshness.lock();
         let claim = image.tier.bucket();

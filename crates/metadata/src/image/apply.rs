@@ -263,10 +263,8 @@ impl MetadataImage {
         let topic = self.topics.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
         self.configs
             .remove(&ConfigResource::topic(Arc::clone(&topic.name)));
-        self.mirrors.remove_topic(
-            &topic,
-            crate::features::DURABILITY <= self.metadata_version(),
-        );
+        self.mirrors
+            .remove_topic(&topic, self.remembers_deleted_copies());
         self.tier.remove_topic(id, topic.partitions.len());
         Ok(())
     }
