@@ -1,86 +1,21 @@
 //! The broker serves every request version that it advertises.
 
+#[macro_use]
+#[path = "../../../crates/protocol/tests/apis/mod.rs"]
+mod apis;
+
 use std::collections::BTreeMap;
 
 use odradek_harness::broker::Broker;
 use odradek_protocol::{
-    ApiKey, ErrorCode, Message,
+    ApiKey, ErrorCode,
     messages::{
-        add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
-        add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse},
-        add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse},
-        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse},
-        alter_configs::{AlterConfigsRequest, AlterConfigsResponse},
-        alter_partition_reassignments::{
-            AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
-        },
-        alter_share_group_offsets::AlterShareGroupOffsetsRequest,
+        self,
         api_versions::{ApiVersionsRequest, ApiVersionsResponse},
-        consumer_group_describe::ConsumerGroupDescribeRequest,
-        consumer_group_heartbeat::ConsumerGroupHeartbeatRequest,
-        create_acls::{CreateAclsRequest, CreateAclsResponse},
-        create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse},
-        create_topics::{CreateTopicsRequest, CreateTopicsResponse},
-        delete_acls::{DeleteAclsRequest, DeleteAclsResponse},
-        delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse},
-        delete_records::{DeleteRecordsRequest, DeleteRecordsResponse},
-        delete_share_group_offsets::DeleteShareGroupOffsetsRequest,
-        delete_share_group_state::DeleteShareGroupStateRequest,
-        delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse},
-        describe_acls::{DescribeAclsRequest, DescribeAclsResponse},
-        describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse},
-        describe_cluster::{DescribeClusterRequest, DescribeClusterResponse},
-        describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse},
-        describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse},
-        describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse},
-        describe_producers::{DescribeProducersRequest, DescribeProducersResponse},
-        describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse},
-        describe_share_group_offsets::DescribeShareGroupOffsetsRequest,
-        describe_topic_partitions::{
-            DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
-        },
-        describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse},
-        describe_user_scram_credentials::{
-            DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
-        },
-        elect_leaders::{ElectLeadersRequest, ElectLeadersResponse},
-        end_txn::{EndTxnRequest, EndTxnResponse},
-        fetch::{FetchRequest, FetchResponse},
-        find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
-        heartbeat::{HeartbeatRequest, HeartbeatResponse},
-        incremental_alter_configs::{
-            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-        },
-        init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
-        initialize_share_group_state::InitializeShareGroupStateRequest,
-        join_group::{JoinGroupRequest, JoinGroupResponse},
-        leave_group::{LeaveGroupRequest, LeaveGroupResponse},
-        list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse},
-        list_groups::{ListGroupsRequest, ListGroupsResponse},
-        list_offsets::{ListOffsetsRequest, ListOffsetsResponse},
-        list_partition_reassignments::{
-            ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
-        },
-        list_transactions::{ListTransactionsRequest, ListTransactionsResponse},
-        metadata::{MetadataRequest, MetadataResponse},
-        offset_commit::{OffsetCommitRequest, OffsetCommitResponse},
-        offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse},
-        offset_fetch::{OffsetFetchRequest, OffsetFetchResponse},
-        offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse},
+        fetch::FetchResponse,
+        metadata::MetadataRequest,
+        offset_fetch::OffsetFetchRequest,
         produce::{ProduceRequest, ProduceResponse},
-        read_share_group_state::ReadShareGroupStateRequest,
-        read_share_group_state_summary::ReadShareGroupStateSummaryRequest,
-        remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse},
-        share_acknowledge::ShareAcknowledgeRequest,
-        share_fetch::ShareFetchRequest,
-        share_group_describe::ShareGroupDescribeRequest,
-        share_group_heartbeat::ShareGroupHeartbeatRequest,
-        sync_group::{SyncGroupRequest, SyncGroupResponse},
-        txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse},
-        unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse},
-        update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse},
-        write_share_group_state::WriteShareGroupStateRequest,
-        write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse},
     },
     request::Request,
 };
@@ -186,127 +121,49 @@ fn what_is_advertised_is_answered_in_every_version() {
         client_software_version: "1".to_owned(),
         ..Default::default()
     };
-    each_version::<_, ApiVersionsResponse>(&mut wire, &software);
+    each_version(&mut wire, &software);
     let produce = ProduceRequest {
         acks: 1,
         ..Default::default()
     };
-    each_version::<_, ProduceResponse>(&mut wire, &produce);
-    each_version::<_, FetchResponse>(&mut wire, &FetchRequest::default());
-    each_version::<_, ListOffsetsResponse>(&mut wire, &ListOffsetsRequest::default());
-    each_version::<_, MetadataResponse>(
-        &mut wire,
-        &MetadataRequest {
-            topics: Some(Vec::new()),
-            ..Default::default()
-        },
-    );
-    each_version::<_, CreateTopicsResponse>(&mut wire, &CreateTopicsRequest::default());
-    each_version::<_, DeleteTopicsResponse>(&mut wire, &DeleteTopicsRequest::default());
-    each_version::<_, InitProducerIdResponse>(&mut wire, &InitProducerIdRequest::default());
-    each_version::<_, OffsetForLeaderEpochResponse>(
-        &mut wire,
-        &OffsetForLeaderEpochRequest::default(),
-    );
-    each_version::<_, DescribeConfigsResponse>(&mut wire, &DescribeConfigsRequest::default());
-    each_version::<_, AlterConfigsResponse>(&mut wire, &AlterConfigsRequest::default());
-    each_version::<_, IncrementalAlterConfigsResponse>(
-        &mut wire,
-        &IncrementalAlterConfigsRequest::default(),
-    );
-    each_version::<_, OffsetCommitResponse>(&mut wire, &OffsetCommitRequest::default());
-    let all_topics = OffsetFetchRequest {
+    each_version(&mut wire, &produce);
+    let metadata = MetadataRequest {
         topics: Some(Vec::new()),
         ..Default::default()
     };
-    each_version::<_, OffsetFetchResponse>(&mut wire, &all_topics);
-    each_version::<_, OffsetDeleteResponse>(&mut wire, &OffsetDeleteRequest::default());
-    each_version::<_, FindCoordinatorResponse>(&mut wire, &FindCoordinatorRequest::default());
-    each_version::<_, JoinGroupResponse>(&mut wire, &JoinGroupRequest::default());
-    each_version::<_, SyncGroupResponse>(&mut wire, &SyncGroupRequest::default());
-    each_version::<_, HeartbeatResponse>(&mut wire, &HeartbeatRequest::default());
-    each_version::<_, LeaveGroupResponse>(&mut wire, &LeaveGroupRequest::default());
-    each_version::<_, DescribeGroupsResponse>(&mut wire, &DescribeGroupsRequest::default());
-    each_version::<_, ListGroupsResponse>(&mut wire, &ListGroupsRequest::default());
-    each_version::<_, DeleteGroupsResponse>(&mut wire, &DeleteGroupsRequest::default());
-    each_version::<_, DescribeClusterResponse>(&mut wire, &DescribeClusterRequest::default());
-    each_version::<_, DeleteRecordsResponse>(&mut wire, &DeleteRecordsRequest::default());
-    each_version::<_, CreatePartitionsResponse>(&mut wire, &CreatePartitionsRequest::default());
-    each_version::<_, DescribeLogDirsResponse>(&mut wire, &DescribeLogDirsRequest::default());
-    each_version::<_, DescribeProducersResponse>(&mut wire, &DescribeProducersRequest::default());
-    each_version::<_, ElectLeadersResponse>(&mut wire, &ElectLeadersRequest::default());
-    each_version::<_, AlterPartitionReassignmentsResponse>(
-        &mut wire,
-        &AlterPartitionReassignmentsRequest::default(),
-    );
-    each_version::<_, ListPartitionReassignmentsResponse>(
-        &mut wire,
-        &ListPartitionReassignmentsRequest::default(),
-    );
-    answers_about_the_quorum(&mut wire);
-    each_version::<_, ListConfigResourcesResponse>(
-        &mut wire,
-        &ListConfigResourcesRequest::default(),
-    );
-    each_version::<_, DescribeTopicPartitionsResponse>(
-        &mut wire,
-        &DescribeTopicPartitionsRequest::default(),
-    );
-    each_version::<_, DescribeAclsResponse>(&mut wire, &DescribeAclsRequest::default());
-    each_version::<_, CreateAclsResponse>(&mut wire, &CreateAclsRequest::default());
-    each_version::<_, DeleteAclsResponse>(&mut wire, &DeleteAclsRequest::default());
-    each_version::<_, DescribeClientQuotasResponse>(
-        &mut wire,
-        &DescribeClientQuotasRequest::default(),
-    );
-    each_version::<_, AlterClientQuotasResponse>(&mut wire, &AlterClientQuotasRequest::default());
-    each_version::<_, DescribeUserScramCredentialsResponse>(
-        &mut wire,
-        &DescribeUserScramCredentialsRequest::default(),
-    );
-    answers_about_transactions(&mut wire);
+    each_version(&mut wire, &metadata);
+    let offsets = OffsetFetchRequest {
+        topics: Some(Vec::new()),
+        ..Default::default()
+    };
+    each_version(&mut wire, &offsets);
+    with_defaults(&mut wire);
 }
 
-#[test]
-fn the_requests_of_consumer_groups_and_share_groups_are_answered_in_every_version() {
-    fn answers<Q: Request + Default>(wire: &mut Wire) {
-        each_version::<Q, Q::Response>(wire, &Q::default());
-    }
-    let broker = Broker::start();
-    let wire = &mut Wire::connect(&broker);
-    answers::<ConsumerGroupHeartbeatRequest>(wire);
-    answers::<ConsumerGroupDescribeRequest>(wire);
-    answers::<ShareGroupHeartbeatRequest>(wire);
-    answers::<ShareGroupDescribeRequest>(wire);
-    answers::<ShareFetchRequest>(wire);
-    answers::<ShareAcknowledgeRequest>(wire);
-    answers::<InitializeShareGroupStateRequest>(wire);
-    answers::<ReadShareGroupStateRequest>(wire);
-    answers::<WriteShareGroupStateRequest>(wire);
-    answers::<DeleteShareGroupStateRequest>(wire);
-    answers::<ReadShareGroupStateSummaryRequest>(wire);
-    answers::<DescribeShareGroupOffsetsRequest>(wire);
-    answers::<AlterShareGroupOffsetsRequest>(wire);
-    answers::<DeleteShareGroupOffsetsRequest>(wire);
+/// The defaults of these requests are not valid in every version, or belong to a login.
+const NEEDS_MORE: [ApiKey; 6] = {
+    use ApiKey::{ApiVersions, Metadata, OffsetFetch, Produce, SaslAuthenticate, SaslHandshake};
+    [
+        ApiVersions,
+        Produce,
+        Metadata,
+        OffsetFetch,
+        SaslHandshake,
+        SaslAuthenticate,
+    ]
+};
+
+macro_rules! with_defaults {
+    ($( $module:ident $key:ident: $request:ident, $response:ident; )*) => {
+        fn with_defaults(wire: &mut Wire) {
+            $( if !ApiKey::$key.is_between_brokers() && !NEEDS_MORE.contains(&ApiKey::$key) {
+                each_version(wire, &messages::$module::$request::default());
+            } )*
+        }
+    };
 }
 
-fn answers_about_transactions(wire: &mut Wire) {
-    each_version::<_, ListTransactionsResponse>(wire, &ListTransactionsRequest::default());
-    each_version::<_, DescribeTransactionsResponse>(wire, &DescribeTransactionsRequest::default());
-    each_version::<_, AddPartitionsToTxnResponse>(wire, &AddPartitionsToTxnRequest::default());
-    each_version::<_, AddOffsetsToTxnResponse>(wire, &AddOffsetsToTxnRequest::default());
-    each_version::<_, EndTxnResponse>(wire, &EndTxnRequest::default());
-    each_version::<_, WriteTxnMarkersResponse>(wire, &WriteTxnMarkersRequest::default());
-    each_version::<_, TxnOffsetCommitResponse>(wire, &TxnOffsetCommitRequest::default());
-}
-
-fn answers_about_the_quorum(wire: &mut Wire) {
-    each_version::<_, DescribeQuorumResponse>(wire, &DescribeQuorumRequest::default());
-    each_version::<_, AddRaftVoterResponse>(wire, &AddRaftVoterRequest::default());
-    each_version::<_, RemoveRaftVoterResponse>(wire, &RemoveRaftVoterRequest::default());
-    each_version::<_, UpdateFeaturesResponse>(wire, &UpdateFeaturesRequest::default());
-    each_version::<_, UnregisterBrokerResponse>(wire, &UnregisterBrokerRequest::default());
-}
+for_each_api! { with_defaults }
 
 /// Consoles and operators read the version of a cluster from `metadata.version`.
 #[test]
@@ -353,11 +210,10 @@ fn the_upgrade_guide_finalizes_and_explains_the_highest_feature_levels() {
     assert_eq!(printed, highest);
 }
 
-fn each_version<Q: Message, A: Message>(wire: &mut Wire, request: &Q) {
-    let (_, min, max) = ADVERTISED.iter().find(|(key, ..)| *key == Q::KEY).unwrap();
-    for version in (*min).max(Q::VERSIONS.min)..=(*max).min(Q::VERSIONS.max) {
+fn each_version<Q: Request>(wire: &mut Wire, request: &Q) {
+    for version in Q::VERSIONS.iter() {
         // Decoding checks that the response has this version and that no bytes are left over.
-        let _: A = wire.call(version, request);
+        let _: Q::Response = wire.call(version, request);
     }
 }
 

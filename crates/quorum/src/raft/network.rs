@@ -93,7 +93,7 @@ pub(crate) struct Peer {
 pub(crate) enum Occupant {
     Nobody,
     Voter(Location),
-    /// A voter of an older version, which does not say who it is.
+    /// A node that answers, but does not say who it is.
     Unnamed,
     /// Another process with the node id of this voter.
     Duplicate {
