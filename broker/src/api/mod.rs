@@ -317,11 +317,10 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         }};
     }
     Ok(match key {
-        ApiKey::ApiVersions if !key.supported().contains(reply.version) => Box::pin(async move {
-            reply
-                .in_version_0()
-                .with(api_versions::unsupported_version())
-        }),
+        ApiKey::ApiVersions if !key.supported().contains(reply.version) => {
+            let versions = api_versions::unsupported_version();
+            Box::pin(ready(reply.in_version_0().with(versions)))
+        }
         ApiKey::ApiVersions => answer!(api_versions::handle),
         ApiKey::Produce => start_produce(ctx, reply, request.decode_body()?),
         ApiKey::ListOffsets => answer!(records::list_offsets::handle),

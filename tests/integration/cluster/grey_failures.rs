@@ -37,7 +37,7 @@ struct Proxied {
 }
 
 impl Proxied {
-    async fn start() -> Self {
+    fn start() -> Self {
         let mut plan = Plan::new();
         let mut ports = Vec::new();
         let mut peers = Vec::new();
@@ -120,7 +120,7 @@ impl Proxied {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_controller_that_nobody_can_call_resigns() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     let blocked = proxied.controller_among(&[1, 2, 3]);
     let others = [blocked % 3 + 1, (blocked + 1) % 3 + 1];
     proxied.create(&others, 1).await;
@@ -131,7 +131,7 @@ async fn a_controller_that_nobody_can_call_resigns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_no_follower_reaches_is_replaced_until_the_fault_ends() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     proxied.create(&[1, 2, 3], 1).await;
     proxied.peers[0].block(true);
     proxied.commit(2, 0, 10).await;
@@ -141,7 +141,7 @@ async fn a_leader_that_no_follower_reaches_is_replaced_until_the_fault_ends() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dropped_connections_are_replaced_before_their_timeouts() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     proxied.create(&[1, 2, 3], 1).await;
     for proxy in proxied.peers.iter().chain(&proxied.controllers) {
         proxy.drop_flows();
@@ -155,7 +155,7 @@ async fn dropped_connections_are_replaced_before_their_timeouts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_catches_up_although_one_response_takes_many_seconds() {
-    let mut proxied = Proxied::start().await;
+    let mut proxied = Proxied::start();
     proxied.create(&[1, 2, 3], 1).await;
     proxied.cluster.broker_mut(3).stop();
     // The first response has only the first record, and shows that the follower is behind.
@@ -168,7 +168,7 @@ async fn a_follower_catches_up_although_one_response_takes_many_seconds() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_fetcher_copies_a_part_of_the_partitions() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     proxied.create(&[1, 2], 8).await;
     for partition in 0..8 {
         proxied.commit(1, partition, BUSY_BYTES).await;
@@ -178,7 +178,7 @@ async fn each_fetcher_copies_a_part_of_the_partitions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_misses_its_own_fencing_sends_its_clients_away() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     let blocked = proxied.controller_among(&[1, 2, 3]);
     let broker = proxied.cluster.broker(blocked);
     let mut wire = Wire::connect(broker);
@@ -195,7 +195,7 @@ async fn a_broker_that_misses_its_own_fencing_sends_its_clients_away() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_produce_waits_for_its_timeout_at_a_broker_that_misses_its_own_fencing() {
-    let proxied = Proxied::start().await;
+    let proxied = Proxied::start();
     let blocked = proxied.controller_among(&[1, 2, 3]);
     proxied.create(&[blocked, blocked % 3 + 1], 1).await;
     let topic = proxied.cluster.topic_on(blocked, "t").await;

@@ -155,7 +155,7 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
     let options = format!("--command-config {}", config.path().display());
 
     let down: &[_] = if outage == Outage::None { &[] } else { &[2, 3] };
-    for it in down.iter() {
+    for it in down {
         cluster.broker_mut(*it).kill();
     }
     wait::until("the quorum is missed", || {
@@ -172,10 +172,10 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
             _ => Vec::from_iter(asking).into_iter().map(end).collect(),
         }
     });
-    for it in down.iter() {
+    for it in down {
         cluster.broker_mut(*it).launch_again();
     }
-    for it in down.iter() {
+    for it in down {
         cluster.broker_mut(*it).wait_until_ready();
     }
     wait::until("all replicas are in sync", || {

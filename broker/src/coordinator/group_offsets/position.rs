@@ -75,7 +75,73 @@ fn epoch_before_possible_loss(partition: &PartitionImage) -> Option<LeaderEpoch>
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+    use odradek_metadata::{
+        mirror::{
+            MirrorPartitionRecord, MirrorTopicRecord, Promoted, Promotion, PromotionMode,
+            TopicState,
+        },
+        records::{PartitionRecord, TopicRecord},
+    };
+    use odradek_protocol::{Uuid, group_records::OffsetValue};
+
     use super::*;
+
+    #[test]
+    fn after_a_forced_promotion_and_a_loss_the_lower_offset_counts() {
+        let topic_id = Uuid::from_u128(7);
+        let position = |first_offset| {
+            let loss = Loss {
+                leader_epoch: 3,
+                first_offset,
+                ..Loss::default()
+            };
+            let partition = PartitionRecord {
+                topic_id,
+                losses: vec![loss],
+                ..Default::default()
+            };
+            let promotion = Some(Promotion {
+                mode: PromotionMode::Forced,
+                ..Promotion::default()
+            });
+            let state = TopicState::Writable;
+            let promoted = Some(Promoted {
+                end: 50,
+                ..Promoted::default()
+            });
+            let mut image = MetadataImage::default();
+            for record in [
+                TopicRecord {
+                    name: "t".to_owned(),
+                    topic_id,
+                }
+                .into(),
+                partition.into(),
+                MirrorTopicRecord {
+                    topic_id,
+                    state,
+                    promotion,
+                    ..Default::default()
+                }
+                .into(),
+                MirrorPartitionRecord {
+                    topic_id,
+                    promoted,
+                    ..Default::default()
+                }
+                .into(),
+            ] {
+                image.apply(record, 1).unwrap();
+            }
+            let mut committed = CommittedOffset::from(OffsetValue::default());
+            committed.topic_id = topic_id;
+            committed.offset = 90;
+            committed.origin = Origin::Copied;
+            committed.position(&image, 0).0
+        };
+        assert_eq!([40, 60].map(position), [40, 50]);
+    }
 
     #[test]
     fn a_position_from_before_a_loss_stays_one_when_it_is_committed_after_the_loss() {
