@@ -4,16 +4,13 @@
 # A step fails with its first failing command. Bash ignores `set -e` in everything that runs as a
 # condition, so never call these functions after `if`, or before `&&` or `||`.
 
-named=() started=() background_steps=() background=
+SKIPPED='^([a-z -]+: )?skipped: '
+named=() started=()
 
 die() { printf '.ci/run: %s\n' "$*" >&2; exit 2; }
 
-# Ends a step that cannot run on this machine.
-skip() {
-  printf 'skipped: %s\n' "$*"
-  touch "$logs/$step.skipped"
-  exit 0
-}
+# Fails a step that cannot run on this machine.
+lacks() { printf 'cannot run: %s\n' "$*"; exit 1; }
 
 all_steps() { compgen -A function step_ | sed 's/^step_//; s/_/-/g'; }
 
@@ -32,28 +29,27 @@ begin_run() {
   mkdir -p "$logs"
 }
 
-is_late() { [ "$SECONDS" -ge $((${CI_MINUTES:-75} * 60)) ]; }
-
 # Runs one step, and writes its log and its result.
 execute() {
   local step=$1 begin=$SECONDS result=passed
   printf '\n== %s (after %d s)\n' "$step" "$SECONDS"
   set +e
   # Bash lets a background job ignore two signals, and the tested programs would inherit that.
-  (trap - INT QUIT; set -e; ! is_late || skip "no time is left"; "step_${step//-/_}") >"$logs/$step.log" 2>&1 &
+  (trap - INT QUIT; set -e; "step_${step//-/_}") >"$logs/$step.log" 2>&1 &
   # No pipe: a server that the step has left behind would keep it open.
   touch "$logs/$step.log"
   tail --pid=$! --sleep-interval=0.1 --lines=+1 --follow "$logs/$step.log"
   wait $! || result=FAILED
   set -e
-  if [ -e "$logs/$step.skipped" ]; then result=skipped; fi
+  # A command that lacks a tool says so, and goes on. Only single tests may need more of the kernel
+  # than a machine allows, and the summary names them.
+  if [ "$step" != tests ] && grep -qaE "$SKIPPED" "$logs/$step.log"; then result=FAILED; fi
   echo "$result $((SECONDS - begin))" >"$logs/$step.result"
 }
 
-# Runs each of the steps that no other worker has taken: work live|buffered|idle STEP...
+# Runs each of the steps that no other worker has taken: work live|buffered STEP...
 work() {
   local mode=$1 step
-  if [ "$mode" = idle ]; then renice -n 19 -p "$BASHPID" >/dev/null; fi
   for step in "${@:2}"; do
     if ! is_chosen "$step" || ! mkdir "$logs/$step.taken" 2>/dev/null; then continue; fi
     if [ "$mode" = live ]; then
@@ -115,49 +111,23 @@ side_by_side() {
   wait "${workers[@]}" || true
 }
 
-# Runs the steps one by one with the lowest priority, until `await_background`.
-in_background() {
-  expect_results "$@"
-  start_worker idle "$@" >"$logs/background"
-  background=$! background_steps=("$@")
-}
-
-await_background() {
-  local step
-  while kill -0 "$background" 2>/dev/null && ! is_late; do sleep 0.2; done
-  if is_late && kill -- "-$background" 2>/dev/null; then
-    for step in "${background_steps[@]}"; do
-      if [ -e "$logs/$step.result" ]; then continue; fi
-      echo "skipped: no time is left" >>"$logs/$step.log"
-      echo "skipped 0" >"$logs/$step.result"
-    done
-  fi
-  wait "$background" || true
-  cat "$logs/background"
-}
-
 # Prints the summary, and ends the script. The totals count tests and steps.
 end_run() {
   local step result seconds notes passed=0 failed=0 skipped=0
   for step in "${named[@]}"; do
     if [[ " ${started[*]} " != *" $step "* ]]; then started+=("$step"); fi
   done
-  local totals=$'([0-9]+) passed, ([0-9]+) failed, [0-9]+ skipped$'
+  local totals=$'([0-9]+) passed, ([0-9]+) failed, ([0-9]+) skipped$'
   if [[ $(tail -n 1 "$logs/tests.log" 2>/dev/null) =~ $totals ]]; then
-    passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]}
+    passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]} skipped=${BASH_REMATCH[3]}
   fi
   printf '\n== summary (logs: %s)\n' "$logs"
   for step in "${started[@]}"; do
     read -r result seconds <<<"$(result_of "$step")"
     printf '%-20s %-8s %5d s\n' "$step" "$result" "$seconds"
-    case $result in
-      passed) passed=$((passed + 1)) ;;
-      skipped) ;;
-      *) failed=$((failed + 1)) ;;
-    esac
-    if notes=$(grep -saE '^([a-z -]+: )?skipped: ' "$logs/$step.log" | sort -u); then
+    if [ "$result" = passed ]; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+    if notes=$(grep -saE "$SKIPPED|^cannot run: " "$logs/$step.log" | sort -u); then
       printf '    %s\n' "${notes//$'\n'/$'\n'    }"
-      skipped=$((skipped + $(wc -l <<<"$notes")))
     fi
   done
   printf '%-29s %5d s\n\n' "whole run" "$SECONDS"

@@ -14,7 +14,7 @@ step_shellcheck() {
     --exclude=SC1090,SC2120,SC2164 tests/e2e/scenarios/*/steps tests/e2e/lib/{logs,report,reset}
 }
 
-need_go() { from_conda go go-nocgo 1.27 || skip "install Go or micromamba"; }
+need_go() { from_conda go go-nocgo 1.27 || lacks "install Go or micromamba"; }
 
 step_go() {
   need_go
@@ -27,7 +27,7 @@ step_go() {
   go test ./stress
 }
 
-need_python() { has_python || skip "install Python $(<.python-version) or micromamba"; }
+need_python() { has_python || lacks "install Python $(<.python-version) or micromamba"; }
 
 step_python() {
   local folder=xtask/clients/defaults venv=$CARGO_TARGET_DIR/tools/ruff
@@ -37,22 +37,22 @@ step_python() {
 }
 
 step_workflows() {
-  from_conda actionlint actionlint 1.7.12 || skip "install actionlint or micromamba"
+  from_conda actionlint actionlint 1.7.12 || lacks "install actionlint or micromamba"
   actionlint
 }
 
 step_runner() { .ci/self-test; }
 
 step_chart() {
-  from_conda helm kubernetes-helm 4.2.0 || skip "install helm or micromamba"
-  unpack_promtool || true
+  from_conda helm kubernetes-helm 4.2.0 || lacks "install helm or micromamba"
+  unpack_promtool || lacks "install promtool"
   tests/e2e/scenarios/chart/offline
 }
 
 # The oldest Kubernetes that the chart allows, and the newest that conda-forge has.
 step_api_server() {
   local oldest newest=1.34 version
-  have micromamba || skip "install micromamba"
+  have micromamba || lacks "install micromamba"
   oldest=$(grep -oP '^kubeVersion: ">=\K\d+\.\d+' charts/odradek-operator/Chart.yaml)
   from_conda helm kubernetes-helm 4.2.0
   exactly_from_conda etcd etcd 3.4.16
@@ -96,58 +96,43 @@ step_build() {
 }
 
 step_tests() {
-  unpack_promtool || true
+  unpack_promtool || lacks "install promtool"
   scripts/test --all
 }
 
-# simulate SEEDS SECONDS FLAG...
-# A slow machine stops after that time, unless SIM_SEEDS is set, and the summary names what it left
-# out. Such a run cannot be expected to have had every kind of event.
-simulate() {
-  local flags=(--jobs 2 --seeds "$1" "${@:3}") output status=0 ran
-  [ -n "${SIM_SEEDS:-}" ] || flags+=(--seconds "$2")
-  output=$(cargo xtask sim "${flags[@]}" 2>&1) || status=$?
-  echo "$output"
-  ran=$(sed -n 's/^\([0-9]*\) seeds in [0-9]* s$/\1/p' <<<"$output")
-  if [ "${ran:-$1}" -lt "$1" ] && [[ $status = 0 || $output = *"the run proves too little"* ]]; then
-    echo "skipped: $(($1 - ran)) of the $1 seeds of sim ${*:3}, after $2 s"
-    status=0
-  fi
-  return "$status"
-}
+simulate() { cargo xtask sim --jobs 2 --seeds "$@"; }
 
 # Every run uses the same seeds, and a seed gives the same result on every machine.
 step_sim() {
   local seeds=${SIM_SEEDS:-20}
-  simulate $((seeds * 5)) 60 --brokers 1
-  simulate $((seeds * 2)) 90 --brokers 3 --allow-missing-events
-  simulate $((seeds / 5)) 40 --brokers 3 --bucket --allow-missing-events
-  simulate $((seeds / 10)) 30 --brokers 3 --controllers --bucket --allow-missing-events
-  simulate $((seeds / 10)) 30 --brokers 3 --mirror --allow-missing-events
-  simulate $((seeds / 2)) 50 --brokers 5 --allow-missing-events
-  simulate "$seeds" 30 --brokers 3 --blackouts --allow-missing-events
-  simulate $((seeds / 10)) 30 --brokers 3 --relay --allow-missing-events
-  simulate 1 60 --brokers 3 --slow-store
-  simulate 2 30 --brokers 3 --slow-disk
-  simulate 4 30 --brokers 3 --sick-disk
-  simulate 6 40 --brokers 3 --elections
+  simulate $((seeds * 5)) --brokers 1
+  simulate $((seeds * 2)) --brokers 3 --allow-missing-events
+  simulate $((seeds / 5)) --brokers 3 --bucket --allow-missing-events
+  simulate $((seeds / 10)) --brokers 3 --controllers --bucket --allow-missing-events
+  simulate $((seeds / 10)) --brokers 3 --mirror --allow-missing-events
+  simulate $((seeds / 2)) --brokers 5 --allow-missing-events
+  simulate "$seeds" --brokers 3 --blackouts --allow-missing-events
+  simulate $((seeds / 10)) --brokers 3 --relay --allow-missing-events
+  simulate 1 --brokers 3 --slow-store
+  simulate 2 --brokers 3 --slow-disk
+  simulate 4 --brokers 3 --sick-disk
+  simulate 6 --brokers 3 --elections
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
 
-need_s3_server() { cargo xtask bucket --install || skip "install SeaweedFS or micromamba"; }
+need_s3_server() { cargo xtask bucket --install || lacks "install SeaweedFS or micromamba"; }
 
 step_bucket() {
   need_s3_server
   cargo xtask bucket
 }
 
-has_release() {
+need_release() {
   release=$(grep -v '^#' tests/released/commit)
-  git cat-file -e "$release" 2>/dev/null
+  git cat-file -e "$release" 2>/dev/null || git fetch --quiet origin "$release" ||
+    lacks "this clone lacks the commit in tests/released/commit"
 }
-
-need_release() { has_release || skip "this clone lacks the commit in tests/released/commit"; }
 
 step_last_release() {
   need_release
@@ -161,25 +146,25 @@ step_soak() {
     slow-disk sick-disk full-disk stuck-log store-outage)
   local flags=(--debug --minutes 0 --faults "$(IFS=,; echo "${faults[*]}")")
   need_s3_server
-  from_conda go go-nocgo 1.27 || true
-  has_release || flags+=(--no-upgrade)
+  need_go
+  need_release
   cargo xtask soak "${flags[@]}"
 }
 
-# The nightly workflow also upgrades from older commits.
 step_upgrade() {
   need_release
   cargo xtask upgrade --rate 500 --from "$release"
 }
 
-# Tests this broker with every real client whose toolchain is installed. Only the most useful cheap
-# cases run. `cargo xtask compat` runs all cases, also on Apache Kafka.
 step_apis() {
-  type mvn jar >/dev/null 2>&1 || skip "the message definitions need Maven and a JDK"
+  type mvn jar >/dev/null 2>&1 || lacks "the message definitions need Maven and a JDK"
   cargo xtask apis
 }
 
+# Tests this broker with every real client. Only the most useful cheap cases run.
+# `cargo xtask compat` runs all cases, also on Apache Kafka.
 step_clients() {
+  need_go
   local cases=(produce-zstd consume-from-beginning group-join-leave group-member-death
     commit-and-resume offsets-admin create-partitions delete-records incremental-alter-configs
     error-unknown-topic)
@@ -191,14 +176,14 @@ step_clients() {
 }
 
 step_image() {
-  unshare --mount --net true 2>/dev/null || skip "the containers need root"
+  unshare --mount --net true 2>/dev/null || lacks "the containers need root"
   cargo xtask image --debug
   tests/image/run
 }
 
 step_console() {
   [ "$(node --print 'parseInt(process.versions.node)')" -ge 26 ] ||
-    skip "the tests need Node.js 26, and this is $(node --version)"
+    lacks "the tests need Node.js 26, and this is $(node --version)"
   need_python
   unpack_nginx
   cargo xtask console
@@ -214,7 +199,7 @@ step_kubernetes() {
     export ODRADEK_KUBE_FIXTURE KUBE_FIXTURE_DIR=${KUBE_FIXTURE_DIR:-$HOME/.cache/kube-fixture}
   fi
   if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && ! kind get clusters >/dev/null 2>&1; then
-    skip "ODRADEK_KUBE_FIXTURE names no folder, and there is no kind with a container engine"
+    lacks "ODRADEK_KUBE_FIXTURE names no folder, and there is no kind with a container engine"
   fi
   cargo xtask e2e readme deleted-pod
 }

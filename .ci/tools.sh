@@ -17,9 +17,13 @@ install_tools() {
     need_for_image
   fi
   # shellcheck disable=SC2154  # a flag of .ci/run
-  if ! "$quick" && is_chosen console; then
-    have chromium-browser || have google-chrome || need "${CHROMIUM:-chromium}" chromium
+  if ! "$quick"; then
+    need kcat kcat
     need npm "nodejs npm"
+  fi
+  # shellcheck disable=SC2154  # a flag of .ci/run
+  if "$long" || is_named console; then
+    have chromium-browser || have google-chrome || need "${CHROMIUM:-chromium}" chromium
   fi
   provide
   cargo --version

@@ -27,11 +27,9 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
       # `.ci/run` installs packages only as root.
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static netcat-openbsd lua5.1 strace zlib1g-dev
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static kcat netcat-openbsd lua5.1 strace zlib1g-dev
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 && echo "$HOME/go/bin" >>"$GITHUB_PATH"
-      - run: .ci/run --long
-      # The step `image` needs root. The step `kubernetes` has built the archives.
-      - run: sudo tests/image/run
+      - run: .ci/run
 
   kubernetes:
     runs-on: ubuntu-24.04

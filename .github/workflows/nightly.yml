@@ -35,6 +35,21 @@ jobs:
       # Each run has its own million seeds.
       - run: cargo xtask ${{ matrix.simulation }} --jobs "$(nproc)" --seeds 1000000 --seed "${GITHUB_RUN_NUMBER}000000"
 
+  all-steps:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/toolchains
+      - name: Install micromamba for the servers of the tests
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          echo "$RUNNER_TEMP/mamba/bin" >>"$GITHUB_PATH"
+      # Containers and network faults need root.
+      - run: sudo --preserve-env env "PATH=$PATH" SIM_SEEDS=200 .ci/run --long
+
   # `.ci/run` calls `scripts/test --all`, which has another build.
   quick-tests:
     runs-on: ubuntu-24.04
@@ -51,7 +66,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [mutants, upgrade --rate 500, compat tables]
+        command: [mutants, compat tables]
     env:
       CARGO_PROFILE_DEV_DEBUG: "0"
     steps:
