@@ -47,7 +47,7 @@ pub(crate) struct Transactor {
 enum Asked {
     /// The creation of a topic. The metadata shows the result.
     Creation,
-    TransactorStep(TransactorStep),
+    Step(TransactorStep),
 }
 
 impl Transactor {
