@@ -193,7 +193,7 @@ impl Client for Transactor {
         let code = self.session.take_answer(step, answer, &mut world.ledger)?;
         match (step, code) {
             (TransactorStep::LateEnd { .. } | TransactorStep::LateProduce, _) => {
-                world.count(Event::LateRequest)
+                world.count(Event::LateRequest);
             }
             (TransactorStep::UnaddedProduce, ErrorCode::None) => {
                 return Err(format!(
