@@ -50,6 +50,8 @@ enter_copy() {
   echo "gitdir: $(git rev-parse --absolute-git-dir)" >"$new/.git"
   # The Dockerfile takes the image from the clone.
   ln -s "$PWD/target" "$new/target"
+  # A build script that watches a folder would run again, and its crate would compile again.
+  find "$new" -type d -exec touch --date 2001-01-01 {} +
   rm -rf "$copy"
   mv "$new" "$copy"
   cd "$copy" || return
