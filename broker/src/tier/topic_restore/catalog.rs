@@ -35,6 +35,8 @@ pub(super) struct Catalog {
     read: BTreeMap<CheckpointName, i64>,
     topics: BTreeMap<Uuid, (CheckpointName, BackupTopic)>,
     ended: BTreeMap<Uuid, EndedTopic>,
+    /// The base of the last sweep. A topic that was deleted before it has expired.
+    swept_to: Option<CheckpointName>,
     /// The last deleted topic for whose ending a lookup has waited.
     pub(super) awaited: Option<Uuid>,
 }
@@ -81,6 +83,10 @@ impl Catalog {
         image: &MetadataImage,
     ) -> Result<(), StoreError> {
         let newest = image.tier.bucket().map(|it| (it.generation, it.checkpoint));
+        self.swept_to = image.tier.bucket().map(|it| CheckpointName {
+            generation: it.generation,
+            sequence: it.swept_to,
+        });
         let mut names: BTreeSet<_> = bucket.checkpoints().await?.iter().map(|it| it.0).collect();
         names.retain(|it| Some((it.generation, it.sequence)) <= newest);
         self.read.retain(|it, _| names.contains(it));
@@ -124,9 +130,14 @@ impl Catalog {
         let mut all = self.topics.clone();
         for (id, ended) in &self.ended {
             let before = self.read.range(..=ended.newest).next_back();
+            // The ending is a topic's youngest object, so it outlives the records.
+            let has_expired = self.swept_to.is_some_and(|base| {
+                base.generation == ended.newest.generation && ended.newest < base
+            });
+            let first = self.read.first_key_value().filter(|_| !has_expired);
             if let Some(known) = all.get_mut(id) {
                 known.1.offsets = known.1.offsets.max(ended.topic.offsets);
-            } else if let Some((&name, &time_ms)) = before.or_else(|| self.read.first_key_value()) {
+            } else if let Some((&name, &time_ms)) = before.or(first) {
                 all.insert(
                     *id,
                     (
@@ -239,6 +250,26 @@ pub(super) fn describe(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_ending_that_has_outlived_its_records_lists_no_topic() {
+        let point = |sequence| CheckpointName {
+            generation: 1,
+            sequence,
+        };
+        let ended = EndedTopic {
+            newest: point(4),
+            topic: BackupTopic::default(),
+            is_complete: true,
+        };
+        let mut catalog = Catalog::default();
+        catalog.ended.insert(Uuid::from_u128(1), ended);
+        catalog.read.insert(point(5), 0);
+        for (base, listed) in [(4, 1), (5, 0)] {
+            catalog.swept_to = Some(point(base));
+            assert_eq!(catalog.all().len(), listed);
+        }
+    }
 
     /// Topic `n` has `offsets[n - 1]`, and its last restore point is `n`. Id 0 is none.
     fn choose(offsets: &[i64], wanted: u128, existing: u128) -> Result<Option<i64>, ErrorCode> {
