@@ -103,15 +103,18 @@ async fn the_console_begins_the_moves_of_its_preview_and_removes_its_throttle() 
     let page = visitor.get("/brokers/balance?by=disk").expect(200);
     assert_eq!(page.column("Replicas"), ["3 → 1", "0 → 1", "0 → 1"]);
     let confirmed = preview(&mut visitor, "/brokers/rebalance", "by=disk");
+    let others = [(); 2].map(|()| preview(&mut visitor, "/brokers/rebalance", "by=disk"));
     visitor.post("/brokers/rebalance", &confirmed).expect(303);
-    visitor.post("/brokers/rebalance", &confirmed).expect(409);
+    // A second click gets the first answer, and another preview is out of date.
+    visitor.post("/brokers/rebalance", &confirmed).expect(303);
+    visitor.post("/brokers/rebalance", &others[0]).expect(409);
     wait::until("the cluster is balanced, and has no throttle", || {
         let is_done = !ok(&cluster, "configs --describe --topic hot").contains("throttled")
             && ok(&cluster, "rebalance --by disk").ends_with("Nothing has to move.\n");
         is_done.then_some(())
     });
     assert_eq!(leaders(&cluster, 1).await, [1, 2, 3]);
-    visitor.post("/brokers/rebalance", &confirmed).expect(409);
+    visitor.post("/brokers/rebalance", &others[1]).expect(409);
 }
 
 #[tokio::test(flavor = "multi_thread")]
