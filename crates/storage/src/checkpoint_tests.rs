@@ -25,14 +25,17 @@ fn an_offset_checkpoint_reads_as_kafka_writes_it() {
 }
 
 #[test]
-fn an_offset_checkpoint_is_written_as_kafka_reads_it() {
+fn an_offset_checkpoint_is_written_in_kafkas_format_with_a_crc() {
     let (_dir, path) = content(
         "recovery-point",
         "what was there before, and longer than the new",
     );
     let offsets = Offsets::from([(TopicPartition::new("clicks", 3), 12)]);
     write_offsets(&RealDisk, &path, &offsets).unwrap();
-    assert_eq!(fs::read_to_string(&path).unwrap(), "0\n1\nclicks 3 12\n");
+    assert_eq!(
+        fs::read_to_string(&path).unwrap(),
+        "0\n1\nclicks 3 12\n# crc32c 25be4007\n"
+    );
     assert_eq!(
         fs::read_dir(path.parent().unwrap()).unwrap().count(),
         1,
@@ -93,7 +96,7 @@ fn a_false_number_of_rows_reserves_no_memory() {
 }
 
 #[test]
-fn leader_epochs_are_written_as_kafka_reads_them() {
+fn leader_epochs_are_written_in_kafkas_format_with_a_crc() {
     let dir = TempDir::new().unwrap();
     let path = dir.path().join("leader-epoch-checkpoint");
     let entries = [
@@ -109,7 +112,7 @@ fn leader_epochs_are_written_as_kafka_reads_them() {
     write_epochs(&RealDisk, &path, &entries).unwrap();
     assert_eq!(
         fs::read_to_string(&path).unwrap(),
-        "0\n2\n0 0\n7 1234567890123\n"
+        "0\n2\n0 0\n7 1234567890123\n# crc32c 5aca3772\n"
     );
     assert_eq!(read_epochs(&RealDisk, &path).unwrap(), entries);
 }

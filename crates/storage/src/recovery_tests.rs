@@ -388,9 +388,9 @@ fn an_epoch_is_saved_by_the_next_flush_and_not_by_its_first_batch() {
     let mut outcome = log.append_group(&[request(batch(1, 1, 100))], context);
     outcome.results.remove(0).unwrap();
     let saved = || std::fs::read_to_string(place.file("leader-epoch-checkpoint")).unwrap();
-    assert!(saved().ends_with("3 0\n"), "{}", saved());
+    assert!(saved().contains("3 0\n#"), "{}", saved());
     log.flush(NOW_MS).unwrap();
-    assert!(saved().ends_with("3 0\n4 1\n"), "{}", saved());
+    assert!(saved().contains("3 0\n4 1\n#"), "{}", saved());
 }
 
 #[test]
@@ -534,7 +534,7 @@ fn lost_leader_epochs_are_rebuilt_from_the_batches() {
     log.close_clean(NOW_MS).unwrap();
     let path = place.file("leader-epoch-checkpoint");
     let sound = std::fs::read_to_string(&path).unwrap();
-    assert_eq!(sound, "0\n3\n3 0\n5 2\n8 3\n");
+    assert_eq!(sound, "0\n3\n3 0\n5 2\n8 3\n# crc32c a9c3fc85\n");
     // The snapshot of the producers is at the end, so nothing is replayed.
     let stops = [
         (PreviousStop::Clean, 5),

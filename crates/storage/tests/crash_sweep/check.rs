@@ -15,7 +15,9 @@ use odradek_storage::timestamps::TimestampQuery;
 
 use crate::check_compacted::check_compacted;
 use crate::fact::StoredBatch;
-use crate::host::{COMPACTED, Host, LATER_MS, Problem, config, log_dir_path, open_dir, topic_id};
+use crate::host::{
+    COMPACTED, Host, JOURNAL_BYTES, LATER_MS, Problem, config, log_dir_path, open_dir, topic_id,
+};
 use crate::world::{LogWorld, World};
 use uuid::Uuid;
 
@@ -39,7 +41,7 @@ pub(crate) fn recovers(disk: &MemoryDisk, world: &World) -> Result<Host, Problem
         world.is_clean.is_none_or(|expected| expected == is_clean),
         || format!("the previous stop looks like {stop:?}"),
     )?;
-    let mut host = Host::open(dir, &world.topics, LATER_MS)?;
+    let mut host = Host::open(dir, &world.topics, LATER_MS, JOURNAL_BYTES)?;
     let recovery_points = host
         .dir
         .read_checkpoint(Checkpoint::RecoveryPoint)

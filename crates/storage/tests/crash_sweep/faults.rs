@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::check::{check_log, recovers};
 use crate::fact::StoredBatch;
-use crate::host::{Host, Problem, Topics, config, open_dir};
+use crate::host::{Host, JOURNAL_BYTES, Problem, Topics, config, open_dir};
 use crate::world::{LogWorld, World};
 
 const TOPIC: &str = "clicks";
@@ -40,6 +40,7 @@ impl Run {
             open_dir(&disk, Uuid::from_u128(1)).unwrap(),
             &topics,
             NOW_MS,
+            JOURNAL_BYTES,
         )
         .unwrap();
         let world = LogWorld::default();

@@ -51,7 +51,7 @@ pub(crate) const COMPACTED: &str = "state";
 pub(crate) const SYNCED: &str = "paid";
 
 /// Three chunks, which take appends of less than 4 KiB.
-const JOURNAL_BYTES: u64 = 48 << 10;
+pub(crate) const JOURNAL_BYTES: u64 = 48 << 10;
 
 /// The configuration of a topic.
 pub(crate) fn config_of(topic: &str) -> LogConfig {
@@ -99,11 +99,16 @@ pub(crate) struct Host {
 
 impl Host {
     /// Opens every topic that exists, tidies up, and declares the directory recovered.
-    pub(crate) fn open(dir: LogDir, topics: &Topics, now_ms: i64) -> Result<Self, Problem> {
+    pub(crate) fn open(
+        dir: LogDir,
+        topics: &Topics,
+        now_ms: i64,
+        journal_bytes: u64,
+    ) -> Result<Self, Problem> {
         let disk = Arc::clone(dir.disk());
         let health = Arc::clone(dir.health());
         let id = now_ms as u64;
-        let journal = Journal::new(Arc::clone(&disk), dir.path(), health, JOURNAL_BYTES, id);
+        let journal = Journal::new(Arc::clone(&disk), dir.path(), health, journal_bytes, id);
         journal.enable();
         let context = LogContext {
             journal,

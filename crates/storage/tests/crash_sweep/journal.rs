@@ -84,6 +84,8 @@ impl Workload {
         run.new_leader_epoch(SYNCED);
         acknowledge(&mut run, 2, 1500);
         run.lose_power(|_, _| Kept::Nothing);
+        // The start gives back room that the old header names.
+        run.journal_bytes /= 3;
         run.start();
         assert!(6000 < run.host().recoveries[SYNCED].bytes_from_journal);
         run.warm_up(SYNCED);

@@ -21,7 +21,7 @@ use odradek_storage::retention::PendingDeletion;
 use uuid::Uuid;
 
 use crate::fact::{Fact, LogFact, StoredBatch, Timed};
-use crate::host::{Host, Topics, config_of, log_dir_path, open_dir};
+use crate::host::{Host, JOURNAL_BYTES, Topics, config_of, log_dir_path, open_dir};
 use crate::workload::Workload;
 use crate::world::{Crash, World};
 
@@ -34,6 +34,8 @@ const NEVER: usize = usize::MAX;
 /// A run under way.
 pub(crate) struct Run {
     pub(crate) disk: MemoryDisk,
+    /// The size of the journal at the next start.
+    pub(crate) journal_bytes: u64,
     /// `None` between a stop and the next start.
     host: Option<Host>,
     topics: Topics,
@@ -87,6 +89,7 @@ impl Run {
     pub(crate) fn new() -> Self {
         let mut run = Self {
             disk: recorded(MemoryDisk::new()),
+            journal_bytes: JOURNAL_BYTES,
             host: None,
             topics: Topics::new(),
             facts: Vec::new(),
@@ -451,7 +454,7 @@ impl Run {
                 directory_id: DIRECTORY_ID,
             },
         );
-        self.host = Some(Host::open(dir, &self.topics, self.now_ms).unwrap());
+        self.host = Some(Host::open(dir, &self.topics, self.now_ms, self.journal_bytes).unwrap());
         self.forget_what_was_lost();
         if began == 0 {
             // This history began with the state after a power loss, so that state is durable.

@@ -8,7 +8,7 @@ use odradek_storage::log_dir::PreviousStop;
 use uuid::Uuid;
 
 use crate::check::recovers;
-use crate::host::{Host, LATER_MS, Problem, open_dir};
+use crate::host::{Host, JOURNAL_BYTES, LATER_MS, Problem, open_dir};
 use crate::workload::Workload;
 use crate::world::{Crash, World};
 
@@ -227,6 +227,7 @@ impl Sweep<'_> {
             open_dir(&disk, Uuid::from_u128(2))?,
             &world.topics,
             LATER_MS,
+            JOURNAL_BYTES,
         )?);
         let mut result = Ok(());
         disk.history().for_each_point(None, |point| {
@@ -270,7 +271,7 @@ fn stops_cleanly(disk: &MemoryDisk, host: Host, world: &World) -> Result<(), Pro
     host.stop()?;
     let dir = open_dir(disk, Uuid::from_u128(2))?;
     let stop = dir.previous_stop();
-    let again = Host::open(dir, &world.topics, LATER_MS)?;
+    let again = Host::open(dir, &world.topics, LATER_MS, JOURNAL_BYTES)?;
     if stop != PreviousStop::Clean || ends(&again) != before {
         return Err(format!(
             "after a clean stop: {stop:?}, {:?}, not {before:?}",
