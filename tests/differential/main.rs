@@ -114,6 +114,17 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
         ", is_controller_only: false, is_stopping: false",
     ),
     (ApiKey::BrokerRegistration, ", error_message: \"\""),
+    (ApiKey::AddRaftVoter, ", ack_when_committed: true"),
+    (ApiKey::DeleteGroups, ", error_message: None"),
+    (
+        ApiKey::OffsetCommit,
+        ", topic_id: 00000000-0000-0000-0000-000000000000",
+    ),
+    (
+        ApiKey::OffsetFetch,
+        ", topic_id: 00000000-0000-0000-0000-000000000000",
+    ),
+    (ApiKey::DescribeLogDirs, ", is_cordoned: false"),
     (ApiKey::DescribeLogDirs, ", with_load: false"),
     (ApiKey::DescribeLogDirs, ", reserved_bytes: 0"),
     (

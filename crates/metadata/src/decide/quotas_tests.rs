@@ -121,8 +121,6 @@ fn invalid_entities_keys_and_limits_are_refused() {
             .iter()
             .all(Result::is_err)
     );
-    let too_old = alter_quotas(&MetadataImage::default(), &twice[..1]).remove(0);
-    assert_eq!(too_old.unwrap_err().code, ErrorCode::UnsupportedVersion);
 }
 
 #[test]

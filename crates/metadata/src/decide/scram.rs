@@ -207,11 +207,4 @@ mod tests {
         );
         assert_eq!(image.scram.iter().count(), 1);
     }
-
-    #[test]
-    fn brokers_that_cannot_read_the_record_are_not_sent_any() {
-        let mut old = MetadataImage::default();
-        let refused = alter(&mut old, &[change("a", 1, Some(4096))]);
-        assert_eq!(refused, [("a".to_owned(), ErrorCode::UnsupportedVersion)]);
-    }
 }

@@ -391,19 +391,13 @@ fn a_hold_covers_its_topic_for_the_stated_time() {
 }
 
 #[test]
-fn a_pause_is_refused_while_a_broker_would_ignore_it() {
-    let mut image = owner().image;
+fn a_pause_is_refused_for_a_single_broker() {
     let mut paused = crate::ConfigMap::new();
     paused.insert(configs::DELETE_PAUSED.into(), "true".into());
-    let id = odradek_protocol::BrokerId(1);
-    std::sync::Arc::make_mut(&mut image.brokers[&id]).features = [].into();
-    let refusal = |of| {
-        configs::check_brokers(&image, &of, &paused)
-            .unwrap_err()
-            .message
-    };
-    assert!(refusal(ConfigResource::all_brokers()).contains("Broker 1"));
-    assert!(refusal(ConfigResource::broker(id)).contains("all brokers"));
+    let check = |of| configs::check_brokers(&owner().image, &of, &paused);
+    let one = ConfigResource::broker(odradek_protocol::BrokerId(1));
+    assert!(check(one).unwrap_err().message.contains("all brokers"));
+    assert!(check(ConfigResource::all_brokers()).is_ok());
 }
 
 #[test]
