@@ -59,8 +59,10 @@ fn log_context(config: &Config, machine: &Machine, dir: &LogDir, files_max: usiz
     let disk = Arc::clone(dir.disk());
     let health = Arc::clone(dir.health());
     let id = machine.random.uuid().as_u64_pair().1;
+    let journal = Journal::new(disk, dir.path(), health, config.storage.journal_bytes, id);
+    journal.enable();
     LogContext {
-        journal: Journal::new(disk, dir.path(), health, config.storage.journal_bytes, id),
+        journal,
         files: FileCache::new(Arc::clone(dir.disk()), files_max),
         positions: Arc::new(positions.with_page_cache(config.memory.budget as u64 / 8)),
         producers: ProducerLimits {

@@ -342,7 +342,6 @@ struct Tidied {
 /// Blocks.
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
-    replicas.logs.context.journal.enable();
     let looked_incomplete = !missing_logs(dir)?.is_empty();
     inventory::restore_topic_ids(dir, image)?;
     let mut stored = checkpoints::read(dir)?;

@@ -471,7 +471,7 @@ pub(crate) fn cut_from(follower: &Arc<Partition>, offset: i64) {
 }
 
 impl Replicas {
-    /// A test broker skips the step of a start that does this.
+    /// Without it, each log of a test broker syncs its own file.
     pub(crate) fn enable_journal(&self) {
         self.logs.context.journal.enable();
     }
