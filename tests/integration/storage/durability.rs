@@ -128,9 +128,8 @@ async fn after_a_failed_sync_reads_go_on_and_the_next_start_does_not_trust_the_p
     let Some(failing) = Trace::fail(&broker, "fdatasync") else {
         return;
     };
-    broker.expect_error("cannot flush before an acknowledgement partition=careful-0");
-    // The deadline of flush.ms passes too.
-    broker.allow_error("cannot flush a partition in the background partition=careful-0");
+    // The deadline of flush.ms passes too, and only the first of the two syncs logs the failure.
+    broker.expect_error("partition=careful-0");
     let refusal = produce(&mut wire, id, 0, batch_of(1, 100)).unwrap_err();
     failing.end();
     assert_eq!(refusal.error_code, ErrorCode::KafkaStorageError);
