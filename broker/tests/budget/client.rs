@@ -233,7 +233,10 @@ impl Client {
                 // `resize` would cost 40 instructions for each byte, if the build takes its code
                 // from a crate that is not optimized.
                 received.extend_from_slice(&ZEROS[..response_bytes]);
-                self.socket.read_exact(&mut received[start..]).unwrap();
+                if let Err(error) = self.socket.read_exact(&mut received[start..]) {
+                    let begun = &received[start..][..response_bytes.min(200)];
+                    panic!("no response of {response_bytes} bytes: {error}. It began {begun:?}");
+                }
             }
         }
     }

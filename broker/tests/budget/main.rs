@@ -59,6 +59,8 @@ fn set_up(case: Case, directory: &Path) -> (Vec<String>, Option<ClientConnection
         "admin.listener=".to_owned(),
         "num.network.threads=2".to_owned(),
         "num.io.threads=4".to_owned(),
+        // The budget is for new records, which get no check. On a slow machine they would age.
+        "log.read.verify.enable=false".to_owned(),
         format!("num.partitions={partitions}"),
         format!("log.dirs={}", directory.join("data").display()),
     ];

@@ -7,7 +7,7 @@
 
 use std::{
     collections::BTreeMap,
-    env,
+    env, fs,
     path::Path,
     process::Command,
     sync::{
@@ -47,6 +47,8 @@ const BALLAST: &str = "ballast";
 const LOAD: &str = "load";
 const PARTITIONS: i32 = 3;
 const PRODUCERS: u64 = 4;
+/// The journal keeps a sixteenth of the free space.
+const JOURNAL_BYTES_ON_FULL_DISK: u64 = 1 << 20;
 const VALUE_BYTES: usize = 20_000;
 
 #[test]
@@ -124,9 +126,17 @@ fn fill_up(disk: &Path) {
             broker.start_to_ready()
         );
         assert!(broker.start_to_ready() < Duration::from_secs(10));
-        // The dead process may have left some room that it had not used.
+        // The start frees the room of the journal, and the producers then use it up.
+        let journal = broker.log_dir().join("journal");
+        wait::until("the journal has shrunk", || {
+            (fs::metadata(&journal).ok()?.len() < JOURNAL_BYTES_ON_FULL_DISK).then_some(())
+        });
         wait::until("produce requests are refused again", || {
-            is_refusing(&broker).then_some(())
+            let space = rustix::fs::statvfs(disk).unwrap();
+            let reserve = status(&broker)["storage"]["reserve_bytes"].as_u64()?;
+            // A refusal lasts a second, even if there is room by now.
+            let is_full = space.f_bavail * space.f_frsize < reserve + reserve / 8;
+            (is_full && is_refusing(&broker)).then_some(())
         });
         let count = load.count();
         assert_full_but_well(&broker, ballast);
