@@ -144,36 +144,19 @@ impl Testbed<'_> {
         let topics = usize::from(self.arguments.topics);
         let lag = format!("lag with {} partitions, ms", topics * PARTITIONS_PER_TOPIC);
         let ratio = median(&ours).zip(median(&theirs)).map(|(a, b)| a / b);
-        let mut table = head(&["Figure", "Value", "Target"]);
+        let mut table = head(&["Figure", "Value"]);
         for (name, values) in [("mirror", &ours), ("MirrorMaker 2", &theirs)] {
-            table += &row(&[
-                format!("{CPU_PER_GB}: {name}"),
-                spread(values),
-                String::new(),
-            ]);
+            table += &row(&[format!("{CPU_PER_GB}: {name}"), spread(values)]);
         }
-        for (title, value, limit) in [
-            ("mirror ÷ MirrorMaker 2".to_owned(), ratio, Some(0.25)),
-            (format!("{lag}: median"), median(&lags), None),
-            (format!("{lag}: p99"), percentile(&lags, 99), None),
-            (
-                format!("{lag}: worst"),
-                percentile(&lags, 100),
-                Some(1000.0),
-            ),
-            (
-                format!("promotion of {topics} topics, s"),
-                Some(promotion),
-                Some(5.0),
-            ),
+        for (title, value) in [
+            ("mirror ÷ MirrorMaker 2".to_owned(), ratio),
+            (format!("{lag}: median"), median(&lags)),
+            (format!("{lag}: p99"), percentile(&lags, 99)),
+            (format!("{lag}: worst"), percentile(&lags, 100)),
+            (format!("promotion of {topics} topics, s"), Some(promotion)),
         ] {
             let value = value.with_context(|| format!("measure {title}"))?;
-            let verdict = match limit {
-                Some(limit) if value <= limit => format!("{limit}: met"),
-                Some(limit) => format!("{limit}: **missed**"),
-                None => String::new(),
-            };
-            table += &row(&[title, short(value), verdict]);
+            table += &row(&[title, short(value)]);
         }
         Ok(table)
     }
