@@ -219,7 +219,7 @@ impl<'a> Lookup<'a> {
                 Located::Slice(slice) => slice,
                 located => return Ok(located),
             };
-            match consumable_part(self.partition, slice, self.pool).await? {
+            match consumable_part(self.partition, request.offset, slice, self.pool).await? {
                 Consumable::Empty(LogSlice {
                     end_offset: Some(end),
                     ..

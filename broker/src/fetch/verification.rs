@@ -12,9 +12,10 @@ pub(super) fn must_examine(partition: &Partition, slice: &LogSlice) -> bool {
     partition.must_verify(slice) || partition.is_compacted_at(slice.first_offset)
 }
 
-/// The part of `slice` that a consumer may get. Some clients check no CRC.
+/// The part of `slice` that a consumer at `wanted` may get. Some clients check no CRC.
 pub(super) async fn consumable_part(
     partition: &Arc<Partition>,
+    wanted: i64,
     slice: LogSlice,
     pool: &DiskPool,
 ) -> Result<Consumable, ErrorCode> {
@@ -27,9 +28,9 @@ pub(super) async fn consumable_part(
     let is_cached = slice.hot;
     let examine = move || {
         if must_verify {
-            slice.verified_consumable(may_have_gaps)
+            slice.verified_consumable(wanted, may_have_gaps)
         } else {
-            slice.consumable()
+            slice.consumable(wanted)
         }
     };
     match pool.run_request(is_cached, examine).await {

@@ -4,10 +4,15 @@
 //! replicas. Some clients crash on two of them in a row, and others stall on a response that has
 //! nothing else.
 //!
-//! **Invariant:** a consumer gets a batch without records only if no record follows, and then only
-//! the last one, which moves its position to the end.
+//! A batch that compaction has cut short is as empty for a consumer that stands behind its last
+//! record, and some clients stall on it too.
+//!
+//! **Invariant:** the first batch of a response has a record at or after the consumer's offset. If
+//! no record follows, the consumer gets only the last batch, which moves its position to the end.
 
 use std::sync::Arc;
+
+use odradek_protocol::records::{BatchHeader, find_record};
 
 use crate::{
     error::ReadError,
@@ -20,30 +25,35 @@ use crate::{
 pub enum Consumable {
     /// The first batches with records, up to the next batch without any.
     Records(LogSlice),
-    /// The slice has no record, and this is its last batch. The caller searches on behind it.
+    /// The slice has no record for the consumer, and this is its last batch. The caller searches on behind it.
     Empty(LogSlice),
 }
 
 impl LogSlice {
     /// The consumable part of the [`verified`](Self::verified) batches. Blocks.
-    pub fn verified_consumable(self, may_have_gaps: bool) -> Result<Consumable, ReadError> {
-        let mut has_empty = false;
-        let sound = self.verified_with(may_have_gaps, |it| has_empty |= it.record_count == 0)?;
-        if has_empty {
-            sound.consumable()
-        } else {
+    pub fn verified_consumable(
+        self,
+        offset: i64,
+        may_have_gaps: bool,
+    ) -> Result<Consumable, ReadError> {
+        let mut is_plain = true;
+        let sound =
+            self.verified_with(may_have_gaps, |it| is_plain &= surely_reaches(it, offset))?;
+        if is_plain {
             Ok(Consumable::Records(sound))
+        } else {
+            sound.consumable(offset)
         }
     }
 
-    /// Reads the headers. Blocks.
-    pub fn consumable(self) -> Result<Consumable, ReadError> {
+    /// For a consumer at `offset`. Reads the headers, and at most one batch. Blocks.
+    pub fn consumable(self, offset: i64) -> Result<Consumable, ReadError> {
         let end = self.position + u64::from(self.len);
         let mut walk = BatchWalk::trusting(Arc::clone(&self.file), self.position..end);
         let Some(mut first) = walk.next_batch()? else {
             return Ok(Consumable::Records(self));
         };
-        while first.header.record_count == 0 {
+        while ends_before(&mut walk, &first, offset)? {
             match walk.next_batch() {
                 Ok(Some(next)) => first = next,
                 // A read that begins at an unreadable batch reports it.
@@ -68,4 +78,23 @@ impl LogSlice {
             ..self
         }
     }
+}
+
+/// Whether the header alone shows a record at or after `offset`.
+fn surely_reaches(header: &BatchHeader, offset: i64) -> bool {
+    0 < header.record_count && offset < header.base_offset + i64::from(header.record_count)
+}
+
+/// Whether each record of the batch is known to be below `offset`.
+fn ends_before(walk: &mut BatchWalk, batch: &BatchAt, offset: i64) -> Result<bool, ReadError> {
+    let header = &batch.header;
+    if header.record_count == 0 || surely_reaches(header, offset) {
+        return Ok(header.record_count == 0);
+    }
+    let mut below = 0;
+    find_record(&walk.read(batch)?, |found, _| {
+        below += i32::from(found < offset);
+        offset <= found
+    });
+    Ok(below == header.record_count)
 }

@@ -4,7 +4,7 @@ use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     Uuid,
     messages::fetch::{FetchPartition, FetchResponse},
-    records::{BatchBuilder, BatchHeader},
+    records::{BatchBuilder, BatchHeader, Compression},
 };
 
 use crate::{
@@ -74,5 +74,44 @@ async fn a_fetch_of_any_size_at_any_offset_gets_the_next_record_and_no_empty_bat
                 assert!(!passed.any(has_own_key), "{offset}: {got:?}");
             }
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_behind_the_last_record_of_a_shortened_batch_gets_the_next_batch() {
+    for verifies in ["true", "false"] {
+        let broker = Broker::start_with(&[
+            ("log.cleaner.backoff.ms", "50"),
+            ("log.read.verify.enable", verifies),
+        ]);
+        let compacted = [
+            ("cleanup.policy", "compact"),
+            ("segment.ms", "100"),
+            ("min.cleanable.dirty.ratio", "0.01"),
+        ];
+        create_topic(&broker, "prices", 1, &compacted).await;
+        let mut wire = Wire::connect(&broker);
+        let topic = topic_id(&mut wire, "prices");
+        let write = |wire: &mut Wire, keys: &[u8]| {
+            let batch = BatchBuilder::new().compression(Compression::Snappy);
+            let add =
+                |batch: BatchBuilder, key: &u8| batch.record(now_ms(), Some(&[*key]), Some(b"x"));
+            produce(
+                wire,
+                topic,
+                0,
+                keys.iter().fold(batch, add).build().to_bytes(),
+            )
+            .unwrap();
+        };
+        // Of the first batch, only the offsets 0 and 2 stay.
+        write(&mut wire, &[1, 0, 2, 0, 0]);
+        write(&mut wire, &[3, 0]);
+        wait::until("the first batch is compacted", || {
+            write(&mut wire, &[4]);
+            (headers(&mut wire, topic, 0, 1)[0].record_count == 2).then_some(())
+        });
+        let first = [0, 1, 2, 3, 4].map(|at| headers(&mut wire, topic, at, 1)[0].base_offset);
+        assert_eq!(first, [0, 0, 0, 5, 5]);
     }
 }
