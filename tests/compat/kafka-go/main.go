@@ -25,14 +25,21 @@ func main() {
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), 150*time.Second)
 	defer cancel()
+	hasTransactions := false
 	for marks := 0; marks < 64; {
 		record, err := reader.FetchMessage(ctx)
 		if err != nil {
 			log.Fatal(err)
 		}
+		// The key of a marker begins with its version, 0.
+		hasTransactions = hasTransactions || bytes.HasPrefix(record.Key, []byte{0, 0})
 		fmt.Printf("%s %d\n", record.Key, len(record.Value))
 		if bytes.HasPrefix(record.Key, []byte("end-")) {
 			marks++
 		}
+	}
+	if hasTransactions {
+		fmt.Println("kafka-go has reached the end, but returns markers and aborted records")
+		os.Exit(77)
 	}
 }

@@ -216,6 +216,10 @@ pub(super) fn check_restore(mut rig: Rig<'_>) -> anyhow::Result<()> {
     let settings = &settings::of_store(rig.store()?);
     // Consumers commit offsets until they end, and a restore reports the commits that it lacks.
     drop(rig.monitor);
+    // The witness has ended, and would not know the records that mark the end.
+    if let Some(readers) = &rig.programs.readers {
+        readers.read(&rig.cluster, "compacted")?;
+    }
     tiering::wait_for_backup(&mut rig.cluster)?;
     let before = read(&rig.cluster)?;
     let id = rig.cluster.id().to_owned();

@@ -219,9 +219,5 @@ fn conclude(rig: &mut Rig<'_>, features: &mut Features, health: &mut Health) -> 
     if rig.store.is_some() {
         health::check_store(rig)?;
     }
-    health.await_recovery(rig, false)?;
-    if let Some(readers) = &rig.programs.readers {
-        readers.read(&rig.cluster, "compacted")?;
-    }
-    Ok(())
+    health.await_recovery(rig, false)
 }
