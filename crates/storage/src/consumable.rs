@@ -25,7 +25,7 @@ use crate::{
 pub enum Consumable {
     /// The first batches with records, up to the next batch without any.
     Records(LogSlice),
-    /// The slice has no record for the consumer, and this is its last batch. The caller searches on behind it.
+    /// The slice has no record left, and this is its last batch. The caller searches on behind it.
     Empty(LogSlice),
 }
 
