@@ -108,6 +108,7 @@ async fn appends_that_wait_together_share_one_flush_and_none_is_acknowledged_bef
     let mut replies: Vec<_> = (0..100)
         .map(|_| enqueue(&partition, records(&["more"])))
         .collect();
+    until(|| partition.view().log_end_offset() == 101).await;
     assert!(first.try_recv().is_err());
     assert!(replies.iter_mut().all(|reply| reply.try_recv().is_err()));
     assert_eq!(
