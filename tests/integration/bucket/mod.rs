@@ -94,13 +94,16 @@ impl Bucket {
         format!("file://{}", self.path().display())
     }
 
+    pub(crate) fn token_file(&self) -> String {
+        self.0.path().join("token").display().to_string()
+    }
+
     pub(crate) fn setup(&self) -> Setup {
         self.add_to(Setup::default())
     }
 
     pub(crate) fn add_to(&self, setup: Setup) -> Setup {
-        let token = self.0.path().join("token");
-        let setup = setup.set("admin.token.file", token.to_str().unwrap());
+        let setup = setup.set("admin.token.file", &self.token_file());
         let setup = setup.set("tier.url", &self.url());
         QUICK
             .iter()

@@ -8,10 +8,12 @@ use odradek_client::ChangeOutcome;
 use odradek_console::routes::{ROUTES, Target};
 use odradek_harness::wait;
 
-use super::Cluster;
+use super::{Cluster, NODES};
 use crate::{
+    bucket::{Bucket, QUICK, wait_for_backup},
     cli::said,
     console::{confirmations::preview, visitor::Visitor},
+    queues::redrive::write_letters,
 };
 
 const ACL: &str = "principal=User:NAME&permission=allow&operation=read&type=topic&name=NAME";
@@ -26,6 +28,10 @@ const USER: &str = "configs --describe --user NAME";
 /// is a topic, a group and a user that only this change has.
 #[rustfmt::skip]
 const CHANGES: &[(&str, &str, &str)] = &[
+    // The first one, so that its plan moves no topic of another change.
+    ("/brokers/rebalance", "by=count", "topics --describe --topic NAME-uneven"),
+    ("/topics/restore", "topic=NAME&name=NAME-new", "topics --list --topic NAME-new"),
+    ("/topic/redrive", "topic=dlq.jobs&source=NAME", END),
     ("/topics/create", "topic=NAME-new&replicas=1", "topics --list --topic NAME-new"),
     ("/topic/config", "topic=NAME&key=retention.ms&value=-1", "configs --describe --topic NAME"),
     ("/topic/partitions", "topic=NAME&total=2", END),
@@ -55,9 +61,6 @@ const CHANGES: &[(&str, &str, &str)] = &[
 const ACL_TO_DELETE: &str =
     "principal=User:x&permission=allow&operation=write&type=topic&name=NAME";
 
-/// These need a bucket, dead letters or an uneven cluster. They send the requests of the others.
-const LEFT_OUT: [&str; 3] = ["/topics/restore", "/topic/redrive", "/brokers/rebalance"];
-
 #[derive(Clone, Copy, PartialEq)]
 enum Outage {
     None,
@@ -71,44 +74,68 @@ struct Change {
     /// The fields of the confirmation. Empty for a tool.
     confirmed: String,
     probe: String,
-    before: String,
+    before: Vec<String>,
 }
 
-fn start() -> Cluster {
+fn start(bucket: &Bucket) -> Cluster {
     let shared = [
+        ("tier.url", &*bucket.url().leak()),
+        ("admin.token.file", &*bucket.token_file().leak()),
         ("authorizer.class.name", AUTHORIZER),
         ("super.users", "User:ANONYMOUS"),
         ("offsets.topic.num.partitions", "3"),
     ];
-    let settings = [1, 2, 3].map(|node| shared.map(|(key, value)| (node, key, value)));
+    let of_node = |node| (shared.iter().chain(QUICK)).map(move |&(key, value)| (node, key, value));
     let console = [(1, "console.listener", "127.0.0.1:0")];
-    Cluster::start_with(&[settings.as_flattened(), &console].concat())
+    Cluster::start_with(&Vec::from_iter(
+        NODES.into_iter().flat_map(of_node).chain(console),
+    ))
+}
+
+/// The output of a tool, without the leaders and ISRs that the outage itself changes.
+fn probe(cluster: &Cluster, arguments: &str) -> Vec<String> {
+    let output = said(cluster.broker(1), arguments, "").1;
+    let is_stable = |it: &&str| {
+        !["Leader:", "Isr:", "Elr:"]
+            .iter()
+            .any(|key| it.contains(key))
+    };
+    let fields = output.split(['\t', '\n']).filter(is_stable);
+    fields.map(str::to_owned).collect()
 }
 
 fn prepare(cluster: &Cluster, visitor: &mut Visitor, index: usize) -> Change {
-    let (action, fields, probe) = CHANGES[index];
+    let (action, fields, shown_by) = CHANGES[index];
     let named = |text: &str| text.replace("NAME", &format!("n{index}"));
-    for (arguments, input) in [
-        (
-            "topics --create --topic NAME --replica-assignment 1:2:3",
-            "",
-        ),
-        ("console-producer --topic NAME", "a\n"),
-        (
-            "consumer-groups --group NAME --topic NAME --reset-offsets --to-earliest --execute",
-            "",
-        ),
-        (
-            "acls --add --allow-principal User:x --operation Write --topic NAME",
-            "",
-        ),
-        (
-            "configs --alter --user NAME --add-config SCRAM-SHA-512=[password=old]",
-            "",
-        ),
-    ] {
-        let (code, output, error) = said(cluster.broker(1), &named(arguments), input);
+    let run = |arguments: &str| {
+        let (code, output, error) = said(
+            cluster.broker(1),
+            &named(arguments),
+            "a
+",
+        );
         assert_eq!(code, 0, "{arguments}: {output}{error}");
+    };
+    run("topics --create --topic NAME --replica-assignment 1:2:3");
+    run("console-producer --topic NAME");
+    run("consumer-groups --group NAME --topic NAME --reset-offsets --to-earliest --execute");
+    run("acls --add --allow-principal User:x --operation Write --topic NAME");
+    run("configs --alter --user NAME --add-config SCRAM-SHA-512=[password=old]");
+    match action {
+        "/brokers/rebalance" => {
+            let all_on_one = ["1:2:3"; 6].join(",");
+            run(&format!(
+                "topics --create --topic NAME-uneven --replica-assignment {all_on_one}"
+            ));
+        }
+        "/topics/restore" => cluster.brokers.iter().for_each(wait_for_backup),
+        "/topic/redrive" => {
+            run("topics --create --topic dlq.jobs --replica-assignment 1:2:3");
+            // A producer waits until the leader serves the partition.
+            run("console-producer --topic dlq.jobs");
+            write_letters(cluster.broker(1), &[(&named("NAME"), 0, Some("a"))]);
+        }
+        _ => {}
     }
     let confirmed = match fields {
         "" => String::new(),
@@ -117,8 +144,8 @@ fn prepare(cluster: &Cluster, visitor: &mut Visitor, index: usize) -> Change {
     Change {
         action: named(action),
         confirmed,
-        probe: named(probe),
-        before: said(cluster.broker(1), &named(probe), "").1,
+        probe: named(shown_by),
+        before: probe(cluster, &named(shown_by)),
     }
 }
 
@@ -142,7 +169,8 @@ impl Change {
 
 /// Asks for all changes at once, and checks them when the cluster is whole again.
 fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
-    let mut cluster = start();
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket);
     let mut visitor = Visitor::anonymous(cluster.broker(1));
     let changes = (0..CHANGES.len()).map(|index| prepare(&cluster, &mut visitor, index));
     let changes: Vec<_> = changes.collect();
@@ -183,7 +211,7 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
         (code == 0 && output.is_empty()).then_some(())
     });
     for (change, told) in changes.iter().zip(&told) {
-        let has_effect = || said(cluster.broker(1), &change.probe, "").1 != change.before;
+        let has_effect = || probe(&cluster, &change.probe) != change.before;
         match told {
             ChangeOutcome::Done => wait::until(&change.action, || has_effect().then_some(())),
             ChangeOutcome::NotDone => assert!(!has_effect(), "{} took effect", change.action),
@@ -200,7 +228,7 @@ fn each_change_of_the_console_has_a_case() {
         .filter(|it| matches!(it.target, Target::Change(_)))
     {
         let has_case = CHANGES.iter().any(|it| it.0 == route.path);
-        assert!(has_case || LEFT_OUT.contains(&route.path), "{}", route.path);
+        assert!(has_case, "{}", route.path);
     }
 }
 
