@@ -124,7 +124,7 @@ spec:
                 description: The cluster to copy from. Its Secrets are in this namespace; a change restarts no broker.
                 properties:
                   bootstrapServers:
-                    description: The source's brokers, as `host:port`, separated by commas.
+                    description: The brokers, as `host:port`, separated by commas.
                     maxLength: 1000
                     minLength: 1
                     type: string
@@ -187,7 +187,7 @@ spec:
                     description: Connects with TLS. `{}` trusts the public CAs.
                     properties:
                       authority:
-                        description: The CAs of the source's brokers.
+                        description: The CAs of the brokers.
                         properties:
                           key:
                             default: ca.crt
@@ -215,7 +215,7 @@ spec:
                 - bootstrapServers
                 type: object
                 x-kubernetes-validations:
-                - message: source takes either configSecret, or tls and sasl
+                - message: set either configSecret, or tls and sasl
                   rule: '!has(self.configSecret) || !has(self.tls) && !has(self.sasl)'
               throttleMiBps:
                 description: The rate limit of the mirror, in MiB per second. The default is no limit.

@@ -171,6 +171,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus lacks the metrics of brokers in {{ $labels.namespace }}, so their alerts cannot fire."
+      # A task that fails soon after each restart is Ready in between.
+      - alert: OdradekConnectNotReady
+        expr: max by (kind, namespace, name) (avg_over_time(odradek_operator_connect_ready[10m])) < 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is not ready. Its status has the cause."
       - alert: OdradekMirrorsStalled
         expr: max by (namespace, name) (odradek_operator_stalled_mirrors) > 0
         for: 10m

@@ -59,7 +59,7 @@ listeners:
 
 userRoles:
   # Creates ClusterRoles that aggregate to view, edit and admin. Whoever may edit a namespace can then
-  # write its KafkaClusters, KafkaTopics, KafkaUsers and KafkaMirrors.
+  # write its KafkaClusters and the other resources of the operator.
   enabled: false
 
 alerts:

@@ -1,5 +1,5 @@
-//! The Kubernetes operator: turns `KafkaCluster`, `KafkaTopic`, `KafkaUser` and `KafkaMirror`
-//! resources into brokers, topics, users and mirrors.
+//! The Kubernetes operator: turns custom resources into brokers, topics, users, mirrors, and the
+//! workers and connectors of Kafka Connect.
 //!
 //! # Layout, in the order of a change
 //! - [`crd`]: the custom resources
@@ -8,6 +8,7 @@
 //! - [`topic`]: reconciles the topics of one cluster
 //! - [`user`]: reconciles the users of one cluster
 //! - [`mirror`]: reconciles the mirrors of one cluster
+//! - [`connect`], [`connector`]: reconcile the workers of one KafkaConnect, and its connectors
 //!
 //! # Shared parts
 //! - [`kubernetes`]: objects, their differences, the Lease
@@ -21,6 +22,8 @@
 
 pub mod brokers;
 pub mod cluster;
+pub mod connect;
+pub mod connector;
 pub mod crd;
 pub mod credentials;
 pub mod kubernetes;

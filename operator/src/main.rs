@@ -11,7 +11,7 @@ use odradek_log_queue::{FlushAtExit, write_last_words};
 use odradek_operator::{
     brokers::kafka::KafkaBrokers,
     cluster::{Context, Lifetimes, model::validate::OperatorEnvironment},
-    crd,
+    connect, crd,
     credentials::access::Keyring,
     kubernetes::lease::Election,
     run::{
@@ -32,7 +32,7 @@ struct Flags {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Reconciles clusters, topics, users and mirrors until it is stopped.
+    /// Reconciles the custom resources until it is stopped.
     Run(Run),
     /// Writes the manifests of the custom resources into a folder.
     Crds {
@@ -152,12 +152,13 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
         new_cluster_id: || odradek_client::uuid_text(Uuid::new_v4()),
         now: Timestamp::now,
     });
+    let workers = connect::rest::https();
     let work = async {
         tracing::info!("waiting for the lease");
         election.win().await;
         tracing::info!("leading");
         tokio::select! {
-            () = run::reconcile_all(&scope, context, metrics) => bail!("the watches ended"),
+            () = run::reconcile_all(&scope, context, metrics, workers) => bail!("the watches ended"),
             lost = election.keep() => Err(lost.into()),
         }
     };

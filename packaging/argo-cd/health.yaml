@@ -1,4 +1,4 @@
-# Health checks for KafkaCluster, KafkaTopic, KafkaUser and KafkaMirror. This file is a patch for Argo CD's ConfigMap:
+# Health checks for the operator's resources. This file is a patch for Argo CD's ConfigMap:
 #   kubectl patch configmap argocd-cm --namespace argocd --type merge --patch-file packaging/argo-cd/health.yaml
 # The script uses none of the libraries of Lua that Argo CD switches off.
 data:
@@ -33,3 +33,5 @@ data:
   resource.customizations.health.kafka.odradek.io_KafkaTopic: *check
   resource.customizations.health.kafka.odradek.io_KafkaUser: *check
   resource.customizations.health.kafka.odradek.io_KafkaMirror: *check
+  resource.customizations.health.kafka.odradek.io_KafkaConnect: *check
+  resource.customizations.health.kafka.odradek.io_KafkaConnector: *check

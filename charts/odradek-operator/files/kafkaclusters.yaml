@@ -53,6 +53,94 @@ spec:
                   Other namespaces that may have KafkaTopics or KafkaUsers for this cluster. By default, only
                   the cluster's own namespace may have them.
                 properties:
+                  budgets:
+                    description: |-
+                      Limits for the topics and the quotas of each namespace. A resource beyond them is refused.
+                      Lowering a budget deletes nothing.
+                    items:
+                      description: The limits of one namespace. A limit that is not set does not apply.
+                      properties:
+                        defaultQuotas:
+                          description: The quotas of a KafkaUser that does not set them. The default is `maxQuotas`.
+                          properties:
+                            consumerByteRate:
+                              description: Bytes per second that the user may fetch.
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            controllerMutationRate:
+                              description: Partitions per second that the user may create or delete (KIP-599).
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            producerByteRate:
+                              description: Bytes per second that the user may produce.
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            requestPercentage:
+                              description: The time that the user's requests may take, in percent of one thread (KIP-124).
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                          type: object
+                        maxQuotas:
+                          description: The highest quotas of each KafkaUser.
+                          properties:
+                            consumerByteRate:
+                              description: Bytes per second that the user may fetch.
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            controllerMutationRate:
+                              description: Partitions per second that the user may create or delete (KIP-599).
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            producerByteRate:
+                              description: Bytes per second that the user may produce.
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                            requestPercentage:
+                              description: The time that the user's requests may take, in percent of one thread (KIP-124).
+                              format: int64
+                              minimum: 1.0
+                              type: integer
+                          type: object
+                        namespace:
+                          description: |-
+                            The namespace, or the beginning of names and a `*`. Each matching namespace gets the whole
+                            budget, and the longest match applies. The cluster's own namespace matches only by its name.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[-a-z0-9]*\*?$
+                          type: string
+                        partitions:
+                          description: The most partitions of all its topics together.
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                        storage:
+                          description: |-
+                            The most bytes of all its replicas on the brokers' volumes, such as `500Gi`. Each replica
+                            counts with `retention.bytes` plus `segment.bytes`, or with its size if that is more.
+                          maxLength: 24
+                          pattern: ^[0-9]{1,15}(\.[0-9]{1,3})?([KMGTP]i|[kMGTP])$
+                          type: string
+                        topics:
+                          description: The most topics.
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                      required:
+                      - namespace
+                      type: object
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - namespace
+                    x-kubernetes-list-type: map
                   grants:
                     description: |-
                       More names and ACLs for the KafkaUsers of these namespaces. Without a grant, they have
@@ -1334,7 +1422,7 @@ spec:
                       description: Replaces `spec.resources` as a whole.
                       properties:
                         limits:
-                          description: The maximum resources that a broker may use.
+                          description: The maximum resources that the container may use.
                           maxProperties: 16
                           properties:
                             cpu:
@@ -1354,7 +1442,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         requests:
-                          description: The resources that a node must reserve for a broker.
+                          description: The resources that a node must reserve for the container.
                           maxProperties: 16
                           properties:
                             cpu:
@@ -1680,7 +1768,7 @@ spec:
                   more.
                 properties:
                   limits:
-                    description: The maximum resources that a broker may use.
+                    description: The maximum resources that the container may use.
                     maxProperties: 16
                     properties:
                       cpu:
@@ -1708,7 +1796,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   requests:
-                    description: The resources that a node must reserve for a broker.
+                    description: The resources that a node must reserve for the container.
                     maxProperties: 16
                     properties:
                       cpu:
@@ -2087,6 +2175,34 @@ spec:
                 description: The value of `bootstrap.servers` for the first listener.
                 maxLength: 512
                 type: string
+              budgets:
+                description: The usage of each namespace that has a budget and a topic.
+                items:
+                  description: The part of its budget that a namespace uses.
+                  properties:
+                    namespace:
+                      description: The namespace.
+                      maxLength: 63
+                      type: string
+                    partitions:
+                      description: The number of their partitions.
+                      format: int64
+                      type: integer
+                    storage:
+                      description: The bytes that they reserve or hold, rounded up. Absent without a budget for `storage`.
+                      maxLength: 24
+                      type: string
+                    topics:
+                      description: The number of its topics.
+                      format: int64
+                      type: integer
+                  required:
+                  - namespace
+                  - partitions
+                  - topics
+                  type: object
+                maxItems: 10000
+                type: array
               certificateExpiresAt:
                 description: The expiry time of the brokers' certificate that the operator has issued.
                 format: date-time

@@ -135,6 +135,11 @@ spec:
                 minLength: 1
                 pattern: ^[^\x00-\x1f\x7f]+$
                 type: string
+              listener:
+                description: The listener that the Secret is for. By default, it is the first one that accepts the user.
+                maxLength: 11
+                pattern: ^[a-z][a-z0-9]*$
+                type: string
               passwordSecret:
                 description: |-
                   Takes the password from your own Secret in this namespace, and follows its changes. If
@@ -183,7 +188,8 @@ spec:
               secret:
                 description: |-
                   The Secret that the operator writes. With `authentication: external`, the operator writes a
-                  Secret only if this field is set; that Secret has only `ca.crt`.
+                  Secret only if this field is set; that Secret has only `ca.crt` and, with `listener`, its
+                  address.
                 properties:
                   annotations:
                     additionalProperties:
@@ -242,6 +248,16 @@ spec:
               observedGeneration: 0
             description: The state of a user.
             properties:
+              binding:
+                description: The same Secret, for implementations of the Service Binding specification.
+                properties:
+                  name:
+                    description: The name of the Secret.
+                    maxLength: 253
+                    type: string
+                required:
+                - name
+                type: object
               bootstrapServers:
                 description: The value of `bootstrap.servers` for that listener.
                 maxLength: 512

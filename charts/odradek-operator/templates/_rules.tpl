@@ -12,8 +12,15 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
   resources: [kafkaclusters]
   verbs: [get, list, watch]
 - apiGroups: [kafka.odradek.io]
-  resources: [kafkatopics, kafkausers, kafkamirrors]
+  resources: [kafkatopics, kafkausers, kafkamirrors, kafkaconnects, kafkaconnectors]
   verbs: [get, list, watch]
+# A KafkaConnect has a KafkaUser and KafkaTopics.
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkatopics, kafkausers]
+  verbs: [create, patch, delete]
+- apiGroups: [kafka.odradek.io]
+  resources: [kafkaconnects/status, kafkaconnectors/status]
+  verbs: [patch]
 - apiGroups: [kafka.odradek.io]
   resources: [kafkaclusters/status, kafkatopics/status, kafkausers/status, kafkamirrors/status]
   verbs: [patch]
@@ -43,7 +50,7 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
   verbs: [list, watch, patch{{ if and .Values.nodes.read .Values.volumes.replace }}, delete{{ end }}]
 - apiGroups: [apps]
   resources: [statefulsets]
-  verbs: [list, watch, create, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]
@@ -130,7 +137,7 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
 {{- define "operator.rules.definitions" }}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  resourceNames: [kafkaclusters.kafka.odradek.io, kafkatopics.kafka.odradek.io, kafkausers.kafka.odradek.io]
+  resourceNames: [kafkaclusters.kafka.odradek.io, kafkatopics.kafka.odradek.io, kafkausers.kafka.odradek.io, kafkaconnectors.kafka.odradek.io]
   verbs: [get]
 {{- end }}
 

@@ -11,7 +11,7 @@ metadata:
   labels: {{- include "operator.labelsWith" (list $ $aggregation) | nindent 4 }}
 rules:
   - apiGroups: [kafka.odradek.io]
-    resources: [kafkaclusters, kafkaclusters/scale, kafkatopics, kafkausers, kafkamirrors]
+    resources: [kafkaclusters, kafkaclusters/scale, kafkatopics, kafkausers, kafkamirrors, kafkaconnects, kafkaconnectors]
     verbs: [{{ $allowed }}]
 {{- end }}
 {{- end }}

@@ -51,6 +51,8 @@ pub struct Existing {
     pub min_in_sync: BTreeMap<String, usize>,
     /// Their retention, also whether they set it or inherit it.
     pub retention: BTreeMap<String, Retention>,
+    /// The bytes of one replica of all partitions, by topic; only if a budget limits storage.
+    pub sizes: BTreeMap<String, u64>,
     /// The topics that come from the backup; only while a resource waits for a restore.
     pub restores: Vec<TopicRestore>,
     /// The topics that a mirror copies or may copy, each with the message for its KafkaTopic.

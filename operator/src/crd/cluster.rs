@@ -19,6 +19,7 @@ use super::{
     audit::Audit,
     auto_rebalance::RebalanceStatus,
     bucket::{Bucket, Restore, RestoreStatus},
+    budget::{Budget, BudgetStatus},
     conditions::Condition,
     console::Console,
     metrics::Metrics,
@@ -297,6 +298,20 @@ pub struct KafkaClusterSpec {
     pub paused: bool,
 }
 
+impl KafkaCluster {
+    /// The budgets of all namespaces.
+    pub fn budgets(&self) -> &[Budget] {
+        let allowed = self.spec.allowed_namespaces.as_ref();
+        allowed.map_or_default(|it| &it.budgets[..])
+    }
+
+    /// The budget of one namespace.
+    pub fn budget(&self, namespace: &str) -> Option<&Budget> {
+        let home = self.metadata.namespace.as_deref().unwrap_or_default();
+        Budget::of(self.budgets(), namespace, home)
+    }
+}
+
 fn default_replicas() -> i32 {
     3
 }
@@ -439,6 +454,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub authority_switch_at: Option<String>,
+    /// The usage of each namespace that has a budget and a topic.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10_000))]
+    pub budgets: Vec<BudgetStatus>,
     /// `Ready`, `Reconciling`, `Stalled` and others.
     #[serde(default)]
     #[schemars(length(max = 32))]

@@ -178,6 +178,11 @@ pub enum Progress {
 }
 
 impl Progress {
+    /// The first that is stalled, or else the first.
+    pub fn gravest(all: impl Iterator<Item = Self>) -> Option<Self> {
+        all.min_by_key(|it| !matches!(it, Self::Stalled { .. }))
+    }
+
     /// `Ready`, `Reconciling` and `Stalled`, in this order.
     pub fn findings(self) -> Vec<Finding> {
         let (ready, reconciling, stalled, reason, message) = match self {

@@ -4,7 +4,7 @@ use super::*;
 
 /// `kubectl apply` copies a manifest into an annotation, which holds 256 KiB. This limit is far
 /// below that, so that growth is noticed early.
-const MANIFEST_BYTES_MAX: usize = 128_000;
+const MANIFEST_BYTES_MAX: usize = 140_000;
 
 #[test]
 fn the_manifests_that_are_checked_in_are_those_of_the_code() {

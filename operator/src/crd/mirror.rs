@@ -110,10 +110,10 @@ fn all_groups() -> Vec<String> {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
     "!has(self.configSecret) || !has(self.tls) && !has(self.sasl)",
-    "source takes either configSecret, or tls and sasl"
+    "set either configSecret, or tls and sasl"
 ))]
 pub struct Source {
-    /// The source's brokers, as `host:port`, separated by commas.
+    /// The brokers, as `host:port`, separated by commas.
     #[schemars(length(min = 1, max = 1000))]
     pub bootstrap_servers: String,
     /// A client properties file with inline PEM, such as in the Secret of a KafkaUser.
@@ -125,6 +125,19 @@ pub struct Source {
     /// Logs in with a password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sasl: Option<SourceSasl>,
+}
+
+impl Source {
+    /// The Secrets with its credentials.
+    pub fn secrets(&self) -> impl Iterator<Item = &str> {
+        let config = self.config_secret.as_ref().map(|it| &it.name);
+        let certificate = (self.tls.as_ref()).and_then(|it| it.certificate_secret.as_ref());
+        let password = self.sasl.as_ref().map(|it| &it.password_secret.name);
+        [config, certificate, password]
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
+    }
 }
 
 /// The entry of a Secret that has a client properties file.
@@ -147,7 +160,7 @@ fn default_config_key() -> String {
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct SourceTls {
-    /// The CAs of the source's brokers.
+    /// The CAs of the brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority: Option<TrustedCertificates>,
     /// For mTLS: a Secret with `tls.crt` and `tls.key`, or with Strimzi's `user.crt` and

@@ -15,9 +15,11 @@
 //! - [`topic`], [`topic_restore`]: the resource `KafkaTopic`
 //! - [`user`]: the resource `KafkaUser`
 //! - [`mirror`]: the resource `KafkaMirror`
+//! - [`connect`], [`connector`]: the resources `KafkaConnect` and `KafkaConnector`
 //! - [`namespaces`], [`namespace_pattern`]: the namespaces that a cluster allows
 //! - [`admission`]: decides whether a topic or a user may use its cluster
 //! - [`grants`]: the names and ACLs that users of these namespaces may have
+//! - [`budget`]: how much each of these namespaces may use
 //! - [`pod`]: additions to a cluster's pods, claims and Services
 //! - `quantity`: the schemas of sizes, CPU and memory
 //! - [`scalar`]: values that YAML may read as numbers or as text
@@ -33,8 +35,11 @@ pub mod admission;
 pub mod audit;
 pub mod auto_rebalance;
 pub mod bucket;
+pub mod budget;
 pub mod cluster;
 pub mod conditions;
+pub mod connect;
+pub mod connector;
 pub mod console;
 pub mod grants;
 pub mod listener_options;
@@ -62,7 +67,10 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 
-use self::{cluster::KafkaCluster, mirror::KafkaMirror, topic::KafkaTopic, user::KafkaUser};
+use self::{
+    cluster::KafkaCluster, connect::KafkaConnect, connector::KafkaConnector, mirror::KafkaMirror,
+    topic::KafkaTopic, user::KafkaUser,
+};
 
 /// A manifest that cannot be written as YAML.
 #[derive(Debug, thiserror::Error)]
@@ -79,6 +87,8 @@ pub fn manifests() -> Result<Vec<(String, String)>, ManifestError> {
         KafkaTopic::crd(),
         KafkaUser::crd(),
         KafkaMirror::crd(),
+        KafkaConnect::crd(),
+        KafkaConnector::crd(),
     ];
     definitions.iter().map(manifest).collect()
 }

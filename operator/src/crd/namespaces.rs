@@ -1,13 +1,18 @@
 //! The namespaces that may have KafkaTopics and KafkaUsers for a cluster.
 
-use schemars::JsonSchema;
+#![expect(
+    unreachable_pub,
+    reason = "the derived schema repeats the structure in a function"
+)]
+
+use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{grants::Grant, namespace_pattern::NamespacePattern};
+use super::{budget::Budget, grants::Grant, namespace_pattern::NamespacePattern};
 
 /// Other namespaces that may have resources for a cluster. An entry is the name of a namespace, or
 /// the beginning of names and a `*`, such as `team-*`.
-#[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
+#[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct AllowedNamespaces {
     /// Namespaces that may have KafkaTopics. Each one can change and delete only its own topics.
@@ -24,4 +29,10 @@ pub struct AllowedNamespaces {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub grants: Vec<Grant>,
+    /// Limits for the topics and the quotas of each namespace. A resource beyond them is refused.
+    /// Lowering a budget deletes nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["namespace".into()]))]
+    pub budgets: Vec<Budget>,
 }

@@ -66,11 +66,11 @@ pub struct Storage {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = quantity::requests_within_limits()))]
 pub struct Resources {
-    /// The resources that a node must reserve for a broker.
+    /// The resources that a node must reserve for the container.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "quantity::amounts")]
     pub requests: BTreeMap<String, Scalar>,
-    /// The maximum resources that a broker may use.
+    /// The maximum resources that the container may use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "quantity::amounts")]
     pub limits: BTreeMap<String, Scalar>,

@@ -88,6 +88,10 @@ pub struct KafkaUserSpec {
     /// certificate and the principal `User:CN=NAME`. `external` gives `User:NAME` only ACLs and
     /// quotas: the user authenticates with OAuth, or with a certificate from another CA.
     pub authentication: Credential,
+    /// The listener that the Secret is for. By default, it is the first one that accepts the user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 11), regex(pattern = "^[a-z][a-z0-9]*$"))]
+    pub listener: Option<String>,
     /// The NAME in the principal. The default is the name of this resource. Outside the cluster's
     /// namespace, the default begins with the namespace and `_`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -103,7 +107,8 @@ pub struct KafkaUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_secret: Option<PasswordSecret>,
     /// The Secret that the operator writes. With `authentication: external`, the operator writes a
-    /// Secret only if this field is set; that Secret has only `ca.crt`.
+    /// Secret only if this field is set; that Secret has only `ca.crt` and, with `listener`, its
+    /// address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<SecretTemplate>,
     /// The user's ACLs. The operator deletes all other ACLs of the principal.
@@ -246,6 +251,14 @@ pub struct Quotas {
     pub controller_mutation_rate: Option<i64>,
 }
 
+/// A Secret in the layout of the Service Binding specification.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
+pub struct Binding {
+    /// The name of the Secret.
+    #[schemars(length(max = 253))]
+    pub name: String,
+}
+
 /// The state of a user.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
@@ -269,6 +282,9 @@ pub struct KafkaUserStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub secret_name: Option<String>,
+    /// The same Secret, for implementations of the Service Binding specification.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub binding: Option<Binding>,
     /// The `resourceVersion` of the Secret whose credentials the brokers accept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]

@@ -48,19 +48,27 @@ impl Served {
                 .any(|it| it.name == *name && accepts(it, user));
             (!stays, last != Some(name), !served.is_settled)
         };
-        let accepting = self.listeners.iter();
-        accepting
-            .filter(|it| accepts(&it.listener, user))
+        // A mistyped `spec.listener` must not take the address away from running clients.
+        let is_kept = |it: &Listener| last == Some(&it.name) && logs_in(it, user);
+        let usable = self.listeners.iter();
+        usable
+            .filter(|it| accepts(&it.listener, user) || is_kept(&it.listener))
             .min_by_key(rank)
     }
 }
 
-/// Whether the credentials that the operator gives to this user log in there.
+/// Whether the user's Secret may be for this listener: the credentials that the operator gives to
+/// the user log in there, and the user names no other one.
 pub fn accepts(listener: &Listener, user: &KafkaUser) -> bool {
+    let named = user.spec.listener.as_ref();
+    logs_in(listener, user) && named.is_none_or(|it| *it == listener.name)
+}
+
+fn logs_in(listener: &Listener, user: &KafkaUser) -> bool {
     match user.spec.authentication {
         Credential::Scram => listener.authentication == Authentication::Scram,
         Credential::Tls => listener.has_tls_users(),
-        Credential::External => false,
+        Credential::External => user.spec.listener.is_some(),
     }
 }
 

@@ -5,11 +5,42 @@
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{ApiResource, DynamicObject, Patch, PatchParams},
+    runtime::events::Recorder,
 };
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+
+use super::events::announce;
+
+/// The name under which the operator owns the fields that it writes.
+pub const FIELD_MANAGER: &str = "odradek-operator";
 
 /// How often a write is repeated because somebody else has changed the resource.
 const RETRIES: usize = 5;
+
+/// Writes `status` unless it equals `earlier`, and announces a new reason in an event.
+pub async fn publish<K, S>(
+    client: &Client,
+    recorder: &Recorder,
+    resource: &K,
+    earlier: &Value,
+    status: &S,
+) -> kube::Result<()>
+where
+    K: Resource<DynamicType = ()> + Sync,
+    S: Serialize + DeserializeOwned + PartialEq + Sync,
+{
+    if S::deserialize(earlier).is_ok_and(|it| it == *status) {
+        return Ok(());
+    }
+    let status = json!(status);
+    let [earlier, present] =
+        [earlier, &status].map(|it| Vec::deserialize(&it["conditions"]).unwrap_or_default());
+    if apply_status(client, resource, FIELD_MANAGER, status).await? {
+        announce(recorder, &resource.object_ref(&()), &earlier, &present).await;
+    }
+    Ok(())
+}
 
 /// Applies `status` as this field manager. Returns `false` if the resource was deleted meanwhile.
 ///

@@ -2,6 +2,8 @@
 
 use odradek_client::Error;
 
+use crate::credentials::external::Unusable;
+
 /// Why a mirror is not as its KafkaMirror describes it.
 #[derive(Debug, thiserror::Error)]
 pub enum MirrorError {
@@ -32,6 +34,17 @@ pub enum MirrorError {
     /// The brokers or the API server are too slow.
     #[error("the brokers or the API server have not answered in time")]
     TimedOut,
+}
+
+impl From<Unusable> for MirrorError {
+    fn from(unusable: Unusable) -> Self {
+        match unusable {
+            Unusable::Secret(message) => Self::Credentials(message),
+            Unusable::Request(name, error) => {
+                Self::Kubernetes(format!("read the Secret {name}"), error)
+            }
+        }
+    }
 }
 
 impl MirrorError {

@@ -2,8 +2,7 @@
 //! them settings and credentials, and reports their state.
 //!
 //! - `reconcile`: the steps, in their order
-//! - `credentials`: the client properties file of a mirror
-//! - `files`: brings these files to the brokers
+//! - `files`: brings the client properties file of each mirror to the brokers
 //! - `plan`, `promotion`: how a mirror differs from its KafkaMirror
 //! - `owner`: the operator's note in each of its mirrors
 //! - `status`, `error`: the status of a KafkaMirror
@@ -11,7 +10,6 @@
 //! Invariants: the operator deletes no mirror and no topic. It promotes only when `spec.promote`
 //! changes. It leaves a mirror alone that never had a KafkaMirror.
 
-mod credentials;
 mod error;
 mod files;
 mod owner;

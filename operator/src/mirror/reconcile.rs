@@ -12,7 +12,6 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::{
-    credentials,
     error::MirrorError,
     files::Files,
     plan, promotion,
@@ -20,20 +19,14 @@ use super::{
 };
 use crate::{
     brokers::{Brokers, mirrors::MirrorChange},
-    cluster::{
-        Context, model::names::Names, observe::objects::api, resources::apply::FIELD_MANAGER,
-    },
+    cluster::{Context, model::names::Names, observe::objects::api},
     crd::{
         cluster::KafkaCluster,
         conditions::{ConditionStatus, STALLED},
         mirror::{KafkaMirror, KafkaMirrorSpec, KafkaMirrorStatus},
     },
-    kubernetes::{
-        events::{announce, warn_distinctly},
-        manifest::Kind,
-        status::apply_status,
-        stored::Stored,
-    },
+    credentials::external,
+    kubernetes::{events::warn_distinctly, manifest::Kind, status::publish, stored::Stored},
     user::principals,
 };
 
@@ -114,38 +107,14 @@ async fn reconcile_one<B: Brokers>(
         .conditions
         .iter()
         .filter(|it| it.status == ConditionStatus::True);
+    let (client, recorder) = (&context.client, &context.recorder);
+    let published = publish(client, recorder, resource, &resource.status, &status).await;
+    let action = format!("write the status of the KafkaMirror {name}");
     Reconciled {
         stalled: holding.filter(|it| it.type_ == STALLED).count(),
         is_promoting: mirror.is_some_and(|it| it.topics.iter().any(promotion::is_under_way)),
-        unreported: publish(context, resource, &earlier, &status).await.err(),
+        unreported: published.map_err(MirrorError::of_request(action)).err(),
     }
-}
-
-async fn publish<B>(
-    context: &Context<B>,
-    resource: &Stored<KafkaMirror>,
-    earlier: &KafkaMirrorStatus,
-    status: &KafkaMirrorStatus,
-) -> Result<(), MirrorError> {
-    if earlier == status {
-        return Ok(());
-    }
-    let action = format!(
-        "write the status of the KafkaMirror {}",
-        resource.name_any()
-    );
-    let written = apply_status(&context.client, resource, FIELD_MANAGER, json!(status)).await;
-    if written.map_err(MirrorError::of_request(action))? {
-        let reference = resource.object_ref(&());
-        announce(
-            &context.recorder,
-            &reference,
-            &earlier.conditions,
-            &status.conditions,
-        )
-        .await;
-    }
-    Ok(())
 }
 
 async fn limited<T>(stage: impl Future<Output = Result<T, MirrorError>>) -> Result<T, MirrorError> {
@@ -213,7 +182,7 @@ impl<'a, B: Brokers> Pass<'a, B> {
         spec: &KafkaMirrorSpec,
     ) -> Result<(), MirrorError> {
         let secrets = api(&self.context.client, self.names, Kind::Secret);
-        let file = credentials::file(&secrets, &spec.source).await?;
+        let file = external::file(&secrets, &spec.source, "source").await?;
         self.files.set(name, file).await
     }
 

@@ -6,19 +6,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use kube::{
-    ResourceExt,
-    runtime::{WatchStreamExt, watcher},
-};
+use kube::ResourceExt;
 use tokio::time::{Instant, interval};
 
-use super::{
-    Scope,
-    agenda::Agenda,
-    attempt::attempt,
-    store::{Cache, ConstantBackoff, empty_without_crd},
-    telemetry::Metrics,
-};
+use super::{Scope, agenda::Agenda, attempt::attempt, store::Cache, telemetry::Metrics};
 use crate::{
     brokers::Brokers,
     cluster::{Context, model::names::Names},
@@ -43,27 +34,15 @@ pub(super) async fn reconcile_all<B: Brokers>(
     if !clusters.wait_until_synced().await {
         return;
     }
-    let client = context.client.clone();
-    let (mirrors, mut events) = Cache::new(&scope.managed(), move |scope| {
-        let api = scope.api::<Stored<KafkaMirror>>(&client);
-        let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
-        events.flat_map(empty_without_crd).boxed()
-    });
+    let (mirrors, mut events) = Cache::of_optional_kind(&scope.managed(), &context.client);
     let mut agenda = Agenda::default();
     let mut versions = BTreeMap::<Key, Version>::new();
     let mut ticks = interval(INTERVAL);
     let mut at_work = FuturesUnordered::new();
-    let mut last_error = String::new();
     loop {
         tokio::select! {
-            event = events.next() => match event {
-                // A missing CRD gives the same error every few seconds.
-                Some(Err(error)) if error.to_string() != last_error => {
-                    last_error = error.to_string();
-                    tracing::warn!("watch mirrors: {error}");
-                }
-                Some(_) => {}
-                None => return,
+            event = events.next() => if event.is_none() {
+                return;
             },
             Some(ended) = at_work.next() => {
                 let (key, pause): (Key, Option<Duration>) = ended;

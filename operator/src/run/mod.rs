@@ -4,6 +4,7 @@
 //! - [`topics`]: reconciles all topics of a cluster together
 //! - [`users`]: reconciles all users of a cluster together
 //! - [`mirrors`]: reconciles all mirrors of a cluster together
+//! - [`connects`]: reconciles each KafkaConnect together with its connectors
 //! - [`volumes`]: retains PVs as soon as a deletion endangers them
 //! - [`deletions`]: applies the `deletionPolicy` of deleted clusters
 //! - [`agenda`]: schedules the reconciliations of topics, users and mirrors
@@ -15,6 +16,7 @@
 
 mod agenda;
 mod attempt;
+mod connects;
 mod deletions;
 mod mirrors;
 mod pulse;
@@ -57,6 +59,7 @@ use self::{
 use crate::{
     brokers::Brokers,
     cluster::{self, Context, model::names::CLUSTER},
+    connect::rest::Transport,
     crd::cluster::KafkaCluster,
 };
 
@@ -72,8 +75,13 @@ const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 /// A KafkaCluster without its content, which each reconciliation reads for itself.
 type ClusterMeta = PartialObjectMeta<KafkaCluster>;
 
-/// Reconciles clusters, with their topics, users and mirrors. Runs until it is dropped.
-pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, metrics: Metrics) {
+/// Reconciles resources of all kinds. Runs until it is dropped. `workers` reaches Kafka Connect.
+pub async fn reconcile_all<B: Brokers>(
+    scope: &Scope,
+    context: Arc<Context<B>>,
+    metrics: Metrics,
+    workers: Transport,
+) {
     let client = context.client.clone();
     let (store, events) = Cache::new(&scope.managed(), move |it| {
         store::watch_clusters(it, &client)
@@ -103,6 +111,9 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
         join_all(controllers),
         topics,
         Box::pin(mirrors::reconcile_all(scope, &context, &store, &metrics)),
+        Box::pin(connects::reconcile_all(
+            scope, &context, &store, &metrics, &workers
+        )),
         users::reconcile_all(scope, &context, &store, &metrics)
     );
 }

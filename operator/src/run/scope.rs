@@ -22,7 +22,7 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// Where KafkaClusters, their objects and their KafkaMirrors are watched.
+    /// Where KafkaClusters, their objects, KafkaMirrors and Kafka Connect are watched.
     pub(super) fn managed(&self) -> BTreeSet<WatchScope> {
         match self {
             Self::Cluster => [WatchScope::All].into(),

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
     sync::Arc,
     time::Duration,
 };
@@ -10,6 +11,7 @@ use futures_util::{
     Stream, StreamExt,
     stream::{self, BoxStream},
 };
+use k8s_openapi::NamespaceResourceScope;
 use kube::{
     Client, Resource,
     runtime::{
@@ -78,6 +80,36 @@ impl<K: Resource<DynamicType = ()> + Clone + Send + Sync + 'static> Cache<K> {
 
     pub(super) fn is_empty(&self) -> bool {
         self.stores.iter().all(|(_, it)| it.is_empty())
+    }
+}
+
+impl<K> Cache<Stored<K>>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+    K: Clone + Debug + 'static,
+{
+    /// The same for a kind whose CRD may be missing. The stream logs the errors of the watch.
+    pub(super) fn of_optional_kind(
+        scopes: &BTreeSet<WatchScope>,
+        client: &Client,
+    ) -> (Self, BoxStream<'static, ()>) {
+        let client = client.clone();
+        let (cache, events) = Self::new(scopes, move |scope| {
+            let events = watcher(scope.api(&client), watcher::Config::default());
+            let events = events.backoff(ConstantBackoff);
+            events.flat_map(empty_without_crd).boxed()
+        });
+        let mut last_error = String::new();
+        let logged = events.map(move |event| {
+            // A missing CRD gives the same error every few seconds.
+            if let Some(error) = event.err().map(|it| it.to_string())
+                && error != last_error
+            {
+                tracing::warn!("watch {}: {error}", K::plural(&()));
+                last_error = error;
+            }
+        });
+        (cache, logged.boxed())
     }
 }
 

@@ -24,7 +24,15 @@ use tracing_subscriber::{
     Layer as _, filter::Targets, layer::SubscriberExt as _, util::SubscriberInitExt as _,
 };
 
-use crate::crd::{cluster::KafkaCluster, conditions::ConditionStatus};
+use crate::{
+    crd::{
+        cluster::KafkaCluster,
+        conditions::{ConditionStatus, READY},
+        connect::KafkaConnect,
+        connector::KafkaConnector,
+    },
+    kubernetes::stored::Stored,
+};
 
 /// Starts the log, as JSON on standard error. A stuck reader does not stall the operator.
 pub fn log() {
@@ -85,6 +93,8 @@ pub struct Metrics {
     failing: Family<OfKind, Gauge>,
     stalled_topics: Family<[(&'static str, String); 2], Gauge>,
     stalled_mirrors: Family<[(&'static str, String); 2], Gauge>,
+    connect_ready: Family<[(&'static str, String); 3], Gauge>,
+    failed_tasks: Family<[(&'static str, String); 2], Gauge>,
     conditions: Family<OfCondition, Gauge>,
     watched: Family<OfNamespace, Gauge>,
     failing_names: Arc<Mutex<HashSet<(&'static str, String)>>>,
@@ -131,6 +141,18 @@ impl Default for Metrics {
             "Stalled KafkaMirrors of a KafkaCluster, which need manual action",
             stalled_mirrors.clone(),
         );
+        let connect_ready = Family::default();
+        registry.register(
+            "connect_ready",
+            "1 if this KafkaConnect or KafkaConnector is Ready, otherwise 0",
+            connect_ready.clone(),
+        );
+        let failed_tasks = Family::default();
+        registry.register(
+            "connector_failed_tasks",
+            "Failed tasks of a KafkaConnector",
+            failed_tasks.clone(),
+        );
         let watched = Family::default();
         registry.register(
             "watched_namespace",
@@ -141,6 +163,8 @@ impl Default for Metrics {
         Self {
             registry: Arc::new(registry),
             watched,
+            connect_ready,
+            failed_tasks,
             stalled_mirrors,
             stalled_topics,
             conditions,
@@ -162,6 +186,15 @@ impl Metrics {
         self.duration
             .get_or_create(&OfKind { kind })
             .observe(took.as_secs_f64());
+        self.note_failing(kind, name, failed);
+    }
+
+    /// Notes that a resource is gone, so that its last failure no longer counts.
+    pub fn forget(&self, kind: &'static str, (namespace, name): &(String, String)) {
+        self.note_failing(kind, format!("{namespace}/{name}"), false);
+    }
+
+    fn note_failing(&self, kind: &'static str, name: String, failed: bool) {
         let mut names = self.failing_names.lock();
         if failed {
             names.insert((kind, name));
@@ -208,6 +241,35 @@ impl Metrics {
     /// The same for its KafkaMirrors.
     pub fn show_stalled_mirrors(&self, namespace: &str, cluster: &str, mirrors: usize) {
         show_count(&self.stalled_mirrors, namespace, cluster, mirrors);
+    }
+
+    /// Shows the statuses of these resources, and of no others.
+    pub fn show_connects(
+        &self,
+        connects: &[Arc<Stored<KafkaConnect>>],
+        connectors: &[Arc<Stored<KafkaConnector>>],
+    ) {
+        self.connect_ready.clear();
+        self.failed_tasks.clear();
+        let connects = (connects.iter()).map(|it| ("KafkaConnect", &it.metadata, &it.status));
+        let connectors = (connectors.iter()).map(|it| ("KafkaConnector", &it.metadata, &it.status));
+        for (kind, metadata, status) in connects.chain(connectors) {
+            let [namespace, name] =
+                [&metadata.namespace, &metadata.name].map(|it| it.clone().unwrap_or_default());
+            let items = |list: &str| status[list].as_array().into_iter().flatten();
+            let failed = items("tasks").filter(|it| it["state"] == "Failed");
+            show_count(&self.failed_tasks, &namespace, &name, failed.count());
+            let is_ready =
+                items("conditions").any(|it| it["type"] == READY && it["status"] == "True");
+            let labels = [
+                ("kind", kind.to_owned()),
+                ("namespace", namespace),
+                ("name", name),
+            ];
+            self.connect_ready
+                .get_or_create(&labels)
+                .set(is_ready.into());
+        }
     }
 
     fn text(&self) -> String {

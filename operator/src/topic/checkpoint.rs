@@ -14,9 +14,9 @@ use crate::{
     cluster::{
         model::{names::Names, validate::origin},
         observe::objects::api,
-        resources::apply::FIELD_MANAGER,
     },
     kubernetes::manifest::{Kind, Manifest},
+    kubernetes::status::FIELD_MANAGER,
 };
 
 const CLUSTER_UID: &str = "clusterUid";

@@ -15,43 +15,68 @@ const NAMESPACE_BYTES_MAX: usize = 63;
 
 /// Whether a grant reserves this name, and none lets this namespace create it. The name `*` counts
 /// for neither.
+///
+/// A grant to read reserves nothing, because it does not say who the owner is. It only keeps the
+/// reader that it names from becoming the owner.
 pub(super) fn is_for_others(allowed: &AllowedNamespaces, name: &str, namespace: &str) -> bool {
+    use AclOperation::{All, Create, Read, Write};
     let key = collision_key(name);
-    let acls = || {
-        let grants = allowed.grants.iter();
-        let all = grants.flat_map(|grant| grant.acls.iter().map(move |acl| (grant, acl)));
-        all.filter(|(_, acl)| is_for_records(acl))
+    let gives = |(grant, acl): (&Grant, &GrantedAcl)| {
+        grant.namespace.matches(namespace) && covers(acl, namespace, &key)
     };
-    let gives = |grant: &Grant, acl: &GrantedAcl, to: &str| {
-        grant.namespace.matches(to) && covers(acl, to, &key)
+    let is_reader = |(grant, acl): (&Grant, &GrantedAcl)| {
+        grant.namespace.0 == namespace && placeholder(acl).is_none() && covers(acl, "", &key)
     };
-    if acls().any(|(grant, acl)| may_create(acl) && gives(grant, acl, namespace)) {
-        return false;
-    }
-    let has_users = |other: &str| allowed.users.iter().any(|it| it.matches(other));
-    acls().any(|(grant, acl)| {
-        let pattern = acl.name.as_deref().or(acl.prefix.as_deref());
-        match pattern.and_then(|it| it.find(NAMESPACE)) {
-            Some(start) => {
-                namespaces_at(&key, start).any(|it| has_users(it) && gives(grant, acl, it))
-            }
-            None => covers(acl, "", &key),
-        }
+    let reserves = |(grant, acl)| match placeholder(acl) {
+        Some(start) => spelled(allowed, (grant, acl), &key, start).is_some(),
+        None => covers(acl, "", &key),
+    };
+    !on_topics(allowed, &[All, Create]).any(gives)
+        && (on_topics(allowed, &[All, Create, Write]).any(reserves)
+            || on_topics(allowed, &[Read]).any(is_reader))
+}
+
+/// The namespace whose clients may create a topic of this name, if a grant names exactly one.
+pub(super) fn creator<'a>(allowed: &'a AllowedNamespaces, name: &'a str) -> Option<&'a str> {
+    let key = collision_key(name);
+    let mut creating = on_topics(allowed, &[AclOperation::All, AclOperation::Create]);
+    creating.find_map(|(grant, acl)| match placeholder(acl) {
+        Some(start) => name.get(start..start + spelled(allowed, (grant, acl), &key, start)?.len()),
+        None => Some(grant.namespace.0.as_str())
+            .filter(|it| !it.ends_with('*') && covers(acl, "", &key)),
     })
 }
 
-/// A namespace that may only read or only write must not become the owner, who may do everything.
-fn may_create(acl: &GrantedAcl) -> bool {
-    let mut operations = acl.operations.iter();
-    operations.any(|it| matches!(it, AclOperation::All | AclOperation::Create))
+/// The granted ACLs for topics that have one of these operations.
+fn on_topics<'a>(
+    allowed: &'a AllowedNamespaces,
+    operations: &'static [AclOperation],
+) -> impl Iterator<Item = (&'a Grant, &'a GrantedAcl)> {
+    let grants = allowed.grants.iter();
+    let all = grants.flat_map(|grant| grant.acls.iter().map(move |acl| (grant, acl)));
+    all.filter(|(_, acl)| {
+        acl.resource == AclResourceType::Topic
+            && acl.operations.iter().any(|it| operations.contains(it))
+    })
 }
 
-/// Whether the ACL lets clients create topics, or use their records.
-fn is_for_records(acl: &GrantedAcl) -> bool {
-    use AclOperation::{All, Create, Read, Write};
-    let mut operations = acl.operations.iter();
-    acl.resource == AclResourceType::Topic
-        && operations.any(|it| matches!(it, All | Create | Read | Write))
+/// The place of `{namespace}` in the name or the prefix.
+fn placeholder(acl: &GrantedAcl) -> Option<usize> {
+    acl.name.as_ref().or(acl.prefix.as_ref())?.find(NAMESPACE)
+}
+
+/// The namespace in `key` at the place of the placeholder, if the grant gives it this name.
+fn spelled<'k>(
+    allowed: &AllowedNamespaces,
+    (grant, acl): (&Grant, &GrantedAcl),
+    key: &'k str,
+    start: usize,
+) -> Option<&'k str> {
+    namespaces_at(key, start).find(|it| {
+        allowed.users.iter().any(|users| users.matches(it))
+            && grant.namespace.matches(it)
+            && covers(acl, it, key)
+    })
 }
 
 /// Whether the ACL, granted to this namespace, covers a name with this collision key.
@@ -83,10 +108,12 @@ mod tests {
             { "namespace": "*", "acls": [
                 { "resource": "topic", "prefix": "{namespace}_", "operations": ["All"] },
                 { "resource": "topic", "prefix": "team-", "operations": ["Describe"] },
+                { "resource": "topic", "prefix": "public.", "operations": ["Read"] },
             ] },
             { "namespace": "bank", "acls": [
                 { "resource": "topic", "name": "pay.in", "operations": ["Write"] },
                 { "resource": "topic", "name": "pay.out", "operations": ["Create"] },
+                { "resource": "topic", "name": "orders", "operations": ["Read"] },
                 { "resource": "topic", "name": "*", "operations": ["Read"] },
                 { "resource": "group", "prefix": "carts", "operations": ["Read"] },
             ] },
@@ -105,9 +132,14 @@ mod tests {
             ("pay.out", "bank", false),
             ("pay.into", "team-b", false),
             ("carts", "team-b", false),
+            ("orders", "team-b", false),
+            ("orders", "bank", true),
+            ("public.news", "team-b", false),
         ] {
             let found = is_for_others(&allowed, name, namespace);
             assert_eq!(found, expected, "{name} for {namespace}");
         }
+        let creators = ["team-a_app", "pay.out", "pay.in"].map(|it| creator(&allowed, it));
+        assert_eq!(creators, [Some("team-a"), Some("bank"), None]);
     }
 }

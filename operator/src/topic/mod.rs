@@ -5,6 +5,7 @@
 //! - `zones`: its replication path, and the racks of its leaders
 //! - [`owners`], `record`: the namespace of each topic, and the ConfigMap that keeps it
 //! - `claims`, `granted`: decide which resource manages each topic
+//! - [`budget`]: the usage and the limits of each namespace
 //! - [`defaults`], [`plan`]: decide the next step for each topic
 //! - `restore_rules`, `restore`: bring topics back from the backup
 //! - `mirrored`: finds the topics that wait for a mirror
@@ -16,6 +17,7 @@
 //! Invariants: the operator changes topics only because of resources. It ignores topics without a
 //! resource. A resource with a mistake holds up no other one.
 
+pub mod budget;
 mod checkpoint;
 mod claims;
 pub mod declared;
@@ -51,6 +53,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::deletion::present;
 use self::{
+    budget::Budgets,
     declared::{Declared, Key},
     defaults::Defaults,
     owners::Wishes,
@@ -66,7 +69,7 @@ use crate::{
         Brokers,
         topics::{Existing, TopicStep},
     },
-    cluster::model::names::{ADMIN_PORT, Names},
+    cluster::model::names::ADMIN_PORT,
     crd::{cluster::KafkaCluster, conditions::Progress},
     kubernetes::events::warn_of_all,
 };
@@ -220,6 +223,8 @@ impl<B: Brokers> Sync<'_, B> {
         let pending = pending.map(|(declared, _)| declared).collect();
         let mut restores = restore::advance(self, pending, &existing, &mut record).await;
         let saved = save(&mut record).await;
+        let budgets = Budgets::new(self.cluster, &record.owners, &existing);
+        let counted = self.publisher.tell_usage(self.cluster, &budgets).await;
         self.state.lock().owners = record.into_saved();
 
         let mut statuses = Vec::new();
@@ -252,7 +257,11 @@ impl<B: Brokers> Sync<'_, B> {
         let told = self
             .publisher
             .tell_described(self.cluster, &described, &hidden, &existing);
-        told.await.and(saved).and(written).and(deleted)?;
+        told.await
+            .and(saved)
+            .and(written)
+            .and(counted)
+            .and(deleted)?;
         let missing = self.state.lock().inventory.due_in();
         Ok(Synced {
             due_in: reported?.into_iter().chain(missing).min(),
@@ -360,17 +369,14 @@ impl<B: Brokers> Sync<'_, B> {
             record.owners.add_own(&home, own);
             record.owners.keep_ids_of(&earlier, self.publisher.now);
         }
-        let names = Names::new(&self.cluster.name_any(), &home);
+        if self.cluster.budgets().iter().any(|it| it.storage.is_some()) {
+            for (at, bytes) in self.brokers.sizes(self.bootstrap).await? {
+                *existing.sizes.entry(at.topic.to_string()).or_default() += bytes;
+            }
+        }
         let defaults = Defaults::new(self.cluster, &existing);
-        let allowed = self.cluster.spec.allowed_namespaces.as_ref();
-        let plan = plan::plan(
-            resources,
-            &names,
-            allowed,
-            &record.owners,
-            &existing,
-            &defaults,
-        );
+        let owners = &record.owners;
+        let plan = plan::plan(resources, self.cluster, owners, &existing, &defaults);
         Ok((existing, plan))
     }
 

@@ -148,9 +148,17 @@ impl Owners {
 
     /// The namespace that owns an existing topic. `home` is the namespace of the cluster.
     pub fn of_topic<'a>(&'a self, topic: &Topic, home: &'a str) -> &'a str {
+        self.entry(topic).map_or(home, |it| &it.namespace)
+    }
+
+    /// Whether an entry names the owner of an existing topic.
+    pub fn has_topic(&self, topic: &Topic) -> bool {
+        self.entry(topic).is_some()
+    }
+
+    fn entry(&self, topic: &Topic) -> Option<&Entry> {
         let entry = self.0.get(&*topic.name);
-        let entry = entry.filter(|it| it.covers(topic) && !topic.internal);
-        entry.map_or(home, |it| &it.namespace)
+        entry.filter(|it| it.covers(topic) && !topic.internal)
     }
 
     /// Whether an entry gives exactly this topic to a namespace. The topic may be deleted.

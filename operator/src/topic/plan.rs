@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use kube::ResourceExt;
 use odradek_client::{TopicPartition, cluster::image::Topic};
 use odradek_placement::{
     Broker, LeaderRacks, NewPartitions, Placement, TooFewBrokers,
@@ -14,6 +15,7 @@ use odradek_placement::{
 use serde_json::Value;
 
 use super::{
+    budget::{Budgets, OVER_BUDGET, Shape},
     claims::Claims,
     declared::{Declared, Key},
     defaults::{Defaults, count},
@@ -26,7 +28,7 @@ use crate::{
         topics::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, TopicStep},
     },
     cluster::model::names::Names,
-    crd::namespaces::AllowedNamespaces,
+    crd::cluster::KafkaCluster,
 };
 
 /// One pass plans no further topic once it has this many new partitions. Their assignments take
@@ -45,19 +47,22 @@ pub struct Planned {
 /// The next step for each resource of one cluster.
 pub fn plan(
     resources: &[&Declared],
-    names: &Names,
-    allowed: Option<&AllowedNamespaces>,
+    cluster: &KafkaCluster,
     owners: &Owners,
     existing: &Existing,
     defaults: &Defaults,
 ) -> BTreeMap<Key, Planned> {
-    let mut claims = Claims::new(names, allowed, owners, existing);
+    let home = cluster.namespace().unwrap_or_default();
+    let names = Names::new(&cluster.name_any(), &home);
+    let allowed = cluster.spec.allowed_namespaces.as_ref();
+    let mut claims = Claims::new(&names, allowed, owners, existing);
     let mut planner = Planner {
         existing,
         defaults,
         staying: placement(existing, |id| defaults.stays(id)),
         running: placement(existing, |_| true),
         placed: 0,
+        budgets: Budgets::new(cluster, owners, existing),
     };
     let mut plan = BTreeMap::new();
     let mut turns = Vec::new();
@@ -104,6 +109,7 @@ struct Planner<'a> {
     running: Placement,
     /// The number of new partitions so far.
     placed: usize,
+    budgets: Budgets<'a>,
 }
 
 impl Planner<'_> {
@@ -129,17 +135,17 @@ impl Planner<'_> {
             return Err(TopicStep::Mirrored { message });
         }
         let Some(topic) = topic else {
-            return Ok(self.create(declared));
+            return Ok(self.within_budget(declared, |it| it.create(declared)));
         };
         if is_as_described(declared, existing) {
             return Ok(TopicStep::Nothing);
         }
         if is_known {
-            return Ok(self.change(declared, topic));
+            return Ok(self.within_budget(declared, |it| it.change(declared, topic)));
         }
         if declared.is_restored() && declared.topic_id().is_none() {
             check_restored(declared, existing)?;
-            return Ok(self.change(declared, topic));
+            return Ok(self.within_budget(declared, |it| it.change(declared, topic)));
         }
         let message = format!(
             "the topic {name} exists with other settings, so it is not adopted: first write \
@@ -147,6 +153,28 @@ impl Planner<'_> {
             settings(topic, existing)
         );
         Err(TopicStep::stall("TopicDiffers", message))
+    }
+
+    /// The `step`, if the namespace has room for the whole specification.
+    fn within_budget(
+        &mut self,
+        declared: &Declared,
+        step: impl FnOnce(&mut Self) -> TopicStep,
+    ) -> TopicStep {
+        let topic = self.existing.topics.get(declared.topic());
+        let partitions =
+            topic.map_or(0, |it| it.partitions.len()) + self.missing_partitions(declared);
+        let factor = declared.resource.spec.replication_factor.map(count);
+        let factor = factor.or_else(|| topic.map(replicas));
+        let wanted = Shape {
+            partitions,
+            replicas: partitions * factor.unwrap_or(self.defaults.replication_factor),
+            config: &declared.config(),
+        };
+        match (self.budgets).take(declared.namespace(), declared.topic(), wanted) {
+            Ok(()) => step(self),
+            Err(message) => TopicStep::stall(OVER_BUDGET, message),
+        }
     }
 
     fn missing_partitions(&self, declared: &Declared) -> usize {

@@ -39,10 +39,16 @@ fn plan(
     existing: &Existing,
     defaults: &Defaults,
 ) -> BTreeMap<String, TopicStep> {
-    let names = Names::new("demo", "default");
+    let cluster = cluster(&Value::Null);
     let owners = Owners::default();
-    let plan = super::plan(resources, &names, None, &owners, existing, defaults).into_iter();
+    let plan = super::plan(resources, &cluster, &owners, existing, defaults).into_iter();
     plan.map(|((_, name), it)| (name, it.step)).collect()
+}
+
+fn cluster(allowed: &Value) -> KafkaCluster {
+    let spec = json!({ "storage": { "size": "1Gi" }, "allowedNamespaces": allowed });
+    let metadata = json!({ "name": "demo", "namespace": "default" });
+    serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
 }
 
 /// Brokers 0 to 2 and the topic `orders` with id 7, two partitions and `retention.ms=5`.
@@ -252,10 +258,8 @@ fn a_move_to_a_stopped_broker_is_a_wait_for_that_broker() {
 fn a_guest_gets_a_name_that_is_granted_to_others_only_from_the_owner_of_the_cluster() {
     let acl = json!({ "resource": "topic", "prefix": "{namespace}_", "operations": ["All"] });
     let grants = json!([{ "namespace": "team-*", "acls": [acl] }]);
-    let allowed = json!({ "users": ["team-*"], "grants": grants });
-    let allowed: AllowedNamespaces = serde_json::from_value(allowed).unwrap();
+    let cluster = cluster(&json!({ "users": ["team-*"], "grants": grants }));
     let given = json!({ "data": { "team-a_log": "team-b" } });
-    let names = Names::new("demo", "default");
     for (namespace, record, expected) in [
         ("team-b", None, "Conflict"),
         ("team-b", Some(&given), ""),
@@ -265,14 +269,7 @@ fn a_guest_gets_a_name_that_is_granted_to_others_only_from_the_owner_of_the_clus
         let mut log = resource("log", 0, None, json!({ "topicName": "team-a_log" }));
         log.resource.metadata.namespace = Some(namespace.to_owned());
         let owners = Owners::read(record);
-        let plan = super::plan(
-            &[&log],
-            &names,
-            Some(&allowed),
-            &owners,
-            &existing(),
-            DEFAULTS,
-        );
+        let plan = super::plan(&[&log], &cluster, &owners, &existing(), DEFAULTS);
         assert_eq!(reason(&plan[&log.key()].step), expected, "{namespace}");
     }
 }

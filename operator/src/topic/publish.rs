@@ -9,15 +9,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Client, Resource, ResourceExt, runtime::events::Recorder};
 use serde_json::json;
 
-use super::{SyncError, declared::Declared, status};
+use super::{SyncError, budget::Budgets, declared::Declared, status};
 use crate::{
     brokers::topics::Existing,
-    cluster::resources::apply::FIELD_MANAGER,
     crd::{
         cluster::KafkaCluster,
         conditions::{Finding, Progress, conditions},
         topic::{KafkaTopic, KafkaTopicStatus},
     },
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{
         events::{announce, warn_distinctly},
         status::apply_status,
@@ -130,6 +130,28 @@ impl Publisher<'_> {
         let finding = status::described(&namespace, &cluster.name_any(), &others, hidden);
         let told = self.tell_cluster(cluster, finding, notice).await;
         told.map_err(|error| SyncError::Cluster(Box::new(error)))
+    }
+
+    /// Shows the usage of each namespace in the status of the cluster.
+    pub(super) async fn tell_usage(
+        &self,
+        cluster: &KafkaCluster,
+        budgets: &Budgets<'_>,
+    ) -> Result<(), SyncError> {
+        let failed = |error| SyncError::Cluster(Box::new(error));
+        let usage = budgets.status();
+        if cluster.status.as_ref().map_or_default(|it| &it.budgets[..]) != usage {
+            let manager = format!("{FIELD_MANAGER}-budgets");
+            let status = json!({ "budgets": usage });
+            let written = apply_status(self.client, cluster, &manager, status).await;
+            written.map_err(failed)?;
+        }
+        let notice = match cluster.budgets() {
+            [] => Notice::UpdateOnly,
+            _ => Notice::Condition,
+        };
+        let told = self.tell_cluster(cluster, budgets.finding(), notice).await;
+        told.map_err(failed)
     }
 
     /// Writes one condition of the cluster, if it has changed.

@@ -17,7 +17,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Sync,
+    budget::{Budgets, OVER_BUDGET, Shape},
     declared::{Declared, Key},
+    defaults::{Defaults, count},
     is_refusal,
     owners::id_key,
     record::Record,
@@ -47,6 +49,7 @@ pub(super) async fn advance<B: Brokers>(
 ) -> BTreeMap<Key, Report> {
     let deadline = Instant::now() + PASS_MAX;
     let mut reports = BTreeMap::new();
+    let mut budgets = Budgets::new(sync.cluster, &record.owners, existing);
     pending.sort_by_key(|it| it.is_stalled());
     for declared in pending {
         let mut restore = Restore {
@@ -55,7 +58,8 @@ pub(super) async fn advance<B: Brokers>(
             existing,
             status: declared.restore_status().cloned(),
         };
-        let progress = match timeout_at(deadline, Box::pin(restore.advance(record))).await {
+        let advanced = Box::pin(restore.advance(record, &mut budgets));
+        let progress = match timeout_at(deadline, advanced).await {
             Ok(Ok(progress) | Err(progress)) => progress,
             Err(_) => blocked("the brokers have not read the backup in time".to_owned()),
         };
@@ -73,8 +77,12 @@ struct Restore<'a, B> {
 }
 
 impl<B: Brokers> Restore<'_, B> {
-    async fn advance(&mut self, record: &mut Record) -> Result<Progress, Progress> {
-        let restore = self.find_or_start(record).await?;
+    async fn advance(
+        &mut self,
+        record: &mut Record,
+        budgets: &mut Budgets<'_>,
+    ) -> Result<Progress, Progress> {
+        let restore = self.find_or_start(record, budgets).await?;
         let losses = shortened(&restore.losses.join("\n"), MESSAGE_MAX);
         let mut status = TopicRestoreStatus {
             topic_id: uuid_text(restore.source.id),
@@ -93,7 +101,11 @@ impl<B: Brokers> Restore<'_, B> {
         Ok(progress(&restore))
     }
 
-    async fn find_or_start(&self, record: &mut Record) -> Result<TopicRestore, Progress> {
+    async fn find_or_start(
+        &self,
+        record: &mut Record,
+        budgets: &mut Budgets<'_>,
+    ) -> Result<TopicRestore, Progress> {
         let name = self.declared.topic();
         let has_begun = self.status.is_some();
         let wanted = self.declared.restore_source().ok().flatten();
@@ -126,6 +138,14 @@ impl<B: Brokers> Restore<'_, B> {
         if !record.has_owned(self.declared.namespace(), &source, self.existing) {
             return Err(self.not_owned(&source));
         }
+        let factor = Defaults::new(self.sync.cluster, self.existing).replication_factor;
+        let shape = Shape {
+            partitions: count(source.partitions),
+            replicas: count(source.partitions) * factor,
+            config: &source.configs,
+        };
+        let taken = budgets.take_as_it_is(self.declared.namespace(), name, shape);
+        taken.map_err(|message| stalled(OVER_BUDGET, message))?;
         self.start(source, record).await
     }
 

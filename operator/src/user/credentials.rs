@@ -1,5 +1,7 @@
 //! The entries of a user's Secret: its password or certificate, and a configuration for clients.
 //! No I/O.
+//!
+//! The entries follow the Service Binding specification, as Spring and Quarkus read it.
 
 use std::time::Duration;
 
@@ -26,11 +28,25 @@ use crate::{
 
 const PASSWORD: &str = "password";
 const JAAS: &str = "sasl.jaas.config";
-const PROPERTIES: &str = "client.properties";
+const SERVERS: &str = "bootstrap.servers";
+pub(crate) const PROPERTIES: &str = "client.properties";
 
 /// The entries that any kind of user has. Other entries of a Secret belong to somebody else.
-pub(super) const ENTRIES: [&str; 7] = [
-    "username", PASSWORD, JAAS, PROPERTIES, BUNDLE, "tls.crt", "tls.key",
+pub(super) const ENTRIES: [&str; 14] = [
+    "username",
+    PASSWORD,
+    JAAS,
+    PROPERTIES,
+    BUNDLE,
+    "tls.crt",
+    "tls.key",
+    "type",
+    "provider",
+    "user",
+    "saslMechanism",
+    "securityProtocol",
+    "bootstrap-servers",
+    SERVERS,
 ];
 
 /// Makes the credentials of the users of one cluster.
@@ -93,6 +109,8 @@ impl Issuer<'_> {
                 Credentials {
                     document: json!({ "data": {
                         "username": encode(&name),
+                        "user": encode(&name),
+                        "saslMechanism": encode("SCRAM-SHA-512"),
                         PASSWORD: encode(&password),
                         JAAS: encode(&jaas),
                         BUNDLE: encode(bundle),
@@ -115,23 +133,32 @@ impl Issuer<'_> {
                     due_in: Some(self.renewal.due_in(&issued)),
                 }
             }
-            Credential::External => {
-                return Ok(Credentials {
-                    document: json!({ "data": { BUNDLE: encode(bundle) } }),
-                    password: None,
-                    due_in: None,
-                });
-            }
+            Credential::External => Credentials {
+                document: json!({ "data": { BUNDLE: encode(bundle) } }),
+                password: None,
+                due_in: None,
+            },
         };
+        let data = &mut credentials.document["data"];
         if let Some(served) = self.access.served.listener_of(user, self.listeners) {
             let listener = &served.listener;
+            data["type"] = encode("kafka");
+            data["provider"] = encode("odradek");
+            data["securityProtocol"] = encode(listener.security_protocol());
             set("security.protocol", listener.security_protocol());
+            if let Some(servers) = &served.bootstrap_servers {
+                data["bootstrap-servers"] = encode(servers);
+                data[SERVERS] = encode(servers);
+                set(SERVERS, servers);
+            }
             if self.access.is_in_bundle(listener) {
                 set("ssl.truststore.type", "PEM");
                 set("ssl.truststore.certificates", bundle);
             }
         }
-        credentials.document["data"][PROPERTIES] = encode(&lines.concat());
+        if !lines.is_empty() {
+            data[PROPERTIES] = encode(&lines.concat());
+        }
         Ok(credentials)
     }
 }

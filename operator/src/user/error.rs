@@ -65,6 +65,12 @@ pub enum UserError {
     /// Some ACLs exceed the rights of the user's namespace.
     #[error("{0}")]
     AclNotAllowed(String),
+    /// Some quotas exceed the budget of the user's namespace.
+    #[error(
+        "{0}, and the user gets that: lower spec.quotas, or ask the cluster's owner to raise \
+         maxQuotas in spec.allowedNamespaces.budgets"
+    )]
+    OverBudget(String),
     /// `spec.passwordSecret` gives no password.
     #[error(transparent)]
     Password(#[from] PasswordError),
@@ -109,6 +115,7 @@ impl UserError {
             Self::ReservedKey(_)
                 | Self::NameNotAllowed(_)
                 | Self::AclNotAllowed(_)
+                | Self::OverBudget(_)
                 | Self::Password(_)
         )
     }
@@ -130,6 +137,7 @@ impl UserError {
             Self::TooManyCertificates => ("TooManyCertificates", false),
             Self::NotRecorded(_) => ("CertificateNotRecorded", false),
             Self::AclNotAllowed(_) => ("AclNotAllowed", false),
+            Self::OverBudget(_) => ("OverBudget", false),
             Self::Password(_) => ("NoPassword", false),
             Self::Certificate(_) => ("CannotIssueCertificate", false),
         };

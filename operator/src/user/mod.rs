@@ -3,6 +3,7 @@
 //! - `reconcile`: the steps, in their order
 //! - `names`: the name of a user on the brokers
 //! - `tenant`: the names and ACLs that a user of another namespace may have
+//! - `budget`: the quotas and denials that follow from the budget of a namespace
 //! - `ledger`: which KafkaUser owns which account of the brokers
 //! - `departures`, `retention`: the accounts and passwords that outlive their KafkaUsers
 //! - `password`: the password in a Secret of the user's own
@@ -17,6 +18,7 @@
 //! and a password is in its Secret before the brokers learn of it. So the operator may be killed
 //! after any write.
 
+mod budget;
 mod credentials;
 mod departures;
 mod error;
@@ -34,7 +36,9 @@ mod tenant;
 
 use std::time::Duration;
 
-pub(crate) use self::ledger::principals;
+pub(crate) use self::{
+    credentials::PROPERTIES, ledger::principals, names::prefix, tenant::CONNECT_LEADER,
+};
 pub use self::{
     departures::Departures,
     error::UserError,

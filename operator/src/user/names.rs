@@ -32,7 +32,7 @@ pub(super) fn is_tenant(user: &KafkaUser) -> bool {
 /// The beginning of the names that belong to a namespace. Kubernetes allows no `_` in the name of a
 /// namespace or a resource. So no prefix begins with another one, and no default name of the
 /// cluster's own namespace has a prefix.
-pub(super) fn prefix(namespace: &str) -> String {
+pub(crate) fn prefix(namespace: &str) -> String {
     format!("{namespace}_")
 }
 

@@ -14,24 +14,24 @@ use odradek_protocol::acl::{
 use super::names::principal;
 use crate::{
     brokers::accounts::{Account, Change},
-    crd::user::{Acl, AclOperation, AclResourceType, Credential, KafkaUser},
+    crd::user::{Acl, AclOperation, AclResourceType, Credential, KafkaUser, Quotas},
 };
 
 /// No client has this address.
 const NO_HOST: &str = "0.0.0.0";
 
-/// The account that a KafkaUser describes.
-pub(super) fn wanted(user: &KafkaUser) -> Account {
+/// The account that a KafkaUser describes, with these quotas.
+pub(super) fn wanted(user: &KafkaUser, quotas: Quotas) -> Account {
     let spec = &user.spec;
     let principal = principal(user);
     let acls = spec.acls.iter();
     let quotas = [
-        (QuotaKind::Produce, spec.quotas.producer_byte_rate),
-        (QuotaKind::Fetch, spec.quotas.consumer_byte_rate),
-        (QuotaKind::Request, spec.quotas.request_percentage),
+        (QuotaKind::Produce, quotas.producer_byte_rate),
+        (QuotaKind::Fetch, quotas.consumer_byte_rate),
+        (QuotaKind::Request, quotas.request_percentage),
         (
             QuotaKind::ControllerMutation,
-            spec.quotas.controller_mutation_rate,
+            quotas.controller_mutation_rate,
         ),
     ];
     let quotas = quotas

@@ -10,7 +10,7 @@ use super::{
     secret,
 };
 use crate::{
-    cluster::{Context, resources::apply::FIELD_MANAGER},
+    cluster::Context,
     crd::{
         cluster::{KafkaCluster, KafkaClusterSpec},
         conditions::{ConditionStatus, Finding, Progress, READY, STALLED, conditions},
@@ -21,6 +21,7 @@ use crate::{
         access::Access,
         served::{Served, accepts},
     },
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{events::announce, status::apply_status},
 };
 
@@ -34,26 +35,36 @@ const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
 pub(super) fn applied(user: &KafkaUser, cluster: &KafkaCluster, access: &Access) -> Progress {
     let specified = &cluster.spec.listeners;
     let served = access.served.listener_of(user, specified);
-    let message = match served.filter(|it| it.is_settled) {
+    let message = match served.filter(|it| it.is_settled && accepts(&it.listener, user)) {
         None if specified.iter().any(|it| accepts(it, user)) => {
             let message = "some brokers must restart before they have the user's listener";
             return waiting_for(cluster, message);
         }
-        Some(served) => format!(
-            "the Secret {} has the credentials for the listener {}",
-            secret::name(user).unwrap_or_default(),
+        None if let Some(name) = &user.spec.listener => {
+            return Progress::Stalled {
+                reason: "NoListener",
+                message: format!(
+                    "the KafkaCluster has no listener {name} that accepts authentication: {}. \
+                     Correct spec.listener, or remove it",
+                    json!(user.spec.authentication)
+                ),
+                serving: false,
+            };
+        }
+        Some(served) if let Some(secret) = secret::name(user) => format!(
+            "the Secret {secret} has the credentials for the listener {}",
             served.listener.name
         ),
-        None if user.spec.group.is_some() => {
+        _ if user.spec.group.is_some() => {
             format!("the operator manages the ACLs of {}", principal(user))
         }
-        None if user.spec.authentication == Credential::External => {
+        _ if user.spec.authentication == Credential::External => {
             format!(
                 "the operator manages the ACLs and quotas of {}",
                 principal(user)
             )
         }
-        None => {
+        _ => {
             return Progress::Stalled {
                 reason: "NoListener",
                 message: format!(

@@ -16,9 +16,10 @@ use super::{
     credentials::Issuer, error::UserError, inputs::Inputs, names::namespace, password, secret,
 };
 use crate::{
-    cluster::{model::names::Names, resources::apply::FIELD_MANAGER},
+    cluster::model::names::Names,
     crd::{user::KafkaUser, warnings::Warning},
     kubernetes::manifest::Kind,
+    kubernetes::status::FIELD_MANAGER,
     pki::register::Leaf,
 };
 

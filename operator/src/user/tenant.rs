@@ -31,6 +31,9 @@ use crate::{
 /// The most refused ACLs that a message lists.
 const LISTED_MAX: usize = 3;
 
+/// The transactional id of the leader of Kafka Connect's workers is this and their group (KIP-618).
+pub(crate) const CONNECT_LEADER: &str = "connect-cluster-";
+
 /// The rights of one namespace in one cluster.
 pub(super) struct Tenant<'a> {
     namespace: &'a str,
@@ -141,16 +144,24 @@ impl<'a> Tenant<'a> {
             .filter(|grant| grant.namespace.matches(self.namespace))
     }
 
+    /// Whether this is one topic of the namespace's KafkaTopics.
+    pub(super) fn has_topic(&self, resource: &AclResource) -> bool {
+        let owner = self.topic_owners.get(&resource.name);
+        resource.resource_type == ResourceType::Topic.number()
+            && resource.pattern_type == LITERAL
+            && owner.is_some_and(|it| it == self.namespace)
+    }
+
     fn owns(&self, resource: &AclResource) -> bool {
+        let has_prefix = |name: &str| name.starts_with(&names::prefix(self.namespace));
         match ResourceType::from_number(resource.resource_type) {
-            Some(ResourceType::Topic) => {
-                let owner = self.topic_owners.get(&resource.name);
-                resource.pattern_type == LITERAL && owner.is_some_and(|it| it == self.namespace)
+            Some(ResourceType::Group) => has_prefix(&resource.name),
+            Some(ResourceType::TransactionalId) => {
+                let group = resource.name.strip_prefix(CONNECT_LEADER);
+                has_prefix(&resource.name)
+                    || resource.pattern_type == LITERAL && group.is_some_and(has_prefix)
             }
-            Some(ResourceType::Group | ResourceType::TransactionalId) => {
-                resource.name.starts_with(&names::prefix(self.namespace))
-            }
-            _ => false,
+            _ => self.has_topic(resource),
         }
     }
 }

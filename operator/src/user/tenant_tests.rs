@@ -35,7 +35,7 @@ fn with_tenant<T>(acls: &str, ask: impl Fn(&Tenant<'_>, BTreeSet<AclBinding>) ->
     let cluster = cluster();
     let owners = BTreeMap::from(owners);
     let tenant = Tenant::of(&user, &cluster, &owners).unwrap();
-    ask(&tenant, plan::wanted(&user).acls)
+    ask(&tenant, plan::wanted(&user, user.spec.quotas).acls)
 }
 
 #[test]

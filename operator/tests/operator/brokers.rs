@@ -57,6 +57,7 @@ pub(crate) struct MemoryBrokers {
     /// Every change of an account.
     pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
     pub(crate) existing: Arc<Mutex<Existing>>,
+    pub(crate) sizes: Arc<Mutex<BTreeMap<TopicPartition, u64>>>,
     pub(crate) load: Arc<Mutex<Load>>,
     pub(crate) mirrors: Arc<Mutex<MemoryMirrors>>,
     pub(crate) nodes: Arc<Mutex<Nodes>>,
@@ -152,7 +153,7 @@ impl MemoryBrokers {
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
-            nodes mirrors disks relays config_warnings passwords refuse_acls voter_lags
+            nodes mirrors disks relays config_warnings passwords refuse_acls voter_lags sizes
         }
     }
 
@@ -475,7 +476,7 @@ impl Brokers for MemoryBrokers {
     }
 
     async fn sizes(&self, _: &str) -> Result<BTreeMap<TopicPartition, u64>, Error> {
-        Ok(BTreeMap::new())
+        Ok(self.sizes.lock().clone())
     }
 
     async fn move_partitions(

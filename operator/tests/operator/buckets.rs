@@ -4,11 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kube::runtime::controller::Action;
-use odradek_operator::{
-    cluster::reconcile,
-    kubernetes::secret::encode,
-    run::{Scope, reconcile_all, telemetry::Metrics},
-};
+use odradek_operator::{cluster::reconcile, kubernetes::secret::encode, run::Scope};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -304,7 +300,7 @@ async fn a_running_operator_notices_a_late_backup_without_polling_the_api_server
     };
     let context = Arc::new(operator(&world.server, &world.brokers));
     let scope = Scope::Namespace("default".to_owned());
-    let running = Box::pin(reconcile_all(&scope, context, Metrics::default()));
+    let running = Box::pin(crate::run(&scope, context));
     tokio::select! {
         () = running => panic!("the watches ended"),
         () = story => {}

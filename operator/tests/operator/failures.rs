@@ -7,7 +7,7 @@ use http::{Request, Response};
 use kube::{Client, client::Body};
 use odradek_operator::{
     cluster::{Context, reconcile},
-    run::{Scope, reconcile_all, telemetry::Metrics},
+    run::Scope,
 };
 use serde_json::json;
 use tokio::time::sleep;
@@ -252,7 +252,7 @@ async fn clusters_that_hang_or_cannot_be_parsed_hold_up_no_other_and_no_topic() 
         sleep(Duration::from_secs(5)).await;
     };
     tokio::select! {
-        () = reconcile_all(&scope, context, Metrics::default()) => panic!("the watches ended"),
+        () = crate::run(&scope, context) => panic!("the watches ended"),
         () = story => {}
     }
     world.assert_progress("Reconciling WaitingForNodes", "");

@@ -19,6 +19,7 @@ const SCENARIOS: &[&str] = &[
     "cert_manager::a_failed_request_is_stalled",
     "clusters::volumes_grow_and",
     "confined::",
+    "connectors::an_unchanged_connector",
     "least_privilege::optional_objects",
     "mirrors::credentials_and_their_changes",
     "openshift_routes::brokers_advertise_the_hosts",
@@ -41,9 +42,9 @@ const UNUSED: &[(&str, &[&str])] = &[
         &[
             "applications: get kafkatopics.kafka.odradek.io",
             "applications: get kafkausers.kafka.odradek.io",
+            "managed: get kafkaconnectors.kafka.odradek.io",
+            "managed: get kafkaconnects.kafka.odradek.io",
             "managed: get kafkamirrors.kafka.odradek.io",
-            "managed: get kafkatopics.kafka.odradek.io",
-            "managed: get kafkausers.kafka.odradek.io",
         ],
     ),
     (
@@ -54,6 +55,8 @@ const UNUSED: &[(&str, &[&str])] = &[
         "OwnerReferencesPermissionEnforcement asks for it when an owner changes",
         &[
             "publicBackup: delete configmaps",
+            "managed: delete kafkatopics.kafka.odradek.io",
+            "managed: delete kafkausers.kafka.odradek.io",
             "managed: delete poddisruptionbudgets.policy",
             "managed: delete serviceaccounts",
         ],

@@ -43,6 +43,8 @@
 //! - `topic_accidents`, `user_accidents`, `definitions`: deleted CRDs, prunes and old backups
 //! - `buckets`, `restores`: the bucket and the backup of a cluster, and a cluster from a backup
 //! - `mirrors`, `memory_mirrors`: KafkaMirrors, and the KafkaTopics that wait for them
+//! - `connects`, `connectors`, `connect_world`, `memory_workers`: Kafka Connect
+//! - `budgets`: the limits of namespaces, and the Secrets of their users
 //! - `permissions`, `least_privilege`: the chart's roles; `confined`: Roles in listed namespaces
 //! - `running`: the whole operator with its watches, in virtual time
 
@@ -52,11 +54,15 @@ mod additions;
 mod api_server;
 mod brokers;
 mod buckets;
+mod budgets;
 mod canary;
 mod cert_manager;
 mod certificates;
 mod clusters;
 mod confined;
+mod connect_world;
+mod connectors;
+mod connects;
 mod controllers;
 mod copies;
 mod creation;
@@ -81,6 +87,7 @@ mod memory_loads;
 mod memory_mirrors;
 mod memory_quorum;
 mod memory_topics;
+mod memory_workers;
 mod mirrors;
 mod older_clusters;
 mod openshift_routes;
@@ -130,13 +137,23 @@ mod volumes;
 mod waits;
 mod world;
 
+use std::sync::Arc;
+
 use kube::{Client, runtime::events::Recorder};
 use odradek_operator::{
     cluster::{Context, Lifetimes, model::validate::OperatorEnvironment},
+    connect::rest::Transport,
     credentials::access::Keyring,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 
 use self::{api_server::ApiServer, brokers::MemoryBrokers};
+
+/// Runs the whole operator, for a test without Kafka Connect.
+async fn run(scope: &Scope, context: Arc<Context<MemoryBrokers>>) {
+    let workers: Transport = Arc::new(|call| panic!("there is no worker {}", call.host));
+    reconcile_all(scope, context, Metrics::default(), workers).await;
+}
 
 /// A newly started operator, with no state in memory.
 fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBrokers> {

@@ -132,7 +132,9 @@ fn check_config(
 ) -> Result<(), Error> {
     for (key, value) in config {
         let is_valid = match key.as_str() {
-            "retention.ms" | "retention.bytes" | MIN_IN_SYNC => value.parse::<i64>().is_ok(),
+            "retention.ms" | "retention.bytes" | "segment.bytes" | MIN_IN_SYNC => {
+                value.parse::<i64>().is_ok()
+            }
             "min.cleanable.dirty.ratio" => value.parse::<f64>().is_ok(),
             "unclean.leader.election.enable" => value.parse::<bool>().is_ok(),
             "leader.racks" => true,

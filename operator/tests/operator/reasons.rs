@@ -7,10 +7,13 @@ use std::{
 };
 
 /// The code before a reason. The reason is the next text in quotes.
-const MARKS: [&str; 18] = [
+const MARKS: [&str; 21] = [
     "reason: ",
     "temporary(",
     "permanent(",
+    "missing(",
+    "underway(",
+    "done(",
     "silent(",
     "Warning::new(",
     "Finding::new(",
@@ -68,7 +71,15 @@ fn reasons(source: &str) -> BTreeSet<&str> {
 #[test]
 fn the_manual_has_every_reason() {
     let manual = text(&root().join("docs/reference/status.md"));
-    for folder in ["cluster", "topic", "user", "mirror", "run"] {
+    for folder in [
+        "cluster",
+        "topic",
+        "user",
+        "mirror",
+        "connect",
+        "connector",
+        "run",
+    ] {
         let source = text(&root().join("operator/src").join(folder));
         let mut missing = reasons(&source);
         assert!(!missing.is_empty(), "no reason was found in {folder}");

@@ -2,7 +2,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
+use odradek_operator::run::Scope;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -31,7 +31,7 @@ impl World {
         let context = Arc::new(operator(&self.server, &self.brokers));
         let scope = Scope::Namespace("default".to_owned());
         tokio::select! {
-            () = Box::pin(reconcile_all(&scope, context, Metrics::default())) => panic!("it ended"),
+            () = Box::pin(crate::run(&scope, context)) => panic!("it ended"),
             () = story => {}
         }
     }

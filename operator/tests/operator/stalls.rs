@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_operator::{
     cluster::status::stalls::{DISKS_KEEPING_UP, REQUESTS_PROGRESSING},
-    run::{Scope, reconcile_all, telemetry::Metrics},
+    run::Scope,
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -75,7 +75,7 @@ async fn a_running_operator_notices_the_begin_and_the_end_of_a_stall_or_a_slow_d
     };
     let context = Arc::new(operator(&world.server, &world.brokers));
     let scope = Scope::Namespace("default".to_owned());
-    let running = Box::pin(reconcile_all(&scope, context, Metrics::default()));
+    let running = Box::pin(crate::run(&scope, context));
     tokio::select! {
         () = running => panic!("the watches ended"),
         () = story => {}

@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use http::StatusCode;
-use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
+use odradek_operator::run::Scope;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -229,7 +229,7 @@ impl Running {
         let brokers = MemoryBrokers::new(3);
         let context = Arc::new(operator(&server, &brokers));
         let running = Self { server, brokers };
-        let operator = Box::pin(reconcile_all(&scope, context, Metrics::default()));
+        let operator = Box::pin(crate::run(&scope, context));
         tokio::select! {
             () = operator => panic!("the watches ended"),
             () = story(&running) => {}

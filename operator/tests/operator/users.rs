@@ -8,7 +8,7 @@ use odradek_client::admin::quotas::QuotaKind;
 use odradek_operator::{
     brokers::accounts::{Account, Change},
     kubernetes::secret::{encode, entry},
-    run::{Scope, reconcile_all, telemetry::Metrics},
+    run::Scope,
 };
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
@@ -76,7 +76,7 @@ impl World {
 
     pub(crate) async fn run_operator_in(&self, scope: &Scope, seconds: u64) {
         let context = Arc::new(operator(&self.server, &self.brokers));
-        let running = Box::pin(reconcile_all(scope, context, Metrics::default()));
+        let running = Box::pin(crate::run(scope, context));
         timeout(Duration::from_secs(seconds), running)
             .await
             .unwrap_err();

@@ -3,7 +3,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use http::StatusCode;
-use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
+use odradek_operator::run::Scope;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -61,7 +61,7 @@ pub(crate) async fn watch(world: &World, accident: impl FnOnce()) {
         sleep(Duration::from_millis(50)).await;
     };
     tokio::select! {
-        () = Box::pin(reconcile_all(&scope, context, Metrics::default())) => panic!("it ended"),
+        () = Box::pin(crate::run(&scope, context)) => panic!("it ended"),
         () = story => {}
     }
 }

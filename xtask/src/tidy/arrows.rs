@@ -98,6 +98,7 @@ const CRATES: &[(&str, &[&str])] = &[
         &[
             "odradek-admin-api",
             "odradek-client",
+            "odradek-connection",
             "odradek-features",
             "odradek-log-queue",
             "odradek-mirror",
@@ -105,6 +106,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-protocol",
             "odradek-rebalance",
             "odradek-security",
+            "odradek-text",
         ],
     ),
     (

@@ -70,6 +70,8 @@ const LAYERS: &[(&str, &[&str])] = &[
         "operator/src",
         &[
             "run",
+            "connector",
+            "connect",
             "mirror",
             "user",
             "topic",

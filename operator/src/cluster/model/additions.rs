@@ -264,7 +264,7 @@ fn list<T: DeserializeOwned + Serialize>(field: &str, items: &[Open]) -> Result<
 }
 
 /// Turns `cpu: 1` and `value: true` into the texts that the types of `k8s-openapi` demand.
-fn add_quotes(value: &mut Value, is_text: bool) {
+pub(crate) fn add_quotes(value: &mut Value, is_text: bool) {
     const TEXTS: [&str; 7] = [
         "requests",
         "limits",

@@ -20,7 +20,7 @@ pub mod claim_size;
 pub(crate) mod location;
 pub(crate) mod lost_quorum;
 pub mod members;
-mod namespace;
+pub(crate) mod namespace;
 pub mod nodes;
 pub mod objects;
 pub mod pods;

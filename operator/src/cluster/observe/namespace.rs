@@ -3,7 +3,11 @@
 //! The pods name these ids, and do not leave them to OpenShift's admission: it does not act in
 //! every namespace or for every account, and a pod without `fsGroup` cannot write its volume.
 
-use kube::{Api, ResourceExt, api::DynamicObject};
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{
+    Api, Client, ResourceExt,
+    api::{ApiResource, DynamicObject},
+};
 
 use crate::cluster::model::{metadata::Texts, pod_revision::Ids};
 
@@ -11,10 +15,9 @@ const USERS: &str = "openshift.io/sa.scc.uid-range";
 const GROUPS: &str = "openshift.io/sa.scc.supplemental-groups";
 
 /// The ids of a namespace. `None` if it has none, or if the operator may not read it.
-pub(super) async fn assigned_ids(
-    namespaces: &Api<DynamicObject>,
-    name: &str,
-) -> kube::Result<Option<Ids>> {
+pub(crate) async fn assigned_ids(client: &Client, name: &str) -> kube::Result<Option<Ids>> {
+    let kind = ApiResource::erase::<Namespace>(&());
+    let namespaces: Api<DynamicObject> = Api::all_with(client.clone(), &kind);
     match namespaces.get_opt(name).await {
         Ok(namespace) => Ok(namespace.and_then(|it| ids(it.annotations()))),
         Err(kube::Error::Api(status)) if status.code == 403 => Ok(None),

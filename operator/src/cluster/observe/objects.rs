@@ -334,8 +334,7 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     }
     observed.claims.extend(ephemeral);
     if observed.pods.iter().all(|pod| pod.terminating) {
-        observed.assigned_ids =
-            namespace::assigned_ids(&namespaces(client), names.namespace()).await?;
+        observed.assigned_ids = namespace::assigned_ids(client, names.namespace()).await?;
     }
     Ok(observed)
 }

@@ -21,11 +21,12 @@ use crate::{
         model::{names::Names, validate::origin},
         observe::objects::{Observed, api, document, namespaces},
         resources::{
-            apply::{FIELD_MANAGER, WriteError, apply},
+            apply::{WriteError, apply},
             recreate::failed,
         },
     },
     crd::{cluster::KafkaCluster, warnings::Warning},
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{events::warn, manifest::Manifest},
 };
 

@@ -17,15 +17,13 @@ use crate::{
         },
         observe::objects::{Claim, api, claims, pods},
     },
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{
         manifest::{Kind, Manifest},
         refusals,
         secret::encode,
     },
 };
-
-/// The field manager: the name under which Kubernetes notes which fields the operator has set.
-pub const FIELD_MANAGER: &str = "odradek-operator";
 
 /// A write that the API server did not accept.
 #[derive(Debug, thiserror::Error)]

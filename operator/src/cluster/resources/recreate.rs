@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    apply::{FIELD_MANAGER, WriteError, manager, refused},
+    apply::{WriteError, manager, refused},
     plan::is_settled,
 };
 use crate::{
@@ -23,6 +23,7 @@ use crate::{
     },
     crd::cluster::{KafkaCluster, Storage},
     kubernetes::manifest::Kind,
+    kubernetes::status::FIELD_MANAGER,
 };
 
 /// The annotation of the cluster's Secret with the [`Recreation`] that is under way.

@@ -22,10 +22,10 @@ use crate::{
         Context, ReconcileError,
         model::{names::Names, obstacle::Obstacle},
         observe::{objects, pods::BrokerPod},
-        resources::apply::FIELD_MANAGER,
         tls::security::Security,
     },
     crd::cluster::{KafkaCluster, KafkaClusterStatus},
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{
         events::{announce, warn, warn_distinctly},
         status::apply_status,
@@ -204,6 +204,8 @@ async fn write_status<B>(
     if cluster.status.as_ref() == Some(&status) {
         return Ok(());
     }
+    // The reconciliation of the topics owns this field.
+    status.budgets.clear();
     match apply_status(&context.client, cluster, FIELD_MANAGER, json!(status)).await {
         Ok(true) => {
             let reference = cluster.object_ref(&());

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use self::unclaimed::Spared;
 use super::{
-    CONCURRENCY, REFRESH,
+    CONCURRENCY, REFRESH, budget,
     departures::Departures,
     error::UserError,
     inputs::Inputs,
@@ -39,18 +39,20 @@ use crate::{
         Context,
         model::{names::Names, validate::origin},
         observe::objects::api,
-        resources::{apply::FIELD_MANAGER, plan::belongs_elsewhere},
+        resources::plan::belongs_elsewhere,
     },
     crd::{
+        budget::Budget,
         cluster::KafkaCluster,
         conditions::Progress,
-        user::{KafkaUser, KafkaUserStatus},
+        user::{Binding, KafkaUser, KafkaUserStatus},
         warnings,
     },
     credentials::{
         access::Access,
         served::{ACLS_STORED, acls_mark},
     },
+    kubernetes::status::FIELD_MANAGER,
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
@@ -358,10 +360,21 @@ impl<B: Brokers> Pass<'_, B> {
 
     /// The account of a user, as far as its namespace and the brokers allow it.
     fn wanted(&self, work: &mut Work<'_>) -> Account {
-        let mut wanted = plan::wanted(work.user);
-        if let Some(tenant) = self.tenant(work.user)
-            && let Err(error) = tenant.restrict(&mut wanted.acls)
-        {
+        let user = work.user;
+        let limits = self.cluster.budget(names::namespace(user));
+        let asked = user.spec.quotas;
+        let (quotas, excess) = limits.map_or((asked, None), |it| budget::quotas(asked, it));
+        let mut wanted = plan::wanted(user, quotas);
+        if let Some(tenant) = self.tenant(user) {
+            if let Err(error) = tenant.restrict(&mut wanted.acls) {
+                work.fail(error);
+            }
+            if limits.is_some_and(Budget::limits_topics) {
+                let denials = budget::denials(&wanted.acls, |it| tenant.has_topic(&it.resource));
+                wanted.acls.extend(denials);
+            }
+        }
+        if let Some(error) = excess {
             work.fail(error);
         }
         if !self.with_acls {
@@ -468,6 +481,7 @@ impl Work<'_> {
         facts.listener = served.map(|it| it.listener.name.clone());
         facts.bootstrap_servers = served.and_then(|it| it.bootstrap_servers.clone());
         if let Some(stored) = self.stored {
+            facts.binding = stored.name.clone().map(|name| Binding { name });
             facts.secret_name = stored.name;
             if self.is_applied {
                 facts.secret_version = stored.version;

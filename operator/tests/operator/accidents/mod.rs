@@ -12,10 +12,7 @@ use std::{
 };
 
 use kube::Api;
-use odradek_operator::{
-    kubernetes::lease::Election,
-    run::{Scope, reconcile_all, telemetry::Metrics},
-};
+use odradek_operator::{kubernetes::lease::Election, run::Scope};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -84,7 +81,7 @@ async fn operated<T>(world: &World, story: impl Future<Output = T>) -> T {
     tokio::select! {
         biased;
         () = lead => unreachable!(),
-        () = Box::pin(reconcile_all(&scope, context, Metrics::default())) => panic!("it ended"),
+        () = Box::pin(crate::run(&scope, context)) => panic!("it ended"),
         end = Box::pin(story) => end,
     }
 }

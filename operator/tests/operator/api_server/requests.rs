@@ -162,6 +162,8 @@ const LISTS: &[&str] = &[
     "events",
     "ingresses",
     "kafkaclusters",
+    "kafkaconnectors",
+    "kafkaconnects",
     "kafkamirrors",
     "kafkatopics",
     "kafkausers",

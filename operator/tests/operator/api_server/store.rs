@@ -30,7 +30,16 @@ impl State {
                 Some(conditions) if members == 1 => {
                     apply_conditions(&mut object["status"]["conditions"], conditions);
                 }
-                _ => object["status"] = applied.clone(),
+                None if members == 1 && applied["budgets"].is_array() => {
+                    object["status"]["budgets"] = applied["budgets"].clone();
+                }
+                _ => {
+                    let budgets = object["status"].get("budgets").cloned();
+                    object["status"] = applied.clone();
+                    if let Some(budgets) = budgets {
+                        object["status"]["budgets"] = budgets;
+                    }
+                }
             }
             return self.store(path, object);
         }

@@ -145,7 +145,12 @@ impl Manifests {
 }
 
 /// Adds the path of each field without fields of its own, unless one of the `values` sets it.
-fn add_unset(path: &str, schema: &Value, values: &[&Value], unset: &mut BTreeSet<String>) {
+pub(super) fn add_unset(
+    path: &str,
+    schema: &Value,
+    values: &[&Value],
+    unset: &mut BTreeSet<String>,
+) {
     if schema["items"]["properties"].is_object() {
         let values: Vec<_> = values.iter().flat_map(|it| items(it)).collect();
         return add_unset(path, &schema["items"], &values, unset);

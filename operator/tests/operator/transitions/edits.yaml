@@ -135,6 +135,13 @@ edits:
         acls:
         - {resource: topic, name: orders, operations: [Read]}
         - {resource: group, prefix: shop-, operations: [Read]}
+      budgets:
+      - namespace: default
+        topics: 1
+        partitions: 1
+        storage: 1Gi
+        defaultQuotas: &quotas {producerByteRate: 9, consumerByteRate: 9, requestPercentage: 9, controllerMutationRate: 9}
+        maxQuotas: *quotas
 - {name: no-policy, spec: {networkPolicy: false}}
 
 - {name: own-certificate, out: {tls: true, certificateSecret: mine, certificateIssuer: null}}
@@ -240,6 +247,7 @@ edits:
     carol:
       authentication: scram
       userName: caroline
+      listener: out
       passwordSecret: {name: company, key: password}
       secret: {name: for-carol, labels: {a: b}, annotations: {a: b}}
       acls: *acls

@@ -10,6 +10,7 @@
 //! `TRANSITIONS_SEED` chooses other random ones.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
+mod connect;
 mod convergence;
 mod edits;
 mod invariants;

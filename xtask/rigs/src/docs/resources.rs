@@ -14,8 +14,8 @@ const HEAD: &str = "\
 
 <!-- Written by `cargo xtask docs` from the folder crds. Do not edit by hand. -->
 
-The fields of [KafkaCluster](#kafkacluster), [KafkaTopic](#kafkatopic), [KafkaUser](#kafkauser)
-and [KafkaMirror](#kafkamirror).
+The fields of [KafkaCluster](#kafkacluster), [KafkaTopic](#kafkatopic), [KafkaUser](#kafkauser),
+[KafkaMirror](#kafkamirror), [KafkaConnect](#kafkaconnect) and [KafkaConnector](#kafkaconnector).
 `kubectl explain kafkacluster.spec` prints the same descriptions. `[]` stands for each item of a
 list. A required field inside an optional object is required only if that object is written.
 ";

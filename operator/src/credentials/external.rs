@@ -1,26 +1,38 @@
-//! Makes the client properties file of a mirror from the Secrets that `spec.source` names. The
-//! brokers check the values.
+//! Makes the client properties file for another Kafka from the Secrets that a resource names. The
+//! brokers or the workers check the values.
 //!
 //! Invariant: no error shows a part of a value.
 
 use kube::{Api, api::DynamicObject};
 use serde_json::{Value, json};
 
-use super::error::MirrorError;
+use super::client_properties::{PLAIN_MODULE, SCRAM_MODULE, jaas, property};
 use crate::{
     crd::mirror::{Source, SourceSasl, SourceTls},
-    credentials::client_properties::{PLAIN_MODULE, SCRAM_MODULE, jaas, property},
     kubernetes::secret::entry,
 };
 
 /// The files of all mirrors share a Secret, which holds 1 MiB.
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
-/// The text of the file; `None` if the source needs none.
-pub(super) async fn file(
+/// Why there is no file.
+pub(crate) enum Unusable {
+    /// A Secret is missing or has a mistake.
+    Secret(String),
+    /// The request for the Secret of this name has failed.
+    Request(String, Box<kube::Error>),
+}
+
+/// The Secrets of a namespace, and the field of `spec` that names some of them.
+type Secrets<'a> = (&'a Api<DynamicObject>, &'static str);
+
+/// The text of the file; `None` if the source needs none. `field` is its place in `spec`.
+pub(crate) async fn file(
     secrets: &Api<DynamicObject>,
     source: &Source,
-) -> Result<Option<String>, MirrorError> {
+    field: &'static str,
+) -> Result<Option<String>, Unusable> {
+    let secrets = (secrets, field);
     let protocol = |name| property("security.protocol", name);
     let mut text = match (&source.config_secret, &source.tls, &source.sasl) {
         (Some(config), ..) => {
@@ -44,10 +56,7 @@ pub(super) async fn file(
     ))
 }
 
-async fn certificates(
-    secrets: &Api<DynamicObject>,
-    tls: &SourceTls,
-) -> Result<String, MirrorError> {
+async fn certificates(secrets: Secrets<'_>, tls: &SourceTls) -> Result<String, Unusable> {
     let mut text = String::new();
     if let Some(authority) = &tls.authority {
         let secret = UserSecret::read(secrets, &authority.secret, "tls.authority").await?;
@@ -68,7 +77,7 @@ async fn certificates(
     Ok(text)
 }
 
-async fn login(secrets: &Api<DynamicObject>, sasl: &SourceSasl) -> Result<String, MirrorError> {
+async fn login(secrets: Secrets<'_>, sasl: &SourceSasl) -> Result<String, Unusable> {
     let place = &sasl.password_secret;
     let secret = UserSecret::read(secrets, &place.name, "sasl.passwordSecret").await?;
     let password = secret.text(&place.key)?;
@@ -85,33 +94,34 @@ async fn login(secrets: &Api<DynamicObject>, sasl: &SourceSasl) -> Result<String
     Ok(property("sasl.mechanism", &sasl.mechanism) + &property("sasl.jaas.config", &config))
 }
 
-/// A Secret, with the field of `spec.source` that names it.
+/// A Secret, with the field that names it.
 struct UserSecret<'a> {
     name: &'a str,
-    field: &'static str,
+    field: String,
     document: Value,
 }
 
 impl<'a> UserSecret<'a> {
     async fn read(
-        secrets: &Api<DynamicObject>,
+        (secrets, parent): Secrets<'_>,
         name: &'a str,
         field: &'static str,
-    ) -> Result<Self, MirrorError> {
+    ) -> Result<Self, Unusable> {
+        let field = format!("spec.{parent}.{field}");
         let found = secrets.get_opt(name).await;
-        match found.map_err(MirrorError::of_request(format!("read the Secret {name}")))? {
+        match found.map_err(|it| Unusable::Request(name.to_owned(), Box::new(it)))? {
             Some(secret) => Ok(Self {
                 name,
                 field,
                 document: json!(secret),
             }),
-            None => Err(MirrorError::Credentials(format!(
-                "this namespace has no Secret {name}: create it, or correct spec.source.{field}"
+            None => Err(Unusable::Secret(format!(
+                "this namespace has no Secret {name}: create it, or correct {field}"
             ))),
         }
     }
 
-    fn text(&self, key: &str) -> Result<String, MirrorError> {
+    fn text(&self, key: &str) -> Result<String, Unusable> {
         let fault = match entry(&self.document, key) {
             Some(text) if text.len() <= VALUE_BYTES_MAX => {
                 return Ok(text.trim_start_matches('\u{feff}').to_owned());
@@ -120,8 +130,8 @@ impl<'a> UserSecret<'a> {
             None if self.document["data"][key].is_null() => "is missing",
             None => "is empty or not UTF-8",
         };
-        Err(MirrorError::Credentials(format!(
-            "the key {key} of the Secret {} {fault}: correct the Secret, or spec.source.{}",
+        Err(Unusable::Secret(format!(
+            "the key {key} of the Secret {} {fault}: correct the Secret, or {}",
             self.name, self.field
         )))
     }
