@@ -3,7 +3,7 @@
 use std::{
     env,
     ffi::OsString,
-    io::{Read, Write},
+    io::{self, BufRead, BufReader, Read, Write},
     process::{Child, Command, Stdio},
     sync::mpsc::{self, Receiver},
     thread,
@@ -46,6 +46,21 @@ pub(crate) struct Finished {
     pub(crate) printed: String,
     /// The last words of the program or of `kubectl`, if one of them has failed.
     pub(crate) failure: Option<String>,
+}
+
+/// A port of this machine that leads to a pod, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Forward {
+    pub(crate) port: u16,
+    kubectl: Child,
+}
+
+impl Drop for Forward {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        let _ = self.kubectl.kill();
+        let _ = self.kubectl.wait();
+    }
 }
 
 impl Kubectl {
@@ -104,6 +119,23 @@ impl Kubectl {
         let status = child.wait_with_output()?.status;
         ensure!(status.success(), "`kubectl delete pod {name}` has failed");
         Ok(())
+    }
+
+    /// Forwards a free port on the loopback address to a port of a pod.
+    pub(crate) fn forward(&self, pod: &str, port: u16) -> anyhow::Result<Forward> {
+        let (pod, ports) = (format!("pod/{pod}"), format!(":{port}"));
+        let kubectl = self.spawn(&["port-forward", "--address=127.0.0.1", &pod, &ports], true)?;
+        let mut forward = Forward { port: 0, kubectl };
+        let mut printed = BufReader::new(forward.kubectl.stdout.take().context("no output")?);
+        let mut line = String::new();
+        printed.read_line(&mut line)?;
+        // kubectl tells its port in no other way.
+        let address = line.strip_prefix("Forwarding from 127.0.0.1:");
+        let port = address.and_then(|it| it.split(' ').next()?.parse().ok());
+        forward.port = port.context("`kubectl port-forward` has failed")?;
+        // It prints a line for each connection, and would end at a closed pipe.
+        thread::spawn(move || io::copy(&mut printed, &mut io::sink()));
+        Ok(forward)
     }
 
     /// Lists a kind whose CRD may be missing. It has no terminal, so call it after a login.

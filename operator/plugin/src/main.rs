@@ -1,16 +1,18 @@
 //! `kubectl odradek`: shows, restarts and rebalances a KafkaCluster.
 //!
-//! - [`status`], [`restart`], [`rebalance`], [`recover_quorum`], [`convert`]: the commands.
+//! - [`status`], [`restart`], [`rebalance`], [`recover_quorum`], [`offsets`], [`convert`]: the
+//!   commands.
 //! - [`tools`]: runs Kafka's tools in the pod of a broker.
 //! - [`brokers`], [`resource`]: the objects of a cluster, as Kubernetes has them.
 //! - [`kubectl`]: runs the user's `kubectl`, through which every request goes.
 //! - [`output`]: prints lines and tables.
 //!
-//! **Invariant:** the plugin reads no Secret. The tools use the files that their pod has mounted.
+//! **Invariant:** only [`offsets`] reads a Secret. The tools use the files of their pod.
 
 mod brokers;
 mod convert;
 mod kubectl;
+mod offsets;
 mod output;
 mod rebalance;
 mod recover_quorum;
@@ -80,8 +82,10 @@ enum Command {
         #[arg(long, default_value = "10m", value_name = "TIME", value_parser = duration)]
         timeout: Duration,
     },
-    /// Print Strimzi's Kafka, KafkaNodePools, KafkaTopics and KafkaUsers as resources of Odradek.
-    /// Changes nothing.
+    /// List the offsets of a KafkaConnector. They change only with --execute.
+    Offsets(offsets::Options),
+    /// Print Strimzi's Kafka, with its pools, topics and users, and its KafkaConnects and
+    /// KafkaConnectors as resources of Odradek. Changes nothing.
     Convert(convert::Options),
 }
 
@@ -107,6 +111,7 @@ fn run(kubectl: &Kubectl, command: Command) -> anyhow::Result<()> {
     let find = |target: Target| Cluster::find(kubectl, target.cluster.as_deref());
     match command {
         Command::Convert(options) => convert::run(kubectl, &options),
+        Command::Offsets(options) => offsets::run(kubectl, &options),
         Command::Status { target, timeout } => status::run(kubectl, &find(target)?, timeout),
         Command::Restart {
             target,

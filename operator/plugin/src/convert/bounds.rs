@@ -5,11 +5,13 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| {
+static DEFINITIONS: LazyLock<[Value; 5]> = LazyLock::new(|| {
     [
         include_str!("../../../../crds/kafkaclusters.yaml"),
         include_str!("../../../../crds/kafkatopics.yaml"),
         include_str!("../../../../crds/kafkausers.yaml"),
+        include_str!("../../../../crds/kafkaconnects.yaml"),
+        include_str!("../../../../crds/kafkaconnectors.yaml"),
     ]
     .map(|it| serde_yaml::from_str(it).expect("the operator generates these files"))
 });

@@ -10,7 +10,7 @@ use crate::kubectl::{Kubectl, List};
 
 const GROUP: &str = "kafka.strimzi.io";
 
-/// The kinds that are converted. The cluster label of other kinds may name a KafkaConnect.
+/// The kinds that belong to one Kafka. The cluster label of other kinds may name a KafkaConnect.
 const KINDS: [&str; 4] = ["Kafka", "KafkaNodePool", "KafkaTopic", "KafkaUser"];
 
 const OTHER_KINDS: [&str; 6] = [
@@ -86,7 +86,7 @@ pub(super) fn read(
     }
     let mut kinds = sources.iter().map(Source::kind);
     ensure!(
-        kinds.any(|it| KINDS.contains(&it)),
+        kinds.any(|it| KINDS.contains(&it) || it == "KafkaConnect"),
         "the input has no resource of the cluster {cluster:?}"
     );
     Ok(Input {
@@ -108,6 +108,10 @@ fn choose(documents: &[Value], wanted: Option<&str>) -> anyhow::Result<String> {
     let names: BTreeSet<_> = documents.iter().filter_map(cluster_of).collect();
     match (wanted, Vec::from_iter(names).as_slice()) {
         (Some(name), _) | (None, &[name]) => Ok(name.to_owned()),
+        // All its workers keep the Kafka that they have, so nothing gets this name.
+        (None, []) if documents.iter().any(|it| it["kind"] == "KafkaConnect") => {
+            Ok("no-cluster".to_owned())
+        }
         (None, []) => bail!(
             "the input has no Kafka of {GROUP}, and no resource with the label {CLUSTER_LABEL}: \
              check --filename or --namespace"
@@ -143,6 +147,9 @@ fn fetch(kubectl: &Kubectl) -> anyhow::Result<Vec<Value>> {
             arguments.extend(namespace.as_deref());
             documents.extend(kubectl.json::<List<Value>>(&arguments)?.items);
         }
+    }
+    for kind in ["kafkaconnects", "kafkaconnectors"] {
+        documents.extend(kubectl.list_if_installed(&format!("{kind}.{GROUP}"))?);
     }
     Ok(documents)
 }

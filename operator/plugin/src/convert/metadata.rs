@@ -23,12 +23,13 @@ const STORED: [&str; 7] = [
 ];
 
 /// The labels and annotations that the result expresses in other ways.
-const EXPRESSED: [&str; 6] = [
+const EXPRESSED: [&str; 7] = [
     CLUSTER_LABEL,
     "strimzi.io/kraft",
     "strimzi.io/managed",
     "strimzi.io/next-node-ids",
     "strimzi.io/node-pools",
+    "strimzi.io/use-connector-resources",
     "kubectl.kubernetes.io/last-applied-configuration",
 ];
 
@@ -96,7 +97,7 @@ impl Target<'_> {
 }
 
 /// Whether Kubernetes accepts a name for a Secret or a custom resource.
-pub(super) fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_allowed = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-';
     let is_label =
         |it: &str| !it.is_empty() && it.trim_matches('-') == it && it.chars().all(is_allowed);

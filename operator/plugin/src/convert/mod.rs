@@ -4,7 +4,8 @@
 //! - [`source`]: one resource of Strimzi, and the record of the fields that were read.
 //! - [`applied`]: refuses the resources that have no effect in Strimzi.
 //! - [`cluster`], with [`pools`], [`storage`], [`pod`], [`listeners`], [`addresses`], [`security`],
-//!   [`config`] and [`cipher_suites`]; [`topic`]; [`user`]; [`metadata`]: the mappings. Pure.
+//!   [`config`] and [`cipher_suites`]; [`topic`]; [`user`]; [`connect`], [`connector`];
+//!   [`metadata`]: the mappings. Pure.
 //! - [`secrets`]: the commands that copy passwords and CAs.
 //! - [`checks`], [`bounds`]: the checks of operator, broker and CRDs, applied to the result.
 //!
@@ -18,6 +19,8 @@ mod checks;
 mod cipher_suites;
 mod cluster;
 mod config;
+mod connect;
+mod connector;
 mod files;
 mod input;
 mod limits;
@@ -38,7 +41,9 @@ use std::{collections::BTreeMap, path::PathBuf};
 use anyhow::ensure;
 use serde_json::Value;
 
+pub(crate) use self::metadata::is_name;
 use self::{
+    connect::Old,
     metadata::Target,
     secrets::Copies,
     source::{Severity, Source},
@@ -71,7 +76,7 @@ pub(crate) fn run(kubectl: &Kubectl, options: &Options) -> anyhow::Result<()> {
     };
     target.check()?;
     let mut copies = Copies::default();
-    let resources = convert(&input.sources, target, &mut copies);
+    let resources = convert(&input.cluster, &input.sources, target, &mut copies);
     let refusals = report(&input.sources);
     ensure!(
         refusals == 0,
@@ -92,12 +97,21 @@ pub(crate) fn run(kubectl: &Kubectl, options: &Options) -> anyhow::Result<()> {
     output::result(&yaml::write(&resources))
 }
 
-fn convert(sources: &[Source], target: Target<'_>, copies: &mut Copies) -> Vec<Value> {
+fn convert(
+    cluster: &str,
+    sources: &[Source],
+    target: Target<'_>,
+    copies: &mut Copies,
+) -> Vec<Value> {
     let of_kind = |kind: &'static str| sources.iter().filter(move |it| it.kind() == kind);
     let pools: Vec<_> = of_kind("KafkaNodePool").collect();
     let kafka = of_kind("Kafka").next();
     let mut resources = Vec::new();
     let mut owners = BTreeMap::new();
+    let mut needs = BTreeMap::new();
+    let connectors = of_kind("KafkaConnector");
+    let connectors = connectors.map(|it| connector::convert(it, sources, target, &mut needs));
+    let connectors: Vec<_> = connectors.collect();
     for source in sources {
         applied::check(source, kafka, target.namespace);
         let root = source.root();
@@ -107,10 +121,17 @@ fn convert(sources: &[Source], target: Target<'_>, copies: &mut Copies) -> Vec<V
             "KafkaNodePool" => root.refuse("add its Kafka to the input"),
             "KafkaTopic" => resources.extend(topic::convert(source, target, &mut owners)),
             "KafkaUser" => resources.push(user::convert(source, kafka, target, copies)),
+            "KafkaConnect" => {
+                let needs = needs.remove(source.name()).unwrap_or_default();
+                let old = Old { cluster, sources };
+                resources.push(connect::convert(source, old, target, needs));
+            }
+            "KafkaConnector" => {}
             "KafkaRebalance" => root.discard("use `kubectl odradek rebalance`"),
             _ => root.discard("a separate service, which stays with Strimzi"),
         }
     }
+    resources.extend(connectors);
     resources
 }
 

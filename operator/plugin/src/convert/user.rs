@@ -111,7 +111,7 @@ fn password(login: &Field<'_>, generated: &str, target: Target<'_>, copies: &mut
 }
 
 /// `is_open` says whether the cluster allows everything on a resource without ACLs.
-fn acl(rule: &Field<'_>, is_open: bool) -> Option<Value> {
+pub(super) fn acl(rule: &Field<'_>, is_open: bool) -> Option<Value> {
     let resource = rule.get("resource");
     let types = ["topic", "group", "transactionalId", "cluster"].map(|it| (it, it));
     let mut acl = json!({ "resource": resource.get("type").required().choice(&types) });

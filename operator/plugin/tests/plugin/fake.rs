@@ -21,8 +21,9 @@ impl Fake {
         let fake = Self(tempfile::tempdir().unwrap());
         fake.answer("cluster", &cluster("Ready", "AllBrokersReady"));
         fake.answer("pods", &pods(|_, _| {}));
-        fake.answer("mirrors", &json!({ "items": [] }));
-        fake.answer("members", &json!({ "items": [] }));
+        for list in ["mirrors", "members", "kafkaconnects", "kafkaconnectors"] {
+            fake.answer(list, &json!({ "items": [] }));
+        }
         fake
     }
 

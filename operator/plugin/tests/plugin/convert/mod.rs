@@ -1,5 +1,6 @@
 //! `convert`, with the manifests in this folder.
 
+mod connect;
 mod input;
 mod mappings;
 mod refusals;
