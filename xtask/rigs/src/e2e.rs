@@ -35,6 +35,28 @@ const JAVA_IMAGE: &str = "localhost/odradek-java:test";
 /// The image of an S3 server, for the scenarios that need `s3`.
 const S3_IMAGE: &str = "localhost/odradek-s3:test";
 
+/// Makes an image with this name, and returns its archive.
+type Build = fn(&str) -> anyhow::Result<PathBuf>;
+
+/// The images for the scenarios that need `connect`, each with its variable.
+const CONNECT_IMAGES: [(&str, &str, Build); 3] = [
+    (
+        "CONNECT_IMAGE",
+        "localhost/odradek-connect:test",
+        image::connect::workers,
+    ),
+    (
+        "PLUGINS_IMAGE",
+        "localhost/odradek-plugins:test",
+        image::connect::plugins,
+    ),
+    (
+        "POSTGRES_IMAGE",
+        "localhost/odradek-postgres:test",
+        image::connect::postgres,
+    ),
+];
+
 /// The exit code of `tests/e2e/lib/needs` if a need is not met. It prints the reason first.
 const SKIPPED: i32 = 77;
 
@@ -172,6 +194,11 @@ impl Stage {
                 let archive = image::of_go_program(&s3::weed()?, S3_IMAGE)?;
                 self.kubernetes.load_image(&archive)?;
             }
+            "connect" => {
+                for (_, name, build) in CONNECT_IMAGES {
+                    self.kubernetes.load_image(&build(name)?)?;
+                }
+            }
             "plugin" => self.plugin = workspace::build_debug("kubectl-odradek")?,
             _ => {}
         }
@@ -195,6 +222,7 @@ impl Stage {
             .env("PLUGIN", &self.plugin)
             .env("JAVA_IMAGE", JAVA_IMAGE)
             .env("S3_IMAGE", S3_IMAGE)
+            .envs(CONNECT_IMAGES.map(|(variable, name, _)| (variable, name)))
             .env("LOAD_IMAGE", LOAD_IMAGE);
         if self.debug {
             steps.env(workspace::DEBUG_VARIABLE, "1");
@@ -299,6 +327,7 @@ mod tests {
             for (text, need) in [
                 ("$JAVA_IMAGE", "java"),
                 ("$S3_IMAGE", "s3"),
+                ("$CONNECT_IMAGE", "connect"),
                 ("$PLUGIN", "plugin"),
                 ("jq ", "jq"),
                 ("openssl ", "openssl"),

@@ -6,8 +6,10 @@
 //!
 //! - [`shell`]: the second layer, with a shell and the start scripts of Kafka's images.
 //! - [`system`]: copies libraries and licences from this machine.
+//! - [`connect`]: Kafka Connect, its plugins and PostgreSQL, for tests.
 //! - [`oci`]: the format of the archives.
 
+pub(crate) mod connect;
 mod oci;
 mod shell;
 mod system;
@@ -152,17 +154,8 @@ pub(crate) fn of_java_program(source: &Path, name: &str) -> anyhow::Result<PathB
     const MODULES: &str = "java.base,java.management,java.security.sasl,jdk.unsupported";
     let folder = workspace::target_folder("java-image")?;
     let root = empty_root(&folder)?;
-    let java = root.join("java");
     let classes = root.join("classes");
-    let mut jlink = Command::new("jlink");
-    workspace::run(
-        jlink
-            .args(["--add-modules", MODULES, "--output"])
-            .arg(&java),
-    )?;
-    for file in ["bin/java", "lib/server/libjvm.so"] {
-        add_libraries(&root, &java.join(file))?;
-    }
+    system::add_java(&root, MODULES)?;
     fs::create_dir(&classes)?;
     for jar in fs::read_dir(Peer::fetch()?.jars())? {
         let jar = jar?;

@@ -234,6 +234,12 @@ impl Peer {
 
 /// Fetches one version of `kafka-clients` into `folder`, and returns the path of the jar.
 pub(crate) fn fetch_client(version: &str, folder: &Path) -> anyhow::Result<PathBuf> {
+    fetch_artifact(&format!("org.apache.kafka:kafka-clients:{version}"), folder)?;
+    Ok(folder.join(format!("kafka-clients-{version}.jar")))
+}
+
+/// Fetches the file with these coordinates of Maven into `folder`.
+pub(crate) fn fetch_artifact(artifact: &str, folder: &Path) -> anyhow::Result<()> {
     let mut maven = Command::new("mvn");
     maven.args([
         "--quiet",
@@ -241,11 +247,8 @@ pub(crate) fn fetch_client(version: &str, folder: &Path) -> anyhow::Result<PathB
         "dependency:copy",
         "-DoutputDirectory=.",
     ]);
-    maven.arg(format!(
-        "-Dartifact=org.apache.kafka:kafka-clients:{version}"
-    ));
-    workspace::run(maven.current_dir(folder)).context("fetch the jar (needs Maven)")?;
-    Ok(folder.join(format!("kafka-clients-{version}.jar")))
+    maven.arg(format!("-Dartifact={artifact}"));
+    workspace::run(maven.current_dir(folder)).context("fetch the jar (needs Maven)")
 }
 
 /// The version of Kafka that is fetched, as `xtask/peer/pom.xml` has it.

@@ -303,6 +303,20 @@ tests:
               summary: Prometheus lacks the metrics of brokers in kafka, so their alerts cannot fire.
   - interval: 1m
     input_series:
+      - series: odradek_operator_connect_ready{kind="KafkaConnector",namespace="kafka",name="rolled"}
+        values: 1+0x19 0+0x2 1+0x20
+      - series: odradek_operator_connect_ready{kind="KafkaConnector",namespace="kafka",name="flapping"}
+        values: 1+0x19 0 0 1 0 0 0 1 0 0 0 0 1 0 0 0 0 0 1 0 0 0
+    alert_rule_test:
+      - {alertname: OdradekConnectNotReady, eval_time: 28m, exp_alerts: []}
+      - alertname: OdradekConnectNotReady
+        eval_time: 37m
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: KafkaConnector, namespace: kafka, name: flapping}
+            exp_annotations:
+              summary: The KafkaConnector kafka/flapping is not ready. Its status has the cause.
+  - interval: 1m
+    input_series:
       - series: odradek_operator_stalled_mirrors{namespace="kafka",name="demo"}
         values: 0+0x89 1+0x90
     alert_rule_test:

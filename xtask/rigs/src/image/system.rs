@@ -34,6 +34,23 @@ pub(super) fn add_libraries(root: &Path, program: &Path) -> anyhow::Result<()> {
     missing.try_for_each(|library| add(root, library))
 }
 
+/// Adds a Java runtime with these modules as `/java`.
+pub(super) fn add_java(root: &Path, modules: &str) -> anyhow::Result<()> {
+    let java = root.join("java");
+    let mut jlink = Command::new("jlink");
+    jlink.args([
+        "--generate-cds-archive",
+        "--add-modules",
+        modules,
+        "--output",
+    ]);
+    crate::workspace::run(jlink.arg(&java))?;
+    let files = ["bin/java", "lib/server/libjvm.so"];
+    files
+        .into_iter()
+        .try_for_each(|it| add_libraries(root, &java.join(it)))
+}
+
 /// The shared libraries of a program, its loader included. A static program has none.
 pub(super) fn libraries(program: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut ldd = Command::new("ldd");
