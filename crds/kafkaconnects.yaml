@@ -386,9 +386,9 @@ spec:
             - message: clusterNamespace, listener and acls need cluster
               rule: has(self.cluster) || !has(self.clusterNamespace) && !has(self.listener) && !has(self.acls)
             - message: 'cluster and clusterNamespace cannot be changed, because the offsets do not move: create another KafkaConnect'
-              rule: self.?cluster == oldSelf.?cluster && self.?clusterNamespace == oldSelf.?clusterNamespace
+              rule: '(has(self.cluster) ? self.cluster : '''') == (has(oldSelf.cluster) ? oldSelf.cluster : '''') && (has(self.clusterNamespace) ? self.clusterNamespace : '''') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '''')'
             - message: 'groupId and offsetsTopic cannot be changed, because the connectors would lose their offsets: create another KafkaConnect'
-              rule: self.?groupId == oldSelf.?groupId && self.?offsetsTopic == oldSelf.?offsetsTopic
+              rule: '(has(self.groupId) ? self.groupId : '''') == (has(oldSelf.groupId) ? oldSelf.groupId : '''') && (has(self.offsetsTopic) ? self.offsetsTopic : '''') == (has(oldSelf.offsetsTopic) ? oldSelf.offsetsTopic : '''')'
           status:
             default:
               observedGeneration: 0

@@ -38,13 +38,14 @@ const CLIENTS: [&str; 4] = ["", "producer.", "consumer.", "admin."];
 const CONNECTION: [&str; 4] = ["bootstrap.servers", "security.", "sasl.", "ssl."];
 
 /// Kafka's clients log their configs, with the values of Secrets in keys that are no passwords.
+/// The operator's probe for the files of Secrets would be logged as an error.
 pub(super) const LOGGING: &str = "\
 appender.out.type=Console
 appender.out.name=out
 appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=%d{ISO8601} %p %X{connector.context}%m (%c)%n
 appender.out.filter.configs.type=RegexFilter
-appender.out.filter.configs.regex=(?s)[A-Za-z0-9]* values: \\\\R.*
+appender.out.filter.configs.regex=(?s)([A-Za-z0-9]* values: \\\\R|.* /connector-plugins/Probe/).*
 appender.out.filter.configs.onMatch=DENY
 appender.out.filter.configs.onMismatch=NEUTRAL
 rootLogger.level=INFO

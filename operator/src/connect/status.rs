@@ -29,7 +29,7 @@ pub(super) fn status(
     let all = all.map(|it| it.progress(&connect.metadata, now));
     let progress = Progress::gravest(all).unwrap_or_else(|| Progress::Done {
         reason: "WorkersReady",
-        message: format!("{serving} workers serve"),
+        message: format!("{serving} of {serving} workers serve"),
     });
     let is_busy = matches!(progress, Progress::Underway { .. });
     let status = KafkaConnectStatus {

@@ -139,7 +139,7 @@ impl Observed<'_> {
             TargetState::Running if tasks.is_empty() => {
                 underway("NoTasks", "the connector has asked for no task".to_owned())
             }
-            TargetState::Running => done("Running", format!("{} tasks run", tasks.len())),
+            TargetState::Running => done("Running", "all tasks run".to_owned()),
             TargetState::Paused => done("Paused", "all tasks are paused".to_owned()),
             TargetState::Stopped => done("Stopped", "the connector has no tasks".to_owned()),
         }

@@ -55,12 +55,16 @@ use super::{
         "clusterNamespace, listener and acls need cluster"
     ),
     validation = (
-        "self.?cluster == oldSelf.?cluster && self.?clusterNamespace == oldSelf.?clusterNamespace",
+        "(has(self.cluster) ? self.cluster : '') == (has(oldSelf.cluster) ? oldSelf.cluster : '') && \
+         (has(self.clusterNamespace) ? self.clusterNamespace : '') == \
+         (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '')",
         "cluster and clusterNamespace cannot be changed, because the offsets do not move: create \
          another KafkaConnect"
     ),
     validation = (
-        "self.?groupId == oldSelf.?groupId && self.?offsetsTopic == oldSelf.?offsetsTopic",
+        "(has(self.groupId) ? self.groupId : '') == (has(oldSelf.groupId) ? oldSelf.groupId : '') && \
+         (has(self.offsetsTopic) ? self.offsetsTopic : '') == \
+         (has(oldSelf.offsetsTopic) ? oldSelf.offsetsTopic : '')",
         "groupId and offsetsTopic cannot be changed, because the connectors would lose their \
          offsets: create another KafkaConnect"
     )

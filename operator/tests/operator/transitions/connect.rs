@@ -128,6 +128,8 @@ async fn play(steps: &[(usize, u64)]) {
             .iter()
             .all(|it| !it.contains("theirs"))
     );
+    // The ledger of users forgets a removed account only in its next pass.
+    pipes.kill_operator();
     pipes.assert_idle().await;
 }
 
