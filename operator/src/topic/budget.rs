@@ -150,7 +150,7 @@ impl<'a> Budgets<'a> {
         let Some(budget) = self.of(namespace) else {
             return Ok(());
         };
-        let (present, _) = self.present(topic);
+        let (present, bound) = self.present(topic);
         let mut more = self.usage(topic, wanted).zip(present, u64::saturating_sub);
         if budget.storage.is_none() {
             more.bytes = 0;
@@ -158,7 +158,13 @@ impl<'a> Budgets<'a> {
         let used = self.used.get(namespace).copied().unwrap_or_default();
         let sum = used.zip(more, u64::saturating_add);
         let excesses = sum.excesses(budget);
-        if sum != used && !excesses.is_empty() {
+        // Any limit makes a topic without one smaller, although it counts with more.
+        let is_first_limit = bound == Some(Bound::Missing)
+            && matches!(self.bound(wanted), Bound::Bytes(_))
+            && (self.shape(topic)).is_some_and(|it| {
+                wanted.partitions <= it.partitions && wanted.replicas <= it.replicas
+            });
+        if sum != used && !is_first_limit && !excesses.is_empty() {
             return Err(format!(
                 "this namespace would use {}: ask for fewer partitions or a lower retention.bytes \
                  and segment.bytes, delete other topics, or ask the cluster's owner to raise \
@@ -212,15 +218,16 @@ impl<'a> Budgets<'a> {
 
     /// What a topic uses now, and its bound if it exists.
     fn present(&self, name: &str) -> (Usage, Option<Bound>) {
-        let Some(topic) = self.existing.topics.get(name) else {
-            return (Usage::default(), None);
-        };
-        let shape = Shape {
+        (self.shape(name)).map_or_default(|it| (self.usage(name, it), Some(self.bound(it))))
+    }
+
+    fn shape(&self, name: &str) -> Option<Shape<'a>> {
+        let topic = self.existing.topics.get(name)?;
+        Some(Shape {
             partitions: topic.partitions.len(),
             replicas: topic.partitions.values().map(|it| it.replicas.len()).sum(),
             config: (self.existing.configs.get(name)).unwrap_or(const { &Config::new() }),
-        };
-        (self.usage(name, shape), Some(self.bound(shape)))
+        })
     }
 
     fn usage(&self, name: &str, shape: Shape<'_>) -> Usage {

@@ -16,8 +16,8 @@ const NAMESPACE_BYTES_MAX: usize = 63;
 /// Whether a grant reserves this name, and none lets this namespace create it. The name `*` counts
 /// for neither.
 ///
-/// A grant to read reserves nothing, because it does not say who the owner is. It only keeps the
-/// reader that it names from becoming the owner.
+/// A grant to read reserves nothing, because it does not say who the owner is. But an owner needs
+/// no grant, so one that names both a namespace and a topic says who the owner is not.
 pub(super) fn is_for_others(allowed: &AllowedNamespaces, name: &str, namespace: &str) -> bool {
     use AclOperation::{All, Create, Read, Write};
     let key = collision_key(name);
@@ -25,7 +25,8 @@ pub(super) fn is_for_others(allowed: &AllowedNamespaces, name: &str, namespace: 
         grant.namespace.matches(namespace) && covers(acl, namespace, &key)
     };
     let is_reader = |(grant, acl): (&Grant, &GrantedAcl)| {
-        grant.namespace.0 == namespace && placeholder(acl).is_none() && covers(acl, "", &key)
+        grant.namespace.0 == namespace
+            && (acl.name.as_ref()).is_some_and(|it| collision_key(it) == key)
     };
     let reserves = |(grant, acl)| match placeholder(acl) {
         Some(start) => spelled(allowed, (grant, acl), &key, start).is_some(),
@@ -115,6 +116,7 @@ mod tests {
                 { "resource": "topic", "name": "pay.out", "operations": ["Create"] },
                 { "resource": "topic", "name": "orders", "operations": ["Read"] },
                 { "resource": "topic", "name": "*", "operations": ["Read"] },
+                { "resource": "topic", "prefix": "news.", "operations": ["Read"] },
                 { "resource": "group", "prefix": "carts", "operations": ["Read"] },
             ] },
         ] });
@@ -132,6 +134,7 @@ mod tests {
             ("pay.out", "bank", false),
             ("pay.into", "team-b", false),
             ("carts", "team-b", false),
+            ("news.bank", "bank", false),
             ("orders", "team-b", false),
             ("orders", "bank", true),
             ("public.news", "team-b", false),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use odradek_client::admin::acls::AclBinding;
-use odradek_protocol::acl::{ALLOW, DENY, EVERY_OPERATION, Operation};
+use odradek_protocol::acl::{ALLOW, DENY, EVERY_OPERATION, Operation, ResourceType};
 
 use super::error::UserError;
 use crate::crd::{budget::Budget, user::Quotas};
@@ -34,16 +34,19 @@ pub(super) fn quotas(asked: Quotas, budget: &Budget) -> (Quotas, Option<UserErro
     (quotas, error)
 }
 
-/// The denials that keep clients from enlarging a topic behind its KafkaTopic. `is_counted` says
-/// whether an ACL is for such a topic.
+/// The denials that keep clients from enlarging any topic, or creating that of a KafkaTopic.
+/// `is_declared` says whether an ACL is for one such topic.
 pub(super) fn denials(
     acls: &BTreeSet<AclBinding>,
-    is_counted: impl Fn(&AclBinding) -> bool,
+    is_declared: impl Fn(&AclBinding) -> bool,
 ) -> Vec<AclBinding> {
-    let enlarging = [Operation::Create, Operation::Alter, Operation::AlterConfigs];
-    let allowing = (acls.iter()).filter(|it| it.permission == ALLOW && is_counted(it));
+    let allowing = (acls.iter()).filter(|it| {
+        it.permission == ALLOW && it.resource.resource_type == ResourceType::Topic.number()
+    });
     let denials = allowing.flat_map(|acl| {
-        let operations = enlarging.into_iter().map(Operation::number);
+        let creating = is_declared(acl).then_some(Operation::Create);
+        let enlarging = [Operation::Alter, Operation::AlterConfigs];
+        let operations = creating.into_iter().chain(enlarging).map(Operation::number);
         let allowed = operations.filter(|it| [*it, EVERY_OPERATION].contains(&acl.operation));
         allowed.map(|operation| AclBinding {
             operation,

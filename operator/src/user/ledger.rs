@@ -74,7 +74,7 @@ pub(crate) fn principals(config_map: Option<&Value>) -> Vec<String> {
 }
 
 impl Ledger {
-    /// Reads the ConfigMap. A missing or damaged list counts as empty, which removes no account. An
+    /// Reads the ConfigMap. A missing or corrupt list counts as empty, which removes no account. An
     /// account without an owner belongs to `home`, the cluster's namespace.
     pub(super) fn read(config_map: Option<&Value>, home: &str) -> Self {
         let mut owners: BTreeMap<String, Entry> = parse(config_map, OWNERS);

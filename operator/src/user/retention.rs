@@ -51,7 +51,7 @@ pub(super) struct Holder {
 }
 
 impl Holders {
-    /// Damaged lines count as missing. The KafkaUsers of an earlier KafkaCluster are retained:
+    /// Corrupt lines count as missing. The KafkaUsers of an earlier KafkaCluster are retained:
     /// they may have gone with it, and a restore brings resources back in any order.
     pub(super) fn read(secret: Option<&Value>, cluster: &KafkaCluster) -> Self {
         let text = secret.and_then(|it| entry(it, USERS)).unwrap_or_default();

@@ -1,6 +1,8 @@
 //! The budgets of namespaces, and what a team's KafkaUser gets.
 #![allow(clippy::unwrap_used)]
 
+use std::collections::BTreeSet;
+
 use odradek_client::{TopicPartition, admin::quotas::QuotaKind};
 use odradek_operator::run::Scope;
 use odradek_protocol::acl::{DENY, Operation};
@@ -85,6 +87,12 @@ async fn a_lower_budget_deletes_nothing_and_lets_topics_change_but_not_grow() {
         ("OverBudget", &json!(4))
     );
     assert_eq!(condition(&status, "Ready")["status"], "True");
+    let limited = world.apply("shop/a", bounded(4, 10)).await;
+    assert_eq!(reason(&limited), "TopicReady");
+    assert_eq!(
+        reason(&world.apply("shop/a", bounded(4, 11)).await),
+        "OverBudget"
+    );
 }
 
 #[tokio::test]
@@ -159,7 +167,8 @@ proptest! {
 
 #[tokio::test(start_paused = true)]
 async fn users_get_the_quotas_of_the_budget_and_cannot_enlarge_its_topics() {
-    let world = shared(json!([])).await;
+    let prefix = json!({ "resource": "topic", "prefix": "shop_", "operations": ["All"] });
+    let world = shared(json!([{ "namespace": "shop", "acls": [prefix] }])).await;
     world.change(json!({ "allowedNamespaces": { "budgets": [{
         "namespace": "shop",
         "partitions": 9,
@@ -168,7 +177,7 @@ async fn users_get_the_quotas_of_the_budget_and_cannot_enlarge_its_topics() {
     }]}}));
     put_topic(&world, "shop/carts");
     let acl = json!({ "resource": "topic", "name": "carts", "operations": ["All"] });
-    put_tenant(&world, "shop/app", json!({ "acls": [acl] }));
+    put_tenant(&world, "shop/app", json!({ "acls": [acl, prefix] }));
     world.run_operator_in(&Scope::Cluster, 15).await;
     world.assert_user_stalled(
         "shop/app",
@@ -183,11 +192,19 @@ async fn users_get_the_quotas_of_the_budget_and_cannot_enlarge_its_topics() {
     ];
     assert_eq!(account.quotas, quotas.into());
     let denied = account.acls.iter().filter(|it| it.permission == DENY);
-    let enlarging = [Operation::Create, Operation::Alter, Operation::AlterConfigs];
-    assert!(
-        denied
-            .map(|it| it.operation)
-            .eq(enlarging.map(Operation::number))
+    let denied: BTreeSet<_> = denied
+        .map(|it| (&*it.resource.name, it.operation))
+        .collect();
+    let expected = [
+        ("carts", Operation::Create),
+        ("carts", Operation::Alter),
+        ("carts", Operation::AlterConfigs),
+        ("shop_", Operation::Alter),
+        ("shop_", Operation::AlterConfigs),
+    ];
+    assert_eq!(
+        denied,
+        expected.map(|(name, it)| (name, it.number())).into()
     );
 }
 
