@@ -37,7 +37,7 @@ const CLIENTS: [&str; 4] = ["", "producer.", "consumer.", "admin."];
 /// The beginnings of the configs with which a client reaches Kafka.
 const CONNECTION: [&str; 4] = ["bootstrap.servers", "security.", "sasl.", "ssl."];
 
-/// Kafka's clients log their configs, with the values of Secrets in keys that are no passwords.
+/// Kafka and Debezium log their configs, with the values of Secrets in keys that are no passwords.
 /// The operator's probe for the files of Secrets would be logged as an error.
 pub(super) const LOGGING: &str = "\
 appender.out.type=Console
@@ -45,7 +45,8 @@ appender.out.name=out
 appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=%d{ISO8601} %p %X{connector.context}%m (%c)%n
 appender.out.filter.configs.type=RegexFilter
-appender.out.filter.configs.regex=(?s)([A-Za-z0-9]* values: \\\\R|.* /connector-plugins/Probe/).*
+appender.out.filter.configs.regex=(?s)([A-Za-z0-9]* values: \\\\R|\
+Starting [A-Za-z0-9]* with configuration:|Uncaught .* /connector-plugins/Probe/).*
 appender.out.filter.configs.onMatch=DENY
 appender.out.filter.configs.onMismatch=NEUTRAL
 rootLogger.level=INFO

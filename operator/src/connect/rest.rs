@@ -17,10 +17,9 @@ use serde_json::{Value, json};
 use super::names::REST_PORT;
 use crate::{crd::connector::RunState, pki::renewal};
 
-/// The time limit of a read. A worker answers it from memory.
-const READ_MAX: Duration = Duration::from_secs(5);
+/// The time limit of a read. A worker answers it from memory, but may be short of CPU, and
 /// `/health` waits for the thread that also rebalances and starts tasks.
-const HEALTH_MAX: Duration = Duration::from_secs(1);
+const READ_MAX: Duration = Duration::from_secs(5);
 /// A worker gives up after 90 seconds, and its message says what it waited for.
 const CHANGE_MAX: Duration = Duration::from_secs(100);
 
@@ -120,7 +119,7 @@ impl Rest {
 
     /// Succeeds if the worker has joined its group and handles requests (KIP-1017).
     pub async fn health(&self) -> Result<(), RestError> {
-        let answer = self.call(Method::GET, "/health", Value::Null, HEALTH_MAX);
+        let answer = self.call(Method::GET, "/health", Value::Null, READ_MAX);
         answer.await.map(drop)
     }
 
