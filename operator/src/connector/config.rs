@@ -114,7 +114,7 @@ pub(super) fn wanted(
 }
 
 /// A task's clients inherit the workers' login, and would show it to any server that they reach.
-fn check_clients(config: &Config) -> Result<(), Hindrance> {
+pub fn check_clients(config: &BTreeMap<String, String>) -> Result<(), Hindrance> {
     if let Some(key) = config.keys().find(|it| it.contains("config.providers")) {
         return Err(mistake(key, "a connector may not add config providers"));
     }

@@ -37,6 +37,13 @@ pub(super) fn convert(source: &Source, old: Old<'_>, target: Target<'_>, needs: 
     if is_converted(&servers, old.cluster, home.namespace, target.namespace) {
         spec["cluster"] = target.name.into();
         let elsewhere = target.namespace.filter(|it| home.namespace != Some(it));
+        if elsewhere.is_some() {
+            root.at("metadata.namespace").note(
+                "add it to topics and users in the KafkaCluster's spec.allowedNamespaces, and grant \
+                 it this resource's spec.acls, and Read, Write and DescribeConfigs on its \
+                 offsetsTopic",
+            );
+        }
         put(&mut spec, "clusterNamespace", elsewhere);
         put(&mut spec, "acls", acls(&from, old, &needs.groups));
     } else {
@@ -87,7 +94,12 @@ pub(super) fn has_connector_resources(connect: &Source) -> bool {
 }
 
 /// Whether an address is that of the bootstrap Service of the converted Kafka.
-fn is_converted(servers: &str, cluster: &str, own: Option<&str>, home: Option<&str>) -> bool {
+pub(super) fn is_converted(
+    servers: &str,
+    cluster: &str,
+    own: Option<&str>,
+    home: Option<&str>,
+) -> bool {
     let mut labels = servers
         .split([':', ','])
         .next()

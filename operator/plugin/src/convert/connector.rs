@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_operator::connector::config::{GROUP, Piece, is_sink, pieces};
+use odradek_operator::connector::config::{GROUP, Piece, check_clients, is_sink, pieces};
 use serde_json::{Value, json};
 
 use super::{
-    config, connect,
+    config,
+    connect::{self, Old},
     metadata::{CLUSTER_LABEL, Target},
     source::{Source, put},
 };
@@ -25,7 +26,7 @@ pub(super) struct Needs {
 /// `needs` is by the name of the KafkaConnect.
 pub(super) fn convert(
     source: &Source,
-    sources: &[Source],
+    old: Old<'_>,
     target: Target<'_>,
     needs: &mut BTreeMap<String, Needs>,
 ) -> Value {
@@ -41,7 +42,7 @@ pub(super) fn convert(
         (it.kind(), it.name()) == ("KafkaConnect", &name)
             && connect::beside(it, target).namespace == home.namespace
     };
-    let workers = sources.iter().find(is_its);
+    let workers = old.sources.iter().find(is_its);
     if !workers.is_some_and(connect::has_connector_resources) {
         root.refuse(&format!(
             "its label {CLUSTER_LABEL} must name a KafkaConnect of the input that has the \
@@ -59,7 +60,7 @@ pub(super) fn convert(
 
     let mut config = BTreeMap::new();
     for (key, field) in from.get("config").entries() {
-        if ["connector.class", "tasks.max"].contains(&key) {
+        if ["connector.class", "name", "tasks.max"].contains(&key) {
             field.discard("Strimzi ignores it");
             continue;
         }
@@ -76,6 +77,12 @@ pub(super) fn convert(
                 "write ${{secrets:NAME:KEY}} in place of the provider {provider}"
             ));
         }
+        if connect::is_converted(&text, old.cluster, home.namespace, target.namespace) {
+            field.note(
+                "it names Strimzi's cluster: mirror the topics that it uses, and write the new \
+                 address with its credentials before you start the connector",
+            );
+        }
         let found = pieces(&text, home.namespace.unwrap_or_default());
         for piece in found.inspect_err(|it| field.refuse(it)).unwrap_or_default() {
             if let Piece::Secret { name, .. } = piece {
@@ -83,6 +90,9 @@ pub(super) fn convert(
             }
         }
         config.insert(key.to_owned(), text);
+    }
+    if let Err(mistake) = check_clients(&config) {
+        from.get("config").refuse(&mistake.to_string());
     }
     if is_sink(&config) {
         let default = format!("connect-{}", source.name());

@@ -109,8 +109,9 @@ fn convert(
     let mut resources = Vec::new();
     let mut owners = BTreeMap::new();
     let mut needs = BTreeMap::new();
+    let old = Old { cluster, sources };
     let connectors = of_kind("KafkaConnector");
-    let connectors = connectors.map(|it| connector::convert(it, sources, target, &mut needs));
+    let connectors = connectors.map(|it| connector::convert(it, old, target, &mut needs));
     let connectors: Vec<_> = connectors.collect();
     for source in sources {
         applied::check(source, kafka, target.namespace);
@@ -123,7 +124,6 @@ fn convert(
             "KafkaUser" => resources.push(user::convert(source, kafka, target, copies)),
             "KafkaConnect" => {
                 let needs = needs.remove(source.name()).unwrap_or_default();
-                let old = Old { cluster, sources };
                 resources.push(connect::convert(source, old, target, needs));
             }
             "KafkaConnector" => {}

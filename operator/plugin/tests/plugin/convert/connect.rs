@@ -66,6 +66,17 @@ fn workers_and_connectors_keep_their_offsets_and_rights_and_begin_stopped() {
 }
 
 #[test]
+fn a_connector_that_names_the_old_cluster_gets_a_note() {
+    let manifest = edited(
+        CONNECT,
+        "delimiter: ' '",
+        "history: 'old-kafka-bootstrap:9093'",
+    );
+    let run = convert(&format!("{manifest}{USER}"));
+    assert!(run.errors.contains("it names Strimzi's cluster"));
+}
+
+#[test]
 fn workers_of_another_kafka_keep_it() {
     is(
         &resources(&convert(CONNECT))[0]["spec"]["externalKafka"],
@@ -86,6 +97,11 @@ fn what_would_not_work_is_refused() {
             "resources: \"true\"",
             "resources: \"false\"",
             "use-connector-resources",
+        ),
+        (
+            "delimiter",
+            "producer.override.bootstrap.servers",
+            "own credentials",
         ),
         ("replicas: 2", "version: 3.9.0", "Kafka 4.0"),
         ("replicas: 2", "plugins: []", "spec.plugins"),
