@@ -58,8 +58,8 @@ struct Flags {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Formats the data folder with the cluster id and the initial voters. Needed once, before the
-    /// first start of each node of a cluster. A single broker does not need it.
+    /// Formats the log directory with the cluster id and the initial voters. Needed once, before
+    /// the first start of each node of a cluster. A single broker does not need it.
     Format {
         /// The configuration file of the node.
         #[arg(long, short, value_name = "server.properties")]
@@ -84,7 +84,7 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Prints the cluster id, the node id and the directory id of the data folder.
+    /// Prints the cluster id, the node id and the directory id of the log directory.
     Info {
         /// The configuration file of the node.
         #[arg(long, short, value_name = "server.properties")]
@@ -240,7 +240,7 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
             let report = format::info(&config);
             let (Ok(text) | Err(text)) = &report;
             println!("{}", config.settings.mask().apply(text));
-            anyhow::ensure!(report.is_ok(), "the data folder is not ready for a start");
+            anyhow::ensure!(report.is_ok(), "the log directory is not ready for a start");
         }
     }
     Ok(())

@@ -148,7 +148,7 @@ pub struct PartitionOffsets {
 }
 
 impl SimulatedMachine {
-    /// Formats the data folder of `config`, with `voters` as the first voters of the metadata
+    /// Formats the log directory of `config`, with `voters` as the first voters of the metadata
     /// quorum. If `voters` is empty, the node waits until it is added to a quorum. Call it in a
     /// runtime.
     pub fn format(

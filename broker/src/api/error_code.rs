@@ -238,7 +238,7 @@ fn of_log_append(error: &LogAppendError) -> ErrorCode {
     }
 }
 
-/// A batch that was damaged in transit gets a retriable code. A wrongly built batch does not.
+/// A batch that was corrupt in transit gets a retriable code. A wrongly built batch does not.
 fn of_batch(error: &BatchError) -> ErrorCode {
     match error {
         BatchError::CrcMismatch { .. }

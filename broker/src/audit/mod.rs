@@ -110,7 +110,7 @@ impl AuditService {
         })
     }
 
-    /// Counts this start in the data folder, which must be locked. Blocks.
+    /// Counts this start in the log directory, which must be locked. Blocks.
     pub(crate) fn count_start(&self) {
         if (self.log.is_on() || 1 < self.start.number)
             && let Err(error) = self.start.store()

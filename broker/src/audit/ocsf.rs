@@ -19,7 +19,7 @@ pub(super) struct Origin {
     pub(super) node_id: BrokerId,
     /// New at each start.
     pub(super) incarnation: Uuid,
-    /// Counts the starts on this data folder.
+    /// Counts the starts on this log directory.
     pub(super) start_number: u64,
 }
 

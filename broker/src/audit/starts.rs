@@ -1,6 +1,6 @@
 //! Numbers the starts of a node, so that a search notices a start from which no line is left.
 //!
-//! The count is a file in the data folder. Once it exists, starts without an audit log count too.
+//! The count is a file in the log directory. Once it exists, starts without an audit log count too.
 
 use std::{
     fs::{self, File},

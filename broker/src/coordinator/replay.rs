@@ -2,7 +2,7 @@
 //!
 //! **Invariants:**
 //! - All work runs on the disk pool, chunk by chunk, so that other jobs do not wait long.
-//! - Every batch is verified. Damaged records are skipped only if no replica has them.
+//! - Every batch is verified. Corrupt records are skipped only if no replica has them.
 //!
 //! This module deliberately does not interpret the records.
 
@@ -50,9 +50,9 @@ pub(crate) enum ReplayError {
     /// The file could not be read.
     #[error("read batches from the state log")]
     Read(#[from] ReadError),
-    /// Records are damaged, and another replica or the bucket may have them.
+    /// Records are corrupt, and another replica or the bucket may have them.
     #[error(
-        "the records at offset {0} are damaged, and another replica or the bucket may have them"
+        "the records at offset {0} are corrupt, and another replica or the bucket may have them"
     )]
     Damaged(i64),
     /// The broker is stopping, or a job panicked.

@@ -45,8 +45,8 @@ pub(crate) enum RegistrationLost {
     #[error("this broker was unregistered while it started. To use this broker, start it again")]
     Unregistered,
     #[error(
-        "another process has registered with the node.id of this broker. Was a copy of a data \
-         folder started?"
+        "another process has registered with the node.id of this broker. Was a copy of a log \
+         directory started?"
     )]
     Displaced,
 }

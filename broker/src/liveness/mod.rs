@@ -12,7 +12,7 @@
 //! - [`leaders`]: on the active controller: replaces such leaders, and restores preferred ones.
 //! - [`disks`]: on the active controller: passes on reports about disks, and relieves slow ones.
 //! - [`probation`]: how long a broker must serve before its leaders return.
-//! - [`predecessor`]: keeps the copy of a data folder from replacing a living broker.
+//! - [`predecessor`]: keeps the copy of a log directory from replacing a living broker.
 //! - [`times`]: lets the brokers compare their clocks.
 //! - [`removals`]: on the active controller: removes brokers permanently.
 //! - [`controllers`]: registers controller-only nodes, and fences the silent ones.

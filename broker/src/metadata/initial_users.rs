@@ -1,4 +1,4 @@
-//! The first users of a cluster, which formatting stores in the data folder (`kafka-storage.sh
+//! The first users of a cluster, which formatting stores in the log directory (`kafka-storage.sh
 //! format --add-scram`). Without them nobody could log in to add users.
 //!
 //! ```text
@@ -192,7 +192,7 @@ pub(crate) async fn add(
         Ok(users) if users.is_empty() => return,
         Ok(users) => users,
         Err(error) => {
-            tracing::error!("cannot read {FILE_NAME} in the data folder: {error}");
+            tracing::error!("cannot read {FILE_NAME} in the log directory: {error}");
             return;
         }
     };
@@ -219,7 +219,7 @@ pub(crate) async fn add(
         }
     }
     if let Err(error) = disk.remove_file(&directory.join(FILE_NAME)) {
-        tracing::debug!("remove {FILE_NAME} from the data folder: {error}");
+        tracing::debug!("remove {FILE_NAME} from the log directory: {error}");
     }
 }
 

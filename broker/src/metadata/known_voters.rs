@@ -68,7 +68,7 @@ impl KnownVoters {
             {
                 Ok(Ok(())) => self.stored = voters,
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "cannot write {FILE_NAME} in the data folder");
+                    tracing::warn!(%error, "cannot write {FILE_NAME} in the log directory");
                     sleep(RETRY_AFTER).await;
                 }
                 Err(_) => return,

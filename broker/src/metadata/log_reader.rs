@@ -75,9 +75,9 @@ enum ReadError {
     #[error(transparent)]
     Copy(#[from] CopyError),
     #[error(
-        "the controller at {0} has this cluster id, but belongs to another cluster than this data \
-         folder: one of the two was created on an empty disk. Check that the volumes of the \
-         controllers are mounted. If their cluster is the right one, empty this data folder"
+        "the controller at {0} has this cluster id, but belongs to another cluster than this log \
+         directory: one of the two was created on an empty disk. Check that the volumes of the \
+         controllers are mounted. If their cluster is the right one, empty this log directory"
     )]
     OtherHistory(Address),
 }

@@ -121,15 +121,15 @@ pub(crate) enum StartError {
     /// The thread cannot be started.
     #[error("start the thread for the metadata")]
     Thread(#[source] io::Error),
-    /// The data folder cannot be read.
+    /// The log directory cannot be read.
     #[error("look for the metadata log")]
     Folder(#[source] io::Error),
     /// The metadata log existed before and is missing. This node must not vote under its old
     /// identity without it.
     #[error(
-        "{DIRECTORY} is missing in the data folder. Put it back. If it is lost, and other \
+        "{DIRECTORY} is missing in the log directory. Put it back. If it is lost, and other \
          controllers run, replace this controller: remove the controller with \
-         kafka-metadata-quorum.sh, format an empty data folder, and add the controller again"
+         kafka-metadata-quorum.sh, format an empty log directory, and add the controller again"
     )]
     LostLog,
 }

@@ -1,4 +1,4 @@
-//! The file `voter`: this data folder has a metadata log.
+//! The file `voter`: this log directory has a metadata log.
 //!
 //! A voter whose log was deleted would start an empty one under its old identity. It would forget
 //! its vote, and entries that it helped to commit. Then two controllers could be elected in one

@@ -1,5 +1,5 @@
-//! The file with the first voters of the metadata quorum, which formatting creates in the data
-//! folder.
+//! The file with the first voters of the metadata quorum, which formatting creates in the log
+//! directory.
 //!
 //! ```text
 //! <log.dirs>/initial-voters
@@ -59,18 +59,18 @@ pub enum InitialVotersError {
 #[derive(Debug, thiserror::Error)]
 pub enum VotersFileError {
     /// The file system returned an error.
-    #[error("{action} {FILE_NAME} in the data folder")]
+    #[error("{action} {FILE_NAME} in the log directory")]
     Io {
         /// The action that failed.
         action: &'static str,
         /// The error from the file system.
         source: io::Error,
     },
-    /// The file is damaged, or a later version has written it.
-    #[error("{FILE_NAME} in the data folder is damaged, or a later version has written it")]
+    /// The file is corrupt, or a later version has written it.
+    #[error("{FILE_NAME} in the log directory is corrupt, or a later version has written it")]
     Unknown,
     /// Its list cannot be read.
-    #[error("read {FILE_NAME} in the data folder")]
+    #[error("read {FILE_NAME} in the log directory")]
     Voters(#[from] InitialVotersError),
 }
 
@@ -155,7 +155,7 @@ impl InitialVoters {
     }
 }
 
-/// Writes and syncs a file of the data folder. After a crash in the middle its content is
+/// Writes and syncs a file of the log directory. After a crash in the middle its content is
 /// undefined.
 pub(crate) fn write_durably(
     disk: &dyn Disk,

@@ -1,4 +1,4 @@
-//! Formats the data folder of a node before its first start, as `kafka-storage.sh format` does.
+//! Formats the log directory of a node before its first start, as `kafka-storage.sh format` does.
 //!
 //! A single node formats its folder itself at its first start; this command lets you choose its
 //! cluster id. A node of a larger cluster gets the cluster id and the first voters here. A voter of
@@ -160,7 +160,7 @@ pub enum FormatError {
          remove the folder if its records are not needed"
     )]
     FormattedForOther {
-        /// The data folder.
+        /// The log directory.
         folder: String,
         /// The id in the folder.
         found: String,
@@ -177,7 +177,7 @@ pub enum FormatError {
          {wanted:?}: set CLUSTER_ID={found}, or use an empty folder"
     )]
     OtherCluster {
-        /// The data folder.
+        /// The log directory.
         folder: String,
         /// The id in the folder.
         found: String,
@@ -209,17 +209,17 @@ pub enum FormatError {
     #[error(transparent)]
     Directory(#[from] LogDirError),
     /// The first users cannot be stored.
-    #[error("write the initial users into the data folder")]
+    #[error("write the initial users into the log directory")]
     Users(#[source] io::Error),
     /// The first levels of features cannot be stored.
-    #[error("write the initial features into the data folder")]
+    #[error("write the initial features into the log directory")]
     Levels(#[source] io::Error),
     /// The voters cannot be stored.
     #[error(transparent)]
     Voters(#[from] VotersFileError),
 }
 
-/// Formats the data folder that `config` names. Returns a message for the user.
+/// Formats the log directory that `config` names. Returns a message for the user.
 pub fn format(config: &Config, options: FormatOptions) -> Result<String, FormatError> {
     let cluster_id = options.cluster_id.clone();
     let done = format_on(&Machine::real(), config, options)?;
@@ -227,7 +227,7 @@ pub fn format(config: &Config, options: FormatOptions) -> Result<String, FormatE
     Ok(done)
 }
 
-/// Formats the data folder if it is empty, for a broker that starts from environment variables.
+/// Formats the log directory if it is empty, for a broker that starts from environment variables.
 /// Returns a message for the log, or `None` if there was nothing to do.
 ///
 /// Without a cluster id, all nodes use a fixed one. A formatted folder must belong to a given id.

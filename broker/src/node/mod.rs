@@ -1,4 +1,4 @@
-//! A broker without its sockets: data folder, metadata, logs, groups, and their background work.
+//! A broker without its sockets: log directory, metadata, logs, groups, and their background work.
 //!
 //! [`Broker`](crate::process::broker::Broker) adds the sockets.
 //!
@@ -8,7 +8,7 @@
 //! until the controller unfences this broker. Stop: [`Node::leave_to_stop`], then [`Node::stop`],
 //! so that the next start has nothing to recover.
 //!
-//! [`format`](mod@format) prepares the data folder; [`start_error`] says why a start failed.
+//! [`format`](mod@format) prepares the log directory; [`start_error`] says why a start failed.
 //! [`new_cluster`] decides whether an empty folder may become a cluster.
 //! [`recover_quorum`] makes a stopped controller the only voter.
 //! [`quorum`] has the steps for the controller role. A controller-only node opens no logs.
@@ -68,7 +68,7 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 const FAILURE_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The action named in the error message when [`epoch_file`] fails.
-const REMEMBER: &str = "read or write broker-epoch in the data folder";
+const REMEMBER: &str = "read or write broker-epoch in the log directory";
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ pub(crate) struct Node {
     pub(crate) dialler: Dialler,
     /// Whether this node joins an existing metadata quorum.
     joins_later: bool,
-    /// The voters, if the data folder was formatted for a static quorum.
+    /// The voters, if the log directory was formatted for a static quorum.
     static_quorum: Option<StaticQuorum>,
     /// `None` if this node has the controller role.
     reader_files: Option<(KnownVoters, ReadPosition)>,
@@ -364,7 +364,7 @@ impl Node {
         started
     }
 
-    /// Returns the reason for a failure of the data folder or the metadata log, at least
+    /// Returns the reason for a failure of the log directory or the metadata log, at least
     /// [`FAILURE_PATIENCE`] after that failure.
     async fn lasting_disk_failure(&self) -> String {
         loop {
@@ -415,7 +415,7 @@ impl Node {
     }
 }
 
-/// Locks the data folder, and formats it if it is new.
+/// Locks the log directory, and formats it if it is new.
 fn open_directory(config: &Config, machine: &Machine) -> Result<LogDir, LogDirError> {
     let expected = DirExpectation {
         node_id: config.node_id,

@@ -1,9 +1,9 @@
-//! Decides whether a node that is its own quorum may create a cluster in an empty data folder.
+//! Decides whether a node that is its own quorum may create a cluster in an empty log directory.
 //!
 //! **Invariant:** an empty disk is no evidence of a new cluster. A cluster begins only if nothing
 //! that could know of an earlier one objects. The voters of a larger quorum ask each other. A
-//! single broker has nobody to ask, so formatting leaves a note *beside* its data folder, which is
-//! still there when the volume is not:
+//! single broker has nobody to ask, so formatting leaves a note *beside* its log directory, which
+//! is still there when the volume is not:
 //!
 //! ```text
 //! <parent of log.dirs>/.<name of log.dirs>.formatted

@@ -14,7 +14,7 @@ pub enum StartError {
     /// The broker was asked to stop before it served clients.
     #[error("stopped by {0} while starting")]
     Interrupted(&'static str),
-    /// The data folder or the metadata log failed before the broker served clients.
+    /// The log directory or the metadata log failed before the broker served clients.
     #[error("the disk failed during the start: {0}")]
     DiskFailed(String),
     /// The quorum was recovered without this node. The next start joins the new one.

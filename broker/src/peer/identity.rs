@@ -5,7 +5,7 @@ use std::sync::Arc;
 use odradek_protocol::{BrokerId, messages::peer_hello::PeerHelloRequest};
 use uuid::Uuid;
 
-/// Identifies a broker, its data folder, and this start of its process.
+/// Identifies a broker, its log directory, and this start of its process.
 #[expect(clippy::struct_field_names, reason = "Kafka's names")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PeerIdentity {

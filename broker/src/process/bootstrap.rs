@@ -1,8 +1,8 @@
 //! Lets a new node wait until it gets its cluster id and its first voters through the admin port.
 //! The Kubernetes operator sends them.
 //!
-//! The node chooses a random directory id, and stores it in the data folder. So the id is the same
-//! after a restart:
+//! The node chooses a random directory id, and stores it in the log directory. So the id is the
+//! same after a restart:
 //!
 //! ```text
 //! <log.dirs>/directory-id
@@ -57,18 +57,18 @@ pub(crate) enum BootstrapError {
     /// A signal has stopped the node.
     #[error("stopped by {0} while waiting for the cluster id and the voters")]
     Interrupted(&'static str),
-    /// The data folder cannot be created.
+    /// The log directory cannot be created.
     #[error(transparent)]
     Directory(#[from] LogDirError),
     /// The directory id cannot be read or stored.
-    #[error("read or write {FILE_NAME} in the data folder")]
+    #[error("read or write {FILE_NAME} in the log directory")]
     DirectoryId(#[source] io::Error),
     /// The admin port has failed.
     #[error("answer on the admin port")]
     Port(#[source] io::Error),
 }
 
-/// Returns when the data folder is formatted. `port` is the admin port, which stays open.
+/// Returns when the log directory is formatted. `port` is the admin port, which stays open.
 pub(crate) async fn wait(
     config: &Config,
     port: Option<&Arc<AdminPort>>,
@@ -138,7 +138,7 @@ fn routes(
         .route("/readyz", get(not_ready))
 }
 
-/// Formats the data folder, or returns the reason why this node does not belong to the cluster.
+/// Formats the log directory, or returns the reason why this node does not belong to the cluster.
 fn join(config: &Config, directory_id: Uuid, cluster: Cluster) -> Result<(), String> {
     if cluster.voters.is_empty() {
         let options = FormatOptions::of_member(cluster.cluster_id);
@@ -151,8 +151,8 @@ fn join(config: &Config, directory_id: Uuid, cluster: Cluster) -> Result<(), Str
     let expected = voters.find(node_id).map(|voter| voter.key.directory_id);
     if let Some(expected) = expected.filter(|expected| *expected != directory_id) {
         return Err(format!(
-            "node {node_id} must have the data folder with directory id {}, but this folder has id \
-             {}: the folder with the node's records is missing",
+            "node {node_id} must have the log directory with directory id {}, but this folder has \
+             id {}: the folder with the node's records is missing",
             uuid_text::encode(expected),
             uuid_text::encode(directory_id)
         ));

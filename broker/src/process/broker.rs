@@ -1,6 +1,6 @@
 //! The broker as a process: ports, signals, the admin port and the console around a [`Node`].
 //!
-//! Start: raise the descriptor limit, bind the ports and check the data folder (all problems are
+//! Start: raise the descriptor limit, bind the ports and check the log directory (all problems are
 //! reported together, and nothing is changed yet), wait for the cluster id and the voters if
 //! `admin.bootstrap` is set, lock the folder, open the metadata, answer on the admin port, open the
 //! logs, wait until the controller unfences this broker, wait for a restore, accept clients. Stop:
@@ -184,9 +184,9 @@ impl Broker {
         self.addresses.iter().map(|address| address.bound)
     }
 
-    /// Waits for SIGTERM or SIGINT, or until a restart can repair a failed data folder. The restart
-    /// comes at least `pause` after the failure. A broker that another process has displaced
-    /// restarts at once.
+    /// Waits for SIGTERM or SIGINT, or until a restart can repair a failed log directory. The
+    /// restart comes at least `pause` after the failure. A broker that another process has
+    /// displaced restarts at once.
     pub fn wait_for_end(&mut self, pause: Duration) -> End {
         let Self {
             runtime,
@@ -203,7 +203,7 @@ impl Broker {
                 () = node.heartbeats.displaced() => {
                     tracing::warn!(
                         "restarting to register again, because another process has registered \
-                         with the node.id of this broker. Was a copy of a data folder started?"
+                         with the node.id of this broker. Was a copy of a log directory started?"
                     );
                     End::Again
                 }
@@ -213,8 +213,8 @@ impl Broker {
                 }
                 () = cure(node, pause) => {
                     tracing::warn!(
-                        "restarting because the data folder has failed: records that may not have \
-                         reached the disk will be copied from other replicas"
+                        "restarting because the log directory has failed: records that may not \
+                         have reached the disk will be copied from other replicas"
                     );
                     End::Again
                 }
@@ -389,7 +389,7 @@ async fn unless_stopped(
     }
 }
 
-/// Starts the audit log, and waits until the data folder is formatted, which is its first change.
+/// Starts the audit log, and waits until the log directory is formatted, which is its first change.
 async fn await_format(
     config: &Config,
     machine: &Machine,

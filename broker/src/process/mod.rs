@@ -1,7 +1,7 @@
 //! The broker as a process: everything around a node that the simulation does without.
 //!
 //! - [`broker`]: starts and stops the ports, the console and the node.
-//! - [`preflight`]: checks ports and the data folder before anything is changed.
+//! - [`preflight`]: checks ports and the log directory before anything is changed.
 //! - [`bootstrap`]: lets a new node wait until it gets its cluster id and its voters.
 //! - [`client_ports`]: opens and closes the listeners for clients while the broker runs.
 //! - [`console`]: runs the web console, and gives it the data that Kafka's protocol lacks.

@@ -1,4 +1,4 @@
-//! Binds the ports of a [prepared](crate::preparation) config, and checks the data folder.
+//! Binds the ports of a [prepared](crate::preparation) config, and checks the log directory.
 //!
 //! **Invariant:** this module creates and changes no file. It finds all problems together, so that
 //! they can be solved before the next start. The ports stay bound, so that no other process can
@@ -60,7 +60,7 @@ pub(crate) struct ConsolePort {
     pub(crate) tls: Option<Arc<Renewed<ServerTls>>>,
 }
 
-/// Reads all files, binds all ports and checks the data folder. Call it inside a tokio runtime.
+/// Reads all files, binds all ports and checks the log directory. Call it inside a tokio runtime.
 pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     let mut prepared = preparation::prepare(config, None);
     let mut problems: Vec<_> = prepared.problems().cloned().collect();
@@ -202,7 +202,7 @@ fn port_problem(config: &Config, key: &str, address: &Address, error: &io::Error
     config.settings.problem(key, what, remedy)
 }
 
-/// Checks that the data folder can be used or created.
+/// Checks that the log directory can be used or created.
 fn directory_problem(config: &Config) -> Option<Problem> {
     let directory = &config.storage.directory;
     let problem = |what, remedy| Some(config.settings.problem("log.dirs", what, remedy));
@@ -233,7 +233,9 @@ fn directory_problem(config: &Config) -> Option<Problem> {
     let of_kafka = ["__cluster_metadata-0", "bootstrap.checkpoint"];
     if of_kafka.iter().any(|name| directory.join(name).exists()) {
         return problem(
-            format!("{shown} is a data folder of Apache Kafka, whose metadata has another format"),
+            format!(
+                "{shown} is a log directory of Apache Kafka, whose metadata has another format"
+            ),
             "use an empty folder or a new volume, and move the records as docs/from-kafka.md \
              describes",
         );
@@ -247,9 +249,9 @@ fn directory_problem(config: &Config) -> Option<Problem> {
                         "{shown} is not formatted, and the quorum of this node has other voters \
                          (meta.properties is missing)"
                     ),
-                    "check that its volume is mounted. For a new folder, run kafka-storage.sh format \
-                     with the cluster's id first: with --initial-controllers in a new cluster, \
-                     otherwise with --no-initial-controllers",
+                    "check that its volume is mounted. For a new folder, run kafka-storage.sh \
+                     format with the cluster's id first: with --initial-controllers in a new \
+                     cluster, otherwise with --no-initial-controllers",
                 );
             }
             QuorumRole::Follower(_) => {
@@ -258,8 +260,8 @@ fn directory_problem(config: &Config) -> Option<Problem> {
                         "{shown} is not formatted, and a broker that does not vote cannot start a \
                          new cluster"
                     ),
-                    "check that its volume is mounted. For a new folder, run kafka-storage.sh format \
-                     with the cluster's id first",
+                    "check that its volume is mounted. For a new folder, run kafka-storage.sh \
+                     format with the cluster's id first",
                 );
             }
         }

@@ -52,7 +52,7 @@ pub(crate) enum Slot {
     NotHere,
 }
 
-/// How far the broker may go to open a damaged log.
+/// How far the broker may go to open a corrupt log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Leniency {
     Strict,
@@ -71,7 +71,7 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
-    /// A damaged log is tried again when more than this is allowed.
+    /// A corrupt log is tried again when more than this is allowed.
     pub(super) tried_with: Leniency,
     /// Whether the log ends below the leader's local start, so that it has no record to add.
     pub(super) is_behind_leader: bool,

@@ -108,7 +108,7 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 9] {
         },
         Gauge {
             name: "odradek_storage_free_bytes",
-            help: "Free bytes on the disk of the data folder",
+            help: "Free bytes on the disk of the log directory",
             value: space.free_bytes,
         },
         Gauge {

@@ -103,7 +103,7 @@ impl Manager {
         let began = Instant::now();
         self.applier.take_over(image);
         let recovery = self.applier.settle_logs(&stored).await;
-        // The first call only schedules the replacement of damaged logs. This second call replaces
+        // The first call only schedules the replacement of corrupt logs. This second call replaces
         // them, because their folders must be gone before the directory is marked as recovered.
         let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
         report(&self.replicas, recovery, began.elapsed());

@@ -1,7 +1,7 @@
 //! Finds the batches from an offset on. Only their headers are kept; the records stay in the file.
 //!
 //! **Invariant:** a gap between or inside batches is reported only after the log has verified it. A
-//! damaged offset looks like a gap, and a share group never returns to the offsets of a gap. The
+//! corrupt offset looks like a gap, and a share group never returns to the offsets of a gap. The
 //! same holds for a batch to skip, unless it was appended a moment ago.
 
 use std::{io, ops::Range, sync::Arc};
@@ -76,7 +76,7 @@ pub(super) fn readable_bytes(partition: &Partition, offset: i64, hides_aborted: 
     }
 }
 
-/// The first damaged offset in the batches of ascending ranges. Reads each batch once. Blocks.
+/// The first corrupt offset in the batches of ascending ranges. Reads each batch once. Blocks.
 pub(super) fn first_damage(view: &LogView, ranges: &[Range<i64>]) -> Option<i64> {
     let mut next = view.local_start().0;
     for offsets in ranges {
@@ -312,7 +312,7 @@ fn kept_offsets(batch: &RecordBatch) -> Option<Box<[i64]>> {
     (offsets.len() == batch.header().record_count as usize).then(|| offsets.into())
 }
 
-/// The first headers of a slice, with their positions. A damaged header ends the list, and is an
+/// The first headers of a slice, with their positions. A corrupt header ends the list, and is an
 /// error only if it is the first.
 fn headers(slice: &LogSlice) -> io::Result<Vec<(u64, BatchHeader)>> {
     let mut position = slice.position;

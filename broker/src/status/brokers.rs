@@ -64,6 +64,6 @@ async fn change(
             ChangeOutcome::NotDone | ChangeOutcome::Done => NotChanged::Refused(refusal.message),
         }
     })?;
-    tracing::info!(broker = %id, ?change, "changed the duty of a broker");
+    tracing::info!(broker = %id, ?change, "changed the state of a broker");
     Ok(())
 }

@@ -26,7 +26,7 @@ use super::permission::Permission;
 pub(crate) struct Membership {
     /// `node.id`.
     pub(crate) node_id: i32,
-    /// The directory id. A new data folder gets a new one.
+    /// The directory id. A new log directory gets a new one.
     pub(crate) directory_id: String,
     /// Whether this process cannot vote on the metadata (`process.roles=broker`).
     pub(crate) is_broker_only: bool,

@@ -101,8 +101,8 @@ async fn check_ownership(
         }
         Standing::Owner if phase == Phase::Twin => {
             let cause = "it has a checkpoint that this cluster does not know. A cluster with \
-                         copies of the same data folders has written it, or all data folders are \
-                         from an older snapshot. A restore from the bucket has the newer state";
+                         copies of the same log directories has written it, or all log directories \
+                         are from an older snapshot. A restore from the bucket has the newer state";
             (Reason::Twin, cause.to_owned())
         }
         Standing::Owner => (
@@ -150,7 +150,7 @@ pub(super) fn prefix_in_use(owner: &str) -> TierError {
 /// The problem of a cluster that had a topic before its restore could begin.
 pub(super) fn not_restored() -> TierError {
     let message = "tier.restore.cluster.id has no effect, because this cluster has topics. Start \
-                   all brokers on empty data folders, each with that key";
+                   all brokers on empty log directories, each with that key";
     TierError::Refused(Reason::PrefixInUse, message.to_owned())
 }
 

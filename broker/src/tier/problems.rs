@@ -34,7 +34,7 @@ pub(super) enum TierError {
     #[error("{}", ErrorChain(&**.0))]
     Log(Arc<dyn Error + Send + Sync>),
     /// A partition, and the offset of its first corrupt record.
-    #[error("{0} is damaged at offset {1}, so the bucket keeps what it has")]
+    #[error("{0} is corrupt at offset {1}, so the bucket keeps what it has")]
     Damaged(String, i64),
     #[error("cannot write the checkpoint files")]
     Checkpoints,
@@ -188,7 +188,7 @@ impl Work {
         match self {
             Self::Control | Self::Access => "The cluster cannot use its bucket",
             Self::CatchUp => "Partitions wait for their records from the bucket",
-            Self::Repair => "A damaged log waits for its records from the bucket",
+            Self::Repair => "A corrupt log waits for its records from the bucket",
             Self::Config => "The nodes disagree about the bucket",
             Self::Adoption => "A topic cannot be tiered yet",
             Self::Uploads => "Segments are not uploaded",

@@ -77,7 +77,7 @@ impl Tier {
         }
         if is_new() && self.problems.has(Reason::PrefixInUse) {
             report_wait(
-                "the data folder is new, but tier.url belongs to another cluster: mount its \
+                "the log directory is new, but tier.url belongs to another cluster: mount its \
                  volume, restore it, or choose another prefix",
             );
             while is_new() {

@@ -16,9 +16,9 @@ pub struct BrokerStatus {
     pub node_id: i32,
     /// The cluster it belongs to.
     pub cluster_id: String,
-    /// The identity of its data folder, as in its meta.properties; a wiped disk has another one.
+    /// The identity of its log directory, as in its meta.properties; a wiped disk has another one.
     pub directory_id: String,
-    /// The path of the data folder.
+    /// The path of the log directory.
     pub directory: String,
     /// The stage of the broker, as `/readyz` reports it.
     pub stage: String,
@@ -39,7 +39,7 @@ pub struct BrokerStatus {
     pub held_back_partitions: Vec<HeldBackPartition>,
     /// The report of the recovery at startup. Absent until the recovery is complete.
     pub recovery: Option<RecoveryReport>,
-    /// The disk of the data folder.
+    /// The disk of the log directory.
     pub storage: StorageStatus,
     /// The failure of the metadata log, if it has failed. Only a restart can end it.
     pub metadata_log_failure: Option<String>,
@@ -85,7 +85,7 @@ pub struct Stall {
     pub duration_ms: u64,
 }
 
-/// The disk of the data folder.
+/// The disk of the log directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StorageStatus {

@@ -134,7 +134,7 @@ pub enum Error {
         topic: Arc<str>,
         /// The partition.
         partition: i32,
-        /// The first offset of the damaged batch.
+        /// The first offset of the corrupt batch.
         offset: i64,
         /// Why the batch cannot be read.
         reason: String,

@@ -150,7 +150,7 @@ pub struct Config {
     pub topics: Topics,
     /// The default values of topic configs.
     pub topic_defaults: TopicDefaults,
-    /// The data folder and the work done on it in the background.
+    /// The log directory and the work done on it in the background.
     pub storage: Storage,
     /// Broker heartbeats and failure detection.
     pub liveness: Liveness,
@@ -228,7 +228,7 @@ pub struct Topics {
     pub replication_factor: Option<i16>,
 }
 
-/// The data folder and the work done on it in the background.
+/// The log directory and the work done on it in the background.
 #[derive(Debug, Clone)]
 pub struct Storage {
     /// `log.dirs`.
@@ -406,7 +406,7 @@ pub struct Loaded {
     pub config: Config,
     /// Warnings, for example about keys that have no effect. The caller logs them once.
     pub warnings: Vec<Warning>,
-    /// How to format a new data folder, if the variables describe a cluster.
+    /// How to format a new log directory, if the variables describe a cluster.
     pub first_start: Option<FirstStart>,
 }
 
@@ -426,7 +426,7 @@ impl Config {
         names.filter(|_| self.quorum != QuorumRole::Alone)
     }
 
-    /// Builds a configuration from the properties in `text`, with `directory` as the data folder.
+    /// Builds a configuration from the properties in `text`, with `directory` as the log directory.
     /// For tests of other crates.
     #[doc(hidden)]
     pub fn for_test(directory: &std::path::Path, text: &str) -> Self {

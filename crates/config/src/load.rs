@@ -62,7 +62,7 @@ pub fn load_admin_listener(
     overrides: &[String],
     surroundings: &Surroundings,
 ) -> Result<Loaded, Problems> {
-    // Every configuration needs a data folder.
+    // Every configuration needs a log directory.
     const NEEDED: [&str; 3] = ["admin.listener", "config.providers", "log.dir"];
     let mut checked = Checked::lenient();
     let (mut entries, _) = gather(&mut checked, file, overrides, surroundings);
@@ -257,7 +257,7 @@ fn check_each(
     let folder = raw::last(&entries, "log.dirs").or_else(|| raw::last(&entries, "log.dir"));
     let folder = folder.map(|entry| PathBuf::from(&entry.value));
     for entry in entries {
-        // The metadata log is in the data folder anyway.
+        // The metadata log is in the log directory anyway.
         if entry.key != "metadata.log.dir" || folder.as_deref() != Some(Path::new(&entry.value)) {
             checked.apply(entry);
         }
@@ -536,8 +536,8 @@ fn data_folder(
             if folder.is_none() {
                 problems.push(settings.problem(
                     "log.dirs",
-                    "there is no home folder for the default data folder".to_owned(),
-                    "set log.dirs to the path of the data folder",
+                    "there is no home folder for the default log directory".to_owned(),
+                    "set log.dirs to the path of the log directory",
                 ));
             }
             folder

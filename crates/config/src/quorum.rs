@@ -20,7 +20,7 @@ const VOTERS: &str = "controller.quorum.voters";
 /// This node's role in the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QuorumRole {
-    /// The only voter. It creates a new cluster, unless its data folder was formatted for another
+    /// The only voter. It creates a new cluster, unless its log directory was formatted for another
     /// one.
     Alone,
     /// One of several voters. It never creates a cluster by itself.

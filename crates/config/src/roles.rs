@@ -20,7 +20,7 @@ fn lacks_broker(roles: &str) -> bool {
     has("controller") && !has("broker")
 }
 
-/// Gives a controller-only node its own admin port. Its data folder is `metadata.log.dir` if that
+/// Gives a controller-only node its own admin port. Its log directory is `metadata.log.dir` if that
 /// is set, because it has no other logs.
 pub(super) fn adapt(entries: &mut Vec<Entry>) {
     if !raw::last(entries, ROLES).is_some_and(|it| lacks_broker(&it.value)) {

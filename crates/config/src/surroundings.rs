@@ -13,8 +13,8 @@ use odradek_security::secret::Secret;
 
 use crate::machine_size::{MachineSize, REQUEST_VARIABLE};
 
-/// The data folders of other Kafka images, each with the mount points that hold it. `apache/kafka`
-/// has the second without any variable, and the third with variables.
+/// The log directories of other Kafka images, each with the mount points that hold it.
+/// `apache/kafka` has the second without any variable, and the third with variables.
 const OTHER_FOLDERS: [(&str, &[&str]); 3] = [
     (
         "bitnami/kafka/data",
@@ -63,7 +63,7 @@ impl Surroundings {
         (!value.is_empty()).then_some(value)
     }
 
-    /// The default data folder. A relative `$XDG_DATA_HOME` is ignored, as its specification
+    /// The default log directory. A relative `$XDG_DATA_HOME` is ignored, as its specification
     /// demands.
     pub(super) fn data_folder(&self) -> Option<PathBuf> {
         let data_home = self
@@ -78,8 +78,8 @@ impl Surroundings {
         Some(folder.join("odradek"))
     }
 
-    /// The default data folder in the image: the one that has data, or else the one on a volume. A
-    /// change of variables must not move it. `root` is the root of the file system, and `mounted`
+    /// The default log directory in the image: the one that has data, or else the one on a volume.
+    /// A change of variables must not move it. `root` is the root of the file system, and `mounted`
     /// the result of [`mounted_elsewhere`].
     pub(super) fn folder_of_image(
         &self,
@@ -127,9 +127,9 @@ impl Surroundings {
     }
 }
 
-/// The data folder of another image that the user has mounted, unless `/var/lib/kafka/data` is on a
-/// volume of the user too. Docker, Podman and containerd name the image's anonymous volume with 64
-/// hexadecimal digits.
+/// The log directory of another image that the user has mounted, unless `/var/lib/kafka/data` is on
+/// a volume of the user too. Docker, Podman and containerd name the image's anonymous volume with
+/// 64 hexadecimal digits.
 pub(super) fn mounted_elsewhere(mountinfo: &str) -> Option<&'static str> {
     let source_of = |target: &str| {
         mountinfo.lines().find_map(|line| {

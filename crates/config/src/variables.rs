@@ -49,7 +49,7 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ),
 ];
 
-/// How to format the data folder, if it is not formatted yet.
+/// How to format the log directory, if it is not formatted yet.
 #[derive(Debug, Clone)]
 pub struct FirstStart {
     /// The id of the cluster, if a variable has one.
@@ -206,7 +206,7 @@ pub(super) fn defaults(
     defaults
 }
 
-/// The default data folder in the image. It is a problem if it bypasses the user's volume.
+/// The default log directory in the image. It is a problem if it bypasses the user's volume.
 fn data_folder(surroundings: &Surroundings, is_bitnami: bool) -> (PathBuf, Option<Problem>) {
     let mountinfo = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let mounted = crate::surroundings::mounted_elsewhere(&mountinfo);

@@ -54,7 +54,7 @@ error_codes! {
     -1 UnknownServerError: "the broker failed in a way it did not expect";
     0 None: "success";
     1 OffsetOutOfRange: "the offset is not within the partition's log";
-    2 CorruptMessage (retry): "a record batch is damaged or malformed";
+    2 CorruptMessage (retry): "a record batch is corrupt or malformed";
     3 UnknownTopicOrPartition (retry): "this broker does not host the topic or partition";
     4 InvalidFetchSize: "the fetch size is invalid";
     5 LeaderNotAvailable (retry): "the partition has no leader at the moment";

@@ -2,7 +2,7 @@
 //!
 //! The membership stores an address for each member, and each message names the configured address
 //! of its sender. If the two differ, the sender has moved, has two names, or runs on a copy of the
-//! member's data folder. Its messages are refused until `discovery` knows which it is.
+//! member's log directory. Its messages are refused until `discovery` knows which it is.
 //!
 //! **Invariant:** a route counts only for the stored address for which it was found. So a new
 //! address in the membership replaces every route.

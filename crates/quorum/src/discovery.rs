@@ -1,7 +1,7 @@
 //! Finds members that have moved, and writes their new addresses to the membership.
 //!
-//! A member that has moved and a started copy of its data folder have the same identity. Two rules
-//! tell them apart:
+//! A member that has moved and a started copy of its log directory have the same identity. Two
+//! rules tell them apart:
 //!
 //! 1. The process that answers at the stored address is the member.
 //! 2. If none answers there, only the bootstrap servers lead to the member, or a voter that follows
@@ -159,7 +159,7 @@ impl Discovery {
     }
 
     /// Makes the only voter of its log the leader, unless a bootstrap server is a voter with a
-    /// longer log. Then the quorum has grown, and this data folder is from the time before.
+    /// longer log. Then the quorum has grown, and this log directory is from the time before.
     async fn lead_unless_grown(&self) -> Option<()> {
         let own = self.memory.last();
         let deadline = Instant::now() + ANSWERS_WAIT_MAX;
@@ -190,7 +190,7 @@ impl Discovery {
     }
 
     /// Runs while this voter is the only one. If a bootstrap server follows another leader, or is
-    /// a voter with a longer log than this one had at its start, this data folder is from before
+    /// a voter with a longer log than this one had at its start, this log directory is from before
     /// the growth of the quorum. This voter has then begun a second history, and fails.
     async fn fail_if_grown(&self, last_at_start: Option<LogId>) -> Option<()> {
         let me = self.view.me();
@@ -216,7 +216,7 @@ impl Discovery {
                 }
                 return self.fail(format!(
                     "this node is the only voter in its metadata log, but {} knows a larger \
-                     quorum: this data folder is older than the growth of the quorum; empty the \
+                     quorum: this log directory is older than the growth of the quorum; empty the \
                      folder, and replace this controller",
                     text(address)
                 ));
@@ -288,8 +288,8 @@ impl Discovery {
             warn!(
                 stored = %text(&member.address),
                 configured = %text(own),
-                "another process runs as this voter at the stored address, so this data folder is \
-                 a copy; this process stays out of the metadata quorum"
+                "another process runs as this voter at the stored address, so this log directory \
+                 is a copy; this process stays out of the metadata quorum"
             );
             self.addresses.set_in_doubt(true);
             return;
@@ -404,7 +404,7 @@ fn warn_of_refused(refused: &BTreeMap<ReplicaKey, Bytes>, warnings: &mut Warning
             warn!(
                 address = %text(address),
                 "refused a process that runs as voter {member} at another address than the \
-                 stored one: stop it if its data folder is a copy; if the voter has moved, \
+                 stored one: stop it if its log directory is a copy; if the voter has moved, \
                  list the address in controller.quorum.bootstrap.servers"
             );
         }

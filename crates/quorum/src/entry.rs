@@ -95,7 +95,7 @@ pub(crate) struct Frame {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FrameError {
     /// The length or the checksum is wrong. The frame was never written, was written only in part,
-    /// or is damaged.
+    /// or is corrupt.
     Invalid,
     /// The checksum is right but the kind is unknown. A later version has written it.
     UnknownKind(u8),

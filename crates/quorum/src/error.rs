@@ -20,8 +20,8 @@ pub enum LogError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Bytes that had been synced are damaged. Nothing was changed.
-    #[error("{} is damaged at position {position}: {what}", path.display())]
+    /// Bytes that had been synced are corrupt. Nothing was changed.
+    #[error("{} is corrupt at position {position}: {what}", path.display())]
     Corrupt {
         /// The file.
         path: PathBuf,

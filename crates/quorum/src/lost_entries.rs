@@ -105,8 +105,8 @@ impl LostEntries {
         if are_missing && !was_reported && !is_superseded {
             warn!(
                 log_end = self.memory.last().map_or(0, |last| last.index + 1),
-                "this voter has lost entries of the metadata log, probably because its data folder \
-                 was restored; it does not vote until it has caught up"
+                "this voter has lost entries of the metadata log, probably because its log \
+                 directory was restored; it does not vote until it has caught up"
             );
         } else if was_reported && !are_missing {
             info!("this voter has caught up with the metadata log, and votes again");

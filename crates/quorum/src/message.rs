@@ -154,7 +154,7 @@ pub enum PeerRefusal {
     #[error("the message is for another voter")]
     OtherReceiver,
     /// The sender has another address than the member that it names. It may run on a copy of that
-    /// member's data folder.
+    /// member's log directory.
     #[error("the voter does not know the sender at its address")]
     OtherSender,
     /// The voter has lost entries, and does not vote until it has them again.

@@ -4,7 +4,7 @@
 //! The file `quorum-state` has two slots, 4096 bytes apart, which are written in turn and in place,
 //! so that a vote does not wait for the journal of the file system. A slot has 128 bytes within one
 //! disk sector, so after a crash it has either its old or its new content. If a slot is neither
-//! zero nor valid, it is damaged. Then the voter does not start, because it may have lost a vote.
+//! zero nor valid, it is corrupt. Then the voter does not start, because it may have lost a vote.
 //! ```text
 //!  offset  size
 //!       0     8  "ODRQSTA1"
@@ -43,7 +43,7 @@ const MAGIC: [u8; 8] = *b"ODRQSTA1";
 const SLOT_LEN: usize = 128;
 const SLOT_DISTANCE: usize = 4096;
 
-/// The identity of a voter: the node id, and the id of its data folder.
+/// The identity of a voter: the node id, and the id of its log directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaKey {
     /// `node.id`.

@@ -5,7 +5,7 @@
 //! they have that epoch and continue its log without a gap. The next fetch begins at the first
 //! other batch. If that batch really follows a gap, the leader verifies the whole response.
 //!
-//! A damaged batch is never confirmed. The follower asks for it again and again, and the leader
+//! A corrupt batch is never confirmed. The follower asks for it again and again, and the leader
 //! then examines its log.
 
 use bytes::Bytes;

@@ -1,17 +1,17 @@
-//! Damaged records: the disk has changed them, or they never reached the disk.
+//! Corrupt records: the disk has changed them, or they never reached the disk.
 //!
-//! If the damaged replica leads and another replica is in sync, the other replica becomes the
+//! If the corrupt replica leads and another replica is in sync, the other replica becomes the
 //! leader. A follower truncates its log where the damage begins, and fetches the records again. If
 //! no other replica is in sync, the log stays as it is, because it may be the only copy.
 //!
-//! **Invariant:** a follower never tells its leader that it has records which may be damaged. The
+//! **Invariant:** a follower never tells its leader that it has records which may be corrupt. The
 //! leader would count them as copied, and could acknowledge them.
 //!
-//! **Invariant:** a replica drops damaged records only after it has left the in-sync set and the
+//! **Invariant:** a replica drops corrupt records only after it has left the in-sync set and the
 //! eligible replicas (ELR). Until then the controller may elect this replica. If the new leader had
 //! dropped the records, the other replicas would drop them too.
 //!
-//! **Invariant:** a replica drops damaged records only after the end of the leader epoch in which
+//! **Invariant:** a replica drops corrupt records only after the end of the leader epoch in which
 //! it found them. The leader of that epoch still counts the replica's old fetches, and would take
 //! the replica into the in-sync set again.
 //!
@@ -20,12 +20,12 @@
 
 use odradek_protocol::LeaderEpoch;
 
-/// Whether a log has damaged records, and whether it may drop them.
+/// Whether a log has corrupt records, and whether it may drop them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LogHealth {
     /// No damage is known.
     Sound,
-    /// The log must keep its damaged records, and the controller must learn of them.
+    /// The log must keep its corrupt records, and the controller must learn of them.
     Suspect {
         /// The records.
         damage: Damage,
@@ -59,12 +59,12 @@ impl Damage {
 }
 
 impl LogHealth {
-    /// The first damaged offset.
+    /// The first corrupt offset.
     pub fn damaged_from(self) -> Option<i64> {
         self.damage().start()
     }
 
-    /// Whether the log has damaged records that it may not drop yet.
+    /// Whether the log has corrupt records that it may not drop yet.
     pub const fn is_suspect(self) -> bool {
         matches!(self, Self::Suspect { .. })
     }

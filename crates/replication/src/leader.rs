@@ -246,7 +246,7 @@ impl Leader {
         follower.map(Follower::forget_log).is_some()
     }
 
-    /// Whether a follower has fetched the same records so often that these records may be damaged
+    /// Whether a follower has fetched the same records so often that these records may be corrupt
     /// in the leader's log. Call this after each fetch. The result is true at growing intervals.
     pub(crate) fn is_stuck(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();

@@ -66,7 +66,7 @@ pub enum MirrorError<L> {
     /// The log takes no records now.
     #[error(transparent)]
     Local(L),
-    /// A batch is damaged, or has an old format.
+    /// A batch is corrupt, or has an old format.
     #[error("the source sent an invalid batch: {0}")]
     Malformed(BatchError),
     /// Leader epochs never fall within one log.

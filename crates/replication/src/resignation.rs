@@ -32,7 +32,7 @@ pub fn request(
     log: ResigningLog,
 ) -> Option<PartitionRequest> {
     let partition = image.topic_by_id(topic_id)?.partition(index)?;
-    // A damaged leader does not hand over to a replica that is only eligible, because that replica
+    // A corrupt leader does not hand over to a replica that is only eligible, because that replica
     // may be down.
     let has_substitute = partition.isr.iter().any(|id| *id != me);
     let (has_lost, lost_in) = match log {

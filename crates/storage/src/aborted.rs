@@ -77,7 +77,7 @@ pub(crate) struct Unsaved {
 pub(crate) struct Loaded {
     pub(crate) aborted: AbortedTransactions,
     pub(crate) files: TransactionIndexFiles,
-    /// A file is damaged, so markers from this offset on may lack their entries.
+    /// A file is corrupt, so markers from this offset on may lack their entries.
     pub(crate) torn_from: Option<i64>,
 }
 
@@ -253,7 +253,7 @@ impl AbortedTransactions {
         self.find_block_starts();
     }
 
-    /// Reads the files among `names` in a log's folder. A damaged file is skipped.
+    /// Reads the files among `names` in a log's folder. A corrupt file is skipped.
     pub(crate) fn load(disk: &dyn Disk, dir: &Path, names: &[DirEntry]) -> Result<Loaded, IoError> {
         let mut loaded = Loaded::default();
         let entries = &mut loaded.aborted.entries;

@@ -244,7 +244,7 @@ fn check_timestamp(timestamp: i64, config: &LogConfig, now_ms: i64) -> Result<()
     }
 }
 
-/// The leader validated these batches when it appended them, but the bytes may have been damaged in
+/// The leader validated these batches when it appended them, but the bytes may have been corrupt in
 /// transit. An incomplete batch at the end is normal: the fetch cut it off.
 fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBatches, AppendError> {
     let mut checked = CheckedBatches::new();

@@ -98,7 +98,7 @@ impl LogView {
         offset < self.state.copied_gaps_end.load(Ordering::Acquire)
     }
 
-    /// The first damaged offset that a read of `offsets` would meet, if any. The search may begin a
+    /// The first corrupt offset that a read of `offsets` would meet, if any. The search may begin a
     /// few batches earlier, and reads each segment to its end.
     pub fn find_damage(&self, offsets: &Range<i64>) -> Result<Option<i64>, IoError> {
         for segment in self.segments_with(offsets) {
@@ -215,7 +215,7 @@ impl Log {
         self.replace_headers(offsets, |_, damaged| Ok(damaged.restored))
     }
 
-    /// Gives up the damaged records within `offsets`: each damaged range becomes one batch without
+    /// Gives up the corrupt records within `offsets`: each corrupt range becomes one batch without
     /// records, so that followers and compaction can pass it. Returns the number of such batches.
     pub fn write_off(&mut self, offsets: &Range<i64>) -> Result<usize, LogError> {
         let epochs = self.state.epochs.read().clone();
@@ -258,7 +258,7 @@ impl Log {
     }
 }
 
-/// Walks until a batch is damaged. Returns `false` at the end of the segment.
+/// Walks until a batch is corrupt. Returns `false` at the end of the segment.
 fn walk_to_damage(walk: &mut CheckedWalk<'_>) -> Result<bool, ReadError> {
     loop {
         match walk.next_batch() {

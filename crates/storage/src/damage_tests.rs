@@ -52,7 +52,7 @@ fn reopened(place: &LogFixture, log: Log) -> Log {
     place.try_open(PreviousStop::Clean, end).unwrap().0
 }
 
-/// The offsets of the sound batches, and the damaged ranges.
+/// The offsets of the sound batches, and the corrupt ranges.
 fn read_all(log: &Log) -> (Vec<i64>, Vec<(i64, i64)>) {
     let mut sound = Vec::new();
     let mut damaged = Vec::new();

@@ -153,7 +153,7 @@ pub enum ReadError {
     /// A file operation failed.
     #[error("read the log")]
     Io(#[from] IoError),
-    /// The file's content is damaged.
+    /// The file's content is corrupt.
     #[error("{} is corrupt at position {position}", path.display())]
     Corrupt {
         /// The segment's file.
@@ -246,7 +246,7 @@ pub enum OpenError {
     /// A file operation failed.
     #[error("open the log")]
     Io(#[from] IoError),
-    /// Data that had been synced is damaged. This is data loss, not a torn tail. `position` is the
+    /// Data that had been synced is corrupt. This is data loss, not a torn tail. `position` is the
     /// start of the unreadable batch.
     #[error(
         "{} is corrupt at position {position}, below the recovery point{}",

@@ -115,7 +115,7 @@ impl TimeEntry {
 
 impl LogView {
     /// Call this after each step of a scrub. Rebuilds the indexes of a segment that `audit` has
-    /// found damaged, beside readers and the writer. Returns its base offset.
+    /// found corrupt, beside readers and the writer. Returns its base offset.
     pub fn rebuild_damaged_indexes(
         &self,
         audit: &mut IndexAudit,
@@ -181,7 +181,7 @@ impl Segment {
     }
 
     /// The largest timestamp, given the entry that the time index `claimed` for it. An entry that
-    /// matches its batch covers all earlier batches. If the batches are damaged too, the larger
+    /// matches its batch covers all earlier batches. If the batches are corrupt too, the larger
     /// value counts.
     pub(crate) fn largest_in_batches(&self, claimed: TimeEntry) -> Result<TimeEntry, IoError> {
         let mut is_confirmed = claimed.timestamp == NO_TIMESTAMP;

@@ -171,7 +171,7 @@ pub enum LogDirError {
 }
 
 impl LogDirError {
-    /// Whether the content of a checkpoint file is damaged.
+    /// Whether the content of a checkpoint file is corrupt.
     pub fn is_malformed(&self) -> bool {
         matches!(self, Self::Checkpoint(it)
             if matches!(it, CheckpointError::Malformed { .. }) || it.is_bad_block())
@@ -512,7 +512,7 @@ fn current_boot_identity(disk: &dyn Disk, path: &Path) -> Result<String, LogDirE
     Ok(format!("version=0\nboot.id={boot_id}\nmount={mount}\n"))
 }
 
-/// The folders of partitions in the data folder at `path`, which need not be open.
+/// The folders of partitions in the log directory at `path`, which need not be open.
 pub fn partition_dirs(disk: &dyn Disk, path: &Path) -> Result<Vec<PartitionDir>, LogDirError> {
     let entries = disk.list(path).map_err(io_error("list", path))?;
     let dirs = entries

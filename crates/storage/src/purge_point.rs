@@ -51,7 +51,7 @@ impl PurgePoint {
         Self { offset, ..self }
     }
 
-    /// Reads the file of a log that ends at `end`. If the file is damaged, every record of the log
+    /// Reads the file of a log that ends at `end`. If the file is corrupt, every record of the log
     /// may have been purged.
     pub(crate) fn load(disk: &dyn Disk, dir: &Path, end: i64) -> Result<Self, IoError> {
         let path = dir.join(FILE_NAME);
@@ -62,7 +62,7 @@ impl PurgePoint {
         Ok(Self::decode(&content).unwrap_or_else(|| {
             tracing::warn!(
                 path = %path.display(),
-                "the file is damaged: replicas that are behind this log will be copied again"
+                "the file is corrupt: replicas that are behind this log will be copied again"
             );
             let offset = end;
             let id = Uuid::max();

@@ -84,7 +84,7 @@ pub struct Recovery {
     pub was_unused: bool,
     /// The last stop does not explain the bytes that were cut off, so they may be acknowledged.
     pub has_cut_records: bool,
-    /// An index of aborted transactions was damaged, and the log was read in its place.
+    /// An index of aborted transactions was corrupt, and the log was read in its place.
     pub had_damaged_aborts: bool,
 }
 
@@ -279,7 +279,7 @@ impl Opening<'_> {
         })
     }
 
-    /// Verifies the batches that may be damaged, segment by segment, and cuts the log at the first
+    /// Verifies the batches that may be corrupt, segment by segment, and cuts the log at the first
     /// bad or missing batch.
     fn end_after_crash(&mut self, segments: &Segments) -> Result<Tail, OpenError> {
         let count = segments.iter().len();

@@ -37,7 +37,7 @@ pub(crate) struct Replayed {
     pub(crate) aborted: AbortedTransactions,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
-    /// Whether one of them is damaged.
+    /// Whether one of them is corrupt.
     pub(crate) has_damaged_index: bool,
     /// The offset of the snapshot at which the replay began.
     pub(crate) snapshot_offset: Option<i64>,
@@ -88,7 +88,7 @@ pub(crate) fn replay_producers(
         // The producers still come from the newest snapshot, because it also knows the producers of
         // deleted batches.
         let dir = dir.display();
-        tracing::warn!(%dir, from, "an index of aborted transactions is damaged, reading the log");
+        tracing::warn!(%dir, from, "an index of aborted transactions is corrupt, reading the log");
         snapshots.retain(|offset| *offset <= from);
         let earlier = replay(aborted, &snapshots)?;
         replayed.aborted = earlier.aborted;

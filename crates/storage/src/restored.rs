@@ -1,4 +1,4 @@
-//! Puts records from a backup in the place of a missing or damaged segment. Everything here blocks.
+//! Puts records from a backup in the place of a missing or corrupt segment. Everything here blocks.
 //!
 //! The new segment is written under a temporary name. It replaces nothing until it is complete.
 
@@ -43,7 +43,7 @@ impl std::fmt::Debug for RestoredSegment {
 }
 
 impl LogView {
-    /// The offsets that a restored segment can stand for, if `offset` is damaged: the rest of its
+    /// The offsets that a restored segment can stand for, if `offset` is corrupt: the rest of its
     /// hole, or else its whole segment. `None` for the active segment.
     pub fn restorable(&self, offset: i64) -> Option<Range<i64>> {
         let segments = self.state.segments();

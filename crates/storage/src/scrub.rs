@@ -71,7 +71,7 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// The first damaged offset.
+    /// The first corrupt offset.
     pub const fn offset(&self) -> i64 {
         match self {
             Self::Corrupt(CorruptRange { offsets, .. }) | Self::Hole(offsets) => offsets.start,

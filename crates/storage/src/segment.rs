@@ -280,7 +280,7 @@ impl Segment {
     }
 
     /// Walks from the batch that an index entry points to. Walks from `otherwise` if there is no
-    /// entry or the index is damaged: a damaged index may slow a search down, but never hides a
+    /// entry or the index is corrupt: a corrupt index may slow a search down, but never hides a
     /// record.
     pub(crate) fn walk_from(
         &self,
@@ -298,7 +298,7 @@ impl Segment {
             }
             tracing::warn!(
                 index = %self.offset_index.file.file().path().display(),
-                "the index is damaged, searching without it"
+                "the index is corrupt, searching without it"
             );
         }
         BatchWalk::headers(&self.log, otherwise..size)

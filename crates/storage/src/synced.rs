@@ -55,7 +55,7 @@ impl Log {
         let is_complete = replayed.is_some_and(|it| it.is_complete);
         recovery.bytes_from_journal = replayed.map_or(0, |it| it.bytes);
         // The disk may have written unflushed batches in any order. If the journal has the first
-        // damaged batch, that one was unflushed, and so were all later ones.
+        // corrupt batch, that one was unflushed, and so were all later ones.
         let was_unflushed = previous_stop == PreviousStop::PageCacheLost
             && is_complete
             && 0 < recovery.bytes_from_journal;

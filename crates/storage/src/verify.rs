@@ -21,7 +21,7 @@ use crate::{
     segment::Segment,
 };
 
-/// A damaged range of a segment, from the end of a sound batch to the start of the next one.
+/// A corrupt range of a segment, from the end of a sound batch to the start of the next one.
 #[derive(Debug, Clone)]
 pub(crate) struct DamagedRange {
     pub(crate) offsets: Range<i64>,

@@ -15,7 +15,7 @@ pub enum StoreError {
     #[error("the object {0} is missing")]
     Missing(String),
     /// The object with this key is corrupt.
-    #[error("the object {0} is damaged")]
+    #[error("the object {0} is corrupt")]
     Damaged(String),
     /// A later version has written the object with this key.
     #[error("the object {0} was written by a later version of this program")]

@@ -42,7 +42,7 @@ use self::{
 };
 use crate::credentials::access::Access;
 
-/// A broker's report about its data folder.
+/// A broker's report about its log directory.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Membership {
     /// The directory id. A wiped folder gets a new one.
@@ -109,7 +109,7 @@ impl Order {
 pub struct Voter {
     /// The broker's id.
     pub id: i32,
-    /// The directory id of its data folder, as in [`Membership`].
+    /// The directory id of its log directory, as in [`Membership`].
     pub directory_id: Uuid,
 }
 

@@ -71,7 +71,7 @@ pub enum Subject {
     User(String),
 }
 
-/// A certificate authority. Its methods fail if its key is damaged, or a host name is not ASCII.
+/// A certificate authority. Its methods fail if its key is corrupt, or a host name is not ASCII.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Authority(pub Identity);
 

@@ -36,12 +36,12 @@ const CHAIN_MAX: usize = 7;
 /// Why the content of a Secret cannot issue certificates. Each message names the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum UnusableAuthority {
-    /// An entry has no certificate, or a damaged one.
-    #[error("{0} is missing or damaged: it must hold certificates in PEM")]
+    /// An entry has no certificate, or a corrupt one.
+    #[error("{0} is missing or corrupt: it must hold certificates in PEM")]
     Unreadable(&'static str),
     /// There is no key, or it has a password.
     #[error(
-        "tls.key is missing, damaged or encrypted: it must hold a private key in PEM, without a \
+        "tls.key is missing, corrupt or encrypted: it must hold a private key in PEM, without a \
          password"
     )]
     NoKey,

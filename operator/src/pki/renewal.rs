@@ -76,7 +76,7 @@ impl Renewal {
     }
 
     /// The authority in a Secret, its successor if it is due, or a new one if there is no Secret.
-    /// A damaged Secret is an error, because clients would not trust a new authority.
+    /// A corrupt Secret is an error, because clients would not trust a new authority.
     pub fn authority(&self, secret: Option<&Value>) -> Result<Issued, Error> {
         let old = secret.map(|it| stored_authority(it).ok_or(Error::CouldNotParseKeyPair));
         let Authority(identity) = match (old.transpose()?, self.not_due(secret)) {

@@ -177,7 +177,7 @@ impl Rotation<'_> {
 }
 
 impl Presented {
-    /// The content of a Secret, unless it is damaged.
+    /// The content of a Secret, unless it is corrupt.
     pub(crate) fn read(secret: &Value) -> Option<Self> {
         let (identity, record) = renewal::stored(secret)?;
         Some(Self { identity, record })

@@ -21,7 +21,7 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// The certificates in PEM text; `None` if there is none, or one is damaged. Keys and other
+    /// The certificates in PEM text; `None` if there is none, or one is corrupt. Keys and other
     /// text are ignored.
     pub(crate) fn read_all(text: &str) -> Option<Vec<Self>> {
         let sections = CertificateDer::pem_slice_iter(without_mark(text).as_bytes());
@@ -90,13 +90,13 @@ impl Certificate {
     }
 }
 
-/// Only the certificates of PEM text, in one form; `None` if there is none, or one is damaged.
+/// Only the certificates of PEM text, in one form; `None` if there is none, or one is corrupt.
 pub(crate) fn only_certificates(text: &str) -> Option<String> {
     let all = Certificate::read_all(text)?;
     Some(all.iter().map(Certificate::pem).collect())
 }
 
-/// When the first certificate of PEM text expires; `None` if there is none, or one is damaged.
+/// When the first certificate of PEM text expires; `None` if there is none, or one is corrupt.
 pub(crate) fn first_expiry(text: &str) -> Option<Timestamp> {
     Certificate::read_all(text)?
         .iter()

@@ -222,7 +222,7 @@ impl Look {
         } else if !is_serving(cluster, topics) {
             Some((topics, waiting_for_brokers(name), self.retry()))
         } else if access.is_none() {
-            // The operator has not read the cluster's Secrets yet, or they are damaged.
+            // The operator has not read the cluster's Secrets yet, or they are corrupt.
             Some((&pending[..], waiting_for_brokers(name), RETRY))
         } else {
             None

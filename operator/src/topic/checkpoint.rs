@@ -25,7 +25,7 @@ const DELETIONS: &str = "deletions";
 /// A ConfigMap holds 1 MiB. The topics that do not fit stay if the operator restarts.
 const BYTES_MAX: usize = 1_000_000;
 
-/// Adds the saved deletions to the queue, unless that is done already. Damaged lines are skipped.
+/// Adds the saved deletions to the queue, unless that is done already. Corrupt lines are skipped.
 pub(super) async fn load<B>(sync: &Sync<'_, B>) -> Result<(), SyncError> {
     if sync.state.lock().has_checkpoint.is_some() {
         return Ok(());

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - Nothing that another namespace can write decides who owns an existing topic.
-//! - A topic without a matching entry belongs to the cluster's namespace. So a lost or damaged
+//! - A topic without a matching entry belongs to the cluster's namespace. So a lost or corrupt
 //!   record gives nothing to anybody else.
 //! - The name of a deleted topic stays with its namespace for [`RESERVATION`].
 
@@ -118,7 +118,7 @@ impl fmt::Display for Entry {
 pub type Wishes<'a> = BTreeMap<(&'a str, &'a str), bool>;
 
 impl Owners {
-    /// Reads the ConfigMap. Damaged entries count as missing.
+    /// Reads the ConfigMap. Corrupt entries count as missing.
     pub fn read(config_map: Option<&Value>) -> Self {
         let data = config_map.and_then(|it| it["data"].as_object());
         let entry =

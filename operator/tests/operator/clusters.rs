@@ -213,7 +213,7 @@ async fn a_failed_disk_is_told_in_the_words_of_the_broker() {
     let context = operator(&server, &brokers);
     for (said, expected) in [
         ("starting: reading logs, 3 of 10", "WaitingForBrokers"),
-        ("the data folder cannot be written", "BrokerFailed"),
+        ("the log directory cannot be written", "BrokerFailed"),
     ] {
         said.clone_into(&mut brokers.readiness.lock());
         reconcile("demo", "default", &context).await.unwrap();

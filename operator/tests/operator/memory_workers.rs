@@ -112,7 +112,8 @@ impl MemoryWorkers {
             let restarts = i32::from(state.left.get(&name).is_some_and(|it| !it.1));
             let process = state.processes.entry(name).or_insert_with(|| {
                 let running = json!({ "running": { "startedAt": format!("{:.0}", now()) } });
-                let containers = json!([{ "name": "worker", "state": running, "restartCount": restarts }]);
+                let containers =
+                    json!([{ "name": "worker", "state": running, "restartCount": restarts }]);
                 server.patch(
                     path,
                     json!({ "status": { "containerStatuses": containers } }),

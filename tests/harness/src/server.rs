@@ -76,7 +76,7 @@ impl Program {
         }
     }
 
-    /// Formats the data folder that the `properties` file names.
+    /// Formats the log directory that the `properties` file names.
     pub fn format(
         &self,
         properties: &Path,

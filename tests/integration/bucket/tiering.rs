@@ -147,7 +147,7 @@ async fn a_changed_byte_in_an_object_is_an_error_and_never_a_record() {
         assert!(batches(&answer).is_empty());
         (answer.error_code == ErrorCode::KafkaStorageError).then_some(())
     });
-    assert!(problem(&broker, "ObjectLost").contains("is damaged"));
+    assert!(problem(&broker, "ObjectLost").contains("is corrupt"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

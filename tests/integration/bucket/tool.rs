@@ -146,7 +146,7 @@ async fn a_check_finds_changed_and_missing_objects() {
     }
     has(&backup(&bucket, "verify", 0), "--records reads every byte");
     let text = backup(&bucket, "verify --records", 1);
-    has(&text, ".segment is damaged");
+    has(&text, ".segment is corrupt");
     has(&text, "t-0: the backup lacks the offsets 0 to 9");
 
     for tail in bucket.objects(".tail") {

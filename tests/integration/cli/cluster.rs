@@ -211,7 +211,7 @@ fn partitions_stay_where_the_only_broker_is() {
     );
 }
 
-/// The first segment of a partition in a data folder.
+/// The first segment of a partition in a log directory.
 fn segment(data: &Path, partition: &str, extension: &str) -> PathBuf {
     data.join(partition).join(format!("{:020}.{extension}", 0))
 }
@@ -272,7 +272,7 @@ fn the_files_of_a_partition_are_dumped_and_damage_is_told() {
     fs::write(&damaged, [&bytes[..], &[0; 100]].concat()).unwrap();
     let (code, _, problem) = dump(&damaged, "");
     assert_eq!(code, 1);
-    let expected = format!("the batch at position {} is damaged", bytes.len());
+    let expected = format!("the batch at position {} is corrupt", bytes.len());
     assert!(problem.contains(&expected), "{problem}");
 }
 

@@ -516,12 +516,12 @@ async fn a_broker_stays_out_of_a_second_cluster_that_has_the_id_of_its_own() {
         create_on(&second, &format!("other-{number}"), &[2]).await;
     }
     first.launch_again();
-    first.wait_for_line("belongs to another cluster than this data folder");
+    first.wait_for_line("belongs to another cluster than this log directory");
     assert!(second.stop().success() && empty.stop().success());
 
     real.start_again();
     second.launch_again();
-    second.wait_for_line("belongs to another cluster than this data folder");
+    second.wait_for_line("belongs to another cluster than this log directory");
     first.wait_until_ready();
     assert!(first.log_dir().join("kept-0").exists());
     create_on(&first, "next", &[1]).await;

@@ -1,4 +1,4 @@
-//! Somebody starts the copy of a data folder while the original broker runs.
+//! Somebody starts the copy of a log directory while the original broker runs.
 
 use std::process::Command;
 

@@ -64,7 +64,7 @@ async fn a_damaged_coordinator_waits_for_the_replica_that_has_the_offset() {
         // The scrub may find the damage while the sound replica is down.
         broker.allow_error("no reachable replica");
     }
-    // One damaged replica hands over to the other, and that one has no substitute.
+    // One corrupt replica hands over to the other, and that one has no substitute.
     assert!(cluster.broker_mut(sound).stop().success());
     wait::until("the last replica in sync finds its damage", || {
         let mut printed = cluster.brokers.iter().map(Broker::printed);

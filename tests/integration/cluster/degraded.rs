@@ -275,7 +275,7 @@ async fn a_broker_whose_metadata_log_has_failed_sends_its_clients_away_and_resta
     assert!(Wire::try_connect(cluster.broker(1)).is_err());
     cluster
         .broker(1)
-        .wait_for_line("restarting because the data folder has failed");
+        .wait_for_line("restarting because the log directory has failed");
     cluster.broker_mut(1).wait_until_ready();
     cluster.wait_for("before", |it| it.isr.len() == 3).await;
 }

@@ -1,4 +1,4 @@
-//! Replicas that are damaged, deleted or without space, while their broker serves.
+//! Replicas that are corrupt, deleted or without space, while their broker serves.
 
 use std::{fs, os::unix::fs::FileExt};
 

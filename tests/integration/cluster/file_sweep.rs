@@ -1,7 +1,7 @@
 //! Each kind of damage to each kind of file in the log directory of broker 1.
 //!
-//! The files of a partition are damaged all at once, each in a partition of its own. Afterwards
-//! every replica must serve what it served before, and the damaged files must be whole again.
+//! The files of a partition are corrupt all at once, each in a partition of its own. Afterwards
+//! every replica must serve what it served before, and the corrupt files must be whole again.
 
 use std::{
     collections::BTreeMap,
@@ -400,7 +400,7 @@ impl Sweep {
         self.check_healed(&rebuilt).await;
     }
 
-    /// All brokers are down, so broker 1 may lead again with its damaged files.
+    /// All brokers are down, so broker 1 may lead again with its corrupt files.
     async fn damage_while_killed(&mut self) {
         self.cluster.brokers.iter_mut().for_each(Broker::kill);
         let rebuilt = self.damage_partitions();

@@ -1,4 +1,4 @@
-//! Several replicas are damaged or down, so each may have the last copy of some records.
+//! Several replicas are corrupt or down, so each may have the last copy of some records.
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 

@@ -4,7 +4,7 @@
 //! - [`records`]: acknowledged records survive the kill of any broker.
 //! - [`failover`]: how clients find the next leader, and when the old one leads again.
 //! - [`degraded`]: the responses to clients and operators while replicas are missing.
-//! - [`disks`]: replicas that are damaged, deleted or without space.
+//! - [`disks`]: replicas that are corrupt, deleted or without space.
 //! - [`hung_disks`]: disks that stop answering.
 //! - [`file_sweep`]: each kind of damage to each kind of file.
 //! - [`power_loss`]: all replicas lose what they have not synced.
@@ -16,7 +16,7 @@
 //! - [`liveness`]: how dead brokers and slow followers are found.
 //! - [`grey_failures`]: blocked ports, dropped connections and slow links.
 //! - [`frozen`]: brokers that hang, and close no connection.
-//! - [`copies`]: the copy of a data folder displaces no broker.
+//! - [`copies`]: the copy of a log directory displaces no broker.
 //! - [`bucket`]: new replicas and restores with tiered storage.
 //! - [`clocks`]: a wrong clock deletes nothing.
 //! - [`long_absence`]: a broker that has missed tombstones, markers and the deletion of a topic.

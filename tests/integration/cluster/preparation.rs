@@ -94,7 +94,7 @@ fn restart(broker: &mut Broker, limit: Duration) -> Start {
     start
 }
 
-/// Three voters. Only the third has the files that are damaged, and the first is asked about it.
+/// Three voters. Only the third has the files that are corrupt, and the first is asked about it.
 struct Site {
     brokers: [Broker; 3],
     authority: Authority,

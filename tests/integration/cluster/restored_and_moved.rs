@@ -1,4 +1,4 @@
-//! Voters whose data folder comes back from a snapshot, and voters with a new address.
+//! Voters whose log directory comes back from a snapshot, and voters with a new address.
 
 use std::{fs, path::Path, process::Command};
 

@@ -1,5 +1,5 @@
-//! A static quorum: `controller.quorum.voters` lists the voters, and each data folder is formatted
-//! with only the cluster id.
+//! A static quorum: `controller.quorum.voters` lists the voters, and each log directory is
+//! formatted with only the cluster id.
 
 use odradek_harness::broker::Broker;
 

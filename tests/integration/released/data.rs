@@ -1,4 +1,4 @@
-//! The data folders and buckets that released commits wrote still open: `tests/golden/*.tar.gz`.
+//! The log directories and buckets that released commits wrote still open: `tests/golden/*.tar.gz`.
 //! `tests/golden/write` fills and packs them.
 
 use std::{

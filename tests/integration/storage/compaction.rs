@@ -1,4 +1,4 @@
-//! Compacted topics on the real broker: under load, with readers, killed in the middle, damaged.
+//! Compacted topics on the real broker: under load, with readers, killed in the middle, corrupt.
 
 use std::{
     collections::BTreeMap,

@@ -182,7 +182,7 @@ async fn when_the_metadata_log_fails_topics_are_served_on_until_the_broker_resta
     produce(&mut Wire::connect(&broker), id, 0, batch_of(1, 100)).unwrap();
     assert_eq!(read(&broker, "before", 0, 0, 1).len(), 1);
 
-    broker.wait_for_line("restarting because the data folder has failed");
+    broker.wait_for_line("restarting because the log directory has failed");
     broker.wait_until_ready();
     create_topic(&broker, "after", 1, &[]).await;
 }

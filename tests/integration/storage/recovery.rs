@@ -380,7 +380,7 @@ fn flip(file: &Path, position: u64) {
     file.write_all_at(&[byte[0] ^ 1], position).unwrap();
 }
 
-/// A crash cannot tear data that is already on the disk. If such data is damaged, the partition
+/// A crash cannot tear data that is already on the disk. If such data is corrupt, the partition
 /// goes offline instead of truncating, and reports the position. Other partitions are not affected.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() {

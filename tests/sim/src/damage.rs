@@ -1,7 +1,7 @@
 //! The bits that the simulation has flipped, and whether they are still on their disks.
 //!
-//! A leader sends records without reading them, so a consumer can get a damaged batch from the
-//! damaged replica. The consumer then asks again. No other broker may ever send that batch.
+//! A leader sends records without reading them, so a consumer can get a corrupt batch from the
+//! corrupt replica. The consumer then asks again. No other broker may ever send that batch.
 
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ pub(crate) struct Flip {
     host: usize,
     topic: String,
     partition: i32,
-    /// The beginning of the damaged batch: its header, and all bytes up to the flipped one.
+    /// The beginning of the corrupt batch: its header, and all bytes up to the flipped one.
     damaged: Vec<u8>,
     is_on_disk: bool,
 }
@@ -61,12 +61,12 @@ impl Damage {
         self.flips.push(flip);
     }
 
-    /// Whether any replica is damaged.
+    /// Whether any replica is corrupt.
     pub(crate) fn is_on_any_disk(&self) -> bool {
         self.flips.iter().any(|flip| flip.is_on_disk)
     }
 
-    /// Whether this replica is damaged.
+    /// Whether this replica is corrupt.
     pub(crate) fn is_on_disk(&self, host: usize, topic: &str, partition: i32) -> bool {
         let mut flips = self.flips.iter();
         flips.any(|flip| flip.is_on_disk && flip.is_in(host, topic, partition))
@@ -86,14 +86,14 @@ impl Damage {
         })
     }
 
-    /// Whether any replica on this host is damaged.
+    /// Whether any replica on this host is corrupt.
     pub(crate) fn is_on_host(&self, host: usize) -> bool {
         let mut flips = self.flips.iter();
         flips.any(|flip| flip.is_on_disk && flip.host == host)
     }
 
-    /// Looks for the damaged batches on the disks. Returns how many have gone since the last call.
-    /// A replica counts as damaged until it is in sync again, because it first drops its records.
+    /// Looks for the corrupt batches on the disks. Returns how many have gone since the last call.
+    /// A replica counts as corrupt until it is in sync again, because it first drops its records.
     pub(crate) fn look(&mut self, hosts: &[Host], newest: &MetadataImage) -> usize {
         let mut gone = 0;
         for flip in self.flips.iter_mut().filter(|flip| flip.is_on_disk) {
@@ -116,7 +116,7 @@ impl Damage {
         gone
     }
 
-    /// The part of fetched `records` before the first batch that was damaged on `host`.
+    /// The part of fetched `records` before the first batch that was corrupt on `host`.
     pub(crate) fn sound_part(&self, host: usize, records: &Bytes) -> Bytes {
         let flips = self.flips.iter().filter(|flip| flip.host == host);
         let found = flips.filter_map(|flip| memmem::find(records, &flip.damaged));
@@ -124,7 +124,7 @@ impl Damage {
     }
 }
 
-/// The segment files in a subfolder of the data folder, in order.
+/// The segment files in a subfolder of the log directory, in order.
 pub(crate) fn log_files(host: &Host, folder: &str) -> Vec<PathBuf> {
     let folder = PathBuf::from(DATA_FOLDER).join(folder);
     let entries = host.disk().list(&folder).unwrap_or_default();

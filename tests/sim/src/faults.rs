@@ -81,7 +81,7 @@ pub(crate) enum Event {
     RemovedTombstone,
     /// A replica was compared from which retention had deleted records.
     Retention,
-    /// A damaged batch has gone from its disk.
+    /// A corrupt batch has gone from its disk.
     Repair,
     /// The object store was away for one broker, or for all.
     StoreOutage,
@@ -430,7 +430,7 @@ impl fmt::Display for Event {
             Self::UnaddedProduce => "refused batches for partitions outside of the transaction",
             Self::RemovedTombstone => "compared replicas that had lost a tombstone to compaction",
             Self::Retention => "compared replicas that had lost records to retention",
-            Self::Repair => "damaged batches that were replaced or deleted",
+            Self::Repair => "corrupt batches that were replaced or deleted",
             Self::StoreOutage => "outages of the object store",
             Self::LostAnswer => "lost answers of the object store",
             Self::LateObject => "failed requests that reached the object store later",

@@ -36,8 +36,8 @@ const USER: &str = "10001:10001";
 /// The name of the image, unless an option gives another one.
 pub(crate) const NAME: &str = concat!("localhost/odradek:", env!("CARGO_PKG_VERSION"));
 
-/// The folders that any user may write to: the data folders of `apache/kafka`, of Bitnami's image
-/// and of Kafka's examples. A new volume takes the mode of its folder.
+/// The folders that any user may write to: the log directories of `apache/kafka`, of Bitnami's
+/// image and of Kafka's examples. A new volume takes the mode of its folder.
 const WRITABLE: [&str; 6] = [
     "var/lib/kafka",
     "var/lib/kafka/data",
@@ -47,8 +47,8 @@ const WRITABLE: [&str; 6] = [
     "tmp/kraft-combined-logs",
 ];
 
-/// Compose hands this volume on when it recreates a container. It is the parent of the data folder:
-/// a volume on that folder itself would hide the data of a user who mounts the parent.
+/// Compose hands this volume on when it recreates a container. It is the parent of the log
+/// directory: a volume on that folder itself would hide the data of a user who mounts the parent.
 const VOLUME: &str = "/var/lib/kafka";
 
 /// The folders in which health checks of compose files look for Kafka's tools.

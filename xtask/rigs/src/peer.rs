@@ -53,7 +53,7 @@ enum PeerCommand {
     Start {
         /// The port for clients; the controller takes the next one.
         port: u16,
-        /// The data folder.
+        /// The log directory.
         directory: PathBuf,
     },
     /// Runs one of Kafka's classes, for example

@@ -129,7 +129,7 @@ async fn seat(
     Ok(())
 }
 
-/// Refuses a node while another one with its node id runs on another data folder.
+/// Refuses a node while another one with its node id runs on another log directory.
 fn check_no_namesake(ctx: &RequestContext, node: ReplicaKey) -> Result<(), Refusal> {
     let image = ctx.services.metadata.image();
     let known = image.brokers.get(&BrokerId(node.node_id));

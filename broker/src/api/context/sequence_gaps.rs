@@ -102,7 +102,7 @@ impl SequenceGaps {
             }
             None => code,
         };
-        // Some clients never retry a damaged batch, so its gap stays.
+        // Some clients never retry a corrupt batch, so its gap stays.
         if code.retriable() && code != ErrorCode::CorruptMessage {
             if BATCHES_MAX <= batches.len() {
                 batches.retain(|_, refusal| refusal.is_none());

@@ -46,7 +46,7 @@ async fn check_repair_of_byte(byte: u64, mask: u8) {
         .corrupt(segment, sound + byte, mask)
         .unwrap();
 
-    // Broker 3 refuses the damaged batch again and again.
+    // Broker 3 refuses the corrupt batch again and again.
     cluster.network.isolate(3, false);
     until(|| cluster.replica(2, "t").is_leader()).await;
     until(|| in_sync(&cluster).len() == 3).await;

@@ -62,7 +62,7 @@ pub(super) fn answers(member: &Member) -> bool {
     member.last_contact.is_some_and(|ago| ago < CONTACT_AGE_MAX)
 }
 
-/// Whether the member's node is active, and has the data folder with which it joined the quorum.
+/// Whether the member's node is active, and has the log directory with which it joined the quorum.
 pub(crate) fn serves(member: &Member, image: &MetadataImage) -> bool {
     let id = BrokerId(member.key.node_id);
     if let Some(controller) = image.controllers.get(&id) {

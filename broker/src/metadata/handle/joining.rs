@@ -39,7 +39,7 @@ impl RegisterError {
 
 /// The reason for a refusal with `DUPLICATE_BROKER_REGISTRATION`.
 const DUPLICATE: &str = "Another process with this node.id is registered and may be alive. Was a \
-                         copy of a data folder started?";
+                         copy of a log directory started?";
 
 /// The future of a registration.
 pub(crate) type Registering<'a> =

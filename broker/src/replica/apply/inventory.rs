@@ -47,7 +47,7 @@ pub(in crate::replica) struct Inventory {
     pub(in crate::replica) unwanted: Vec<PartitionDir>,
 }
 
-/// Rewrites each damaged `partition.metadata` that still shows its topic. A file that was cut short
+/// Rewrites each corrupt `partition.metadata` that still shows its topic. A file that was cut short
 /// proves little, so it is rewritten only if there is no other replica to copy.
 pub(in crate::replica) fn restore_topic_ids(
     log_dir: &LogDir,

@@ -7,7 +7,7 @@
 //!   deletions, including the entries in the checkpoint files. Then it creates logs. So a topic
 //!   that is deleted and created again starts with an empty log.
 //!
-//! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
+//! A log that cannot be opened takes only its own partition offline. A corrupt log is copied again
 //! if another replica leads, and salvaged if none can. A log that lacked disk space is opened when
 //! there is space. After any other failure, the broker tries again at intervals.
 //!
@@ -86,7 +86,7 @@ struct State {
     image: Arc<MetadataImage>,
     /// Changes of logs that this image needs and that are not done yet.
     logs: LogWork,
-    /// Logs that were deleted because they were damaged, by topic id and partition. If the new log
+    /// Logs that were deleted because they were corrupt, by topic id and partition. If the new log
     /// cannot be opened either, it is not deleted again.
     replaced: BTreeSet<(Uuid, i32)>,
     /// The old folders of those logs, until the new copies are in sync.
@@ -268,9 +268,9 @@ impl Applier {
         recovery
     }
 
-    /// Schedules the replacement of a damaged log that cannot be opened: the log is set aside, and
+    /// Schedules the replacement of a corrupt log that cannot be opened: the log is set aside, and
     /// copied again. Another replica must lead. No committed record is lost: this replica is
-    /// neither in sync nor eligible, and the leader has seen no fetch from the damaged log.
+    /// neither in sync nor eligible, and the leader has seen no fetch from the corrupt log.
     fn replace_damaged(&self, state: &mut State, place: &PartitionOfTopic) {
         let topic = &place.topic;
         let index = place.index;
@@ -295,7 +295,7 @@ impl Applier {
         let mut catalog = self.replicas.catalog.write();
         if let Ok(slot) = catalog.replace(topic.id, index, Slot::NotHere) {
             let partition = format_args!("{}-{index}", topic.name);
-            tracing::warn!(%partition, "the log is damaged, and is copied again from the leader");
+            tracing::warn!(%partition, "the log is corrupt, and is copied again from the leader");
             state
                 .logs
                 .end(&topic.name, index, slot, &AppendError::NotLeader);

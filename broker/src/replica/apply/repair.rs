@@ -70,7 +70,7 @@ impl Applier {
         }
     }
 
-    /// Sets the folders of damaged logs aside. Each may have the last sound copy of a batch.
+    /// Sets the folders of corrupt logs aside. Each may have the last sound copy of a batch.
     pub(super) async fn keep(&self, damaged: Vec<PartitionOfTopic>) {
         for place in damaged {
             let partition = TopicPartition::new(&*place.topic.name, place.index);
@@ -80,7 +80,7 @@ impl Applier {
                 tracing::warn!(
                     %partition,
                     folder,
-                    "the damaged log stays until its copy is in sync"
+                    "the corrupt log stays until its copy is in sync"
                 );
                 if let Err(error) = sync_renames(&replicas.logs) {
                     tracing::warn!(
@@ -138,7 +138,7 @@ impl Applier {
     }
 
     /// Schedules a new attempt to open the logs whose failure may be temporary, such as wrong
-    /// permissions, and damaged logs for which more is allowed now. The caller must then run
+    /// permissions, and corrupt logs for which more is allowed now. The caller must then run
     /// [`settle_logs`](Self::settle_logs).
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
@@ -199,7 +199,7 @@ impl Applier {
         }
     }
 
-    /// Takes three kinds of open logs offline, and marks them as damaged. A log without a folder
+    /// Takes three kinds of open logs offline, and marks them as corrupt. A log without a folder
     /// would still accept records, but the next start would not find these records. A log whose
     /// truncation has failed would accept no records until the next start. A follower's log may be
     /// [in the way](ReplicaState::is_in_the_way).

@@ -1,4 +1,4 @@
-//! Looks for damaged records after a reader has failed, and chooses the remedy.
+//! Looks for corrupt records after a reader has failed, and chooses the remedy.
 //!
 //! | Who has the records | Remedy |
 //! |---|---|
@@ -188,7 +188,7 @@ impl PartitionScrub<'_> {
             .state(|it| it.is_start_in_bucket(&self.partition.view))
     }
 
-    /// Decides about damaged records that the coordinator of this partition has met.
+    /// Decides about corrupt records that the coordinator of this partition has met.
     pub(crate) fn settle_damage(self, offsets: &Range<i64>) -> RepairOutcome {
         if self.restore_headers(offsets) {
             return RepairOutcome::Restored;
@@ -205,7 +205,7 @@ impl PartitionScrub<'_> {
             return RepairOutcome::Elsewhere;
         }
         self.report_write_off(offsets);
-        // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
+        // Followers cannot copy beyond a corrupt batch, so nothing would be committed any more. A
         // log without followers stays as it is, and a person can still repair it.
         if self
             .partition
@@ -281,7 +281,7 @@ impl PartitionScrub<'_> {
             let is_damage = error.is_bad_block();
             let error = ErrorChain(&error);
             if is_damage {
-                tracing::error!(%partition, offset, %error, "unreadable records count as damaged");
+                tracing::error!(%partition, offset, %error, "unreadable records count as corrupt");
             } else {
                 tracing::warn!(%partition, offset, %error, "cannot examine the log");
             }

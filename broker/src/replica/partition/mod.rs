@@ -11,7 +11,7 @@
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
 //!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters, and for the backup.
 //! - [`relaying`], [`outbox`]: the records that reach other racks through the bucket.
-//! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
+//! - [`examination`]: finds corrupt records; [`rereads`]: consumers that are stuck at them.
 //! - [`read_bounds`]: the records that consumers may get; [`recent`]: those that need no check.
 //! - [`losses`]: the records that this replica has given up, until the metadata has them.
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
@@ -399,7 +399,7 @@ impl Partition {
             .map_or_else(|| self.local_start().0, |it| it.start)
     }
 
-    /// The end of the log without damaged records.
+    /// The end of the log without corrupt records.
     pub(crate) fn sound_end(&self) -> i64 {
         self.state(|it| it.sound_end(&self.view))
     }

@@ -1,6 +1,6 @@
 //! Notices a consumer that reads the same records again and again.
 //!
-//! The broker sends records without reading them, so only the consumer sees a damaged batch. It
+//! The broker sends records without reading them, so only the consumer sees a corrupt batch. It
 //! cannot say so, but it asks for the batch again. One sampled offset for each partition is enough
 //! to find such a consumer, and keeps the cost of healthy consumers low.
 

@@ -347,7 +347,7 @@ impl Refill {
         let last = end - 1;
         let note = format!(
             "The offsets {from} to {last} of {partition} are lost: their object is missing or \
-             damaged."
+             corrupt."
         );
         let partial = open.iter().map(|it| {
             format!(

@@ -100,7 +100,7 @@ enum DumpError {
     Unreadable { path: PathBuf, source: io::Error },
     #[error("{}: the name of a segment file must begin with its base offset", .0.display())]
     NoBaseOffset(PathBuf),
-    #[error("{}: the batch at position {position} is damaged: {reason}", path.display())]
+    #[error("{}: the batch at position {position} is corrupt: {reason}", path.display())]
     Batch {
         path: PathBuf,
         position: u64,
@@ -115,7 +115,7 @@ enum DumpError {
         ordinal: usize,
         reason: String,
     },
-    #[error("{}: the output is incomplete: {batches} of its batches are damaged",
+    #[error("{}: the output is incomplete: {batches} of its batches are corrupt",
         path.display())]
     Incomplete { path: PathBuf, batches: usize },
     #[error("{}: found {bytes} bytes, which is not a multiple of {entry}", path.display())]

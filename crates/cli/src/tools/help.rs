@@ -45,7 +45,7 @@ const TASKS: &[(&str, &[(Tool, &str)])] = &[
         (Tool::Audit, "Search the audit log"),
     ]),
     ("This machine", &[
-        (Tool::Storage, "Format a data folder"),
+        (Tool::Storage, "Format a log directory"),
         (Tool::ServerStart, "Start a broker"),
         (Tool::ServerStop, "Stop the brokers that server-start has started"),
         (Tool::Completions, "Print the completions for a shell"),

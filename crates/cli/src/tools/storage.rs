@@ -1,4 +1,4 @@
-//! `kafka-storage`: makes ids, and formats and describes a data folder.
+//! `kafka-storage`: makes ids, and formats and describes a log directory.
 //!
 //! `format` and `info` read the broker's configuration, so `odradek-broker` runs them.
 
@@ -13,7 +13,7 @@ const LATEST_RELEASE: &str = "4.3-IV0";
 /// The metadata.version that [`ELIGIBLE_LEADERS`] needs.
 const ELIGIBLE_LEADERS_NEED: i16 = 23;
 
-/// Prepares the data folder of a node before its first start. A single broker does not need it.
+/// Prepares the log directory of a node before its first start. A single broker does not need it.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-storage")]
 pub(crate) struct Options {
@@ -25,10 +25,10 @@ pub(crate) struct Options {
 enum Command {
     /// Print a new cluster id or directory id.
     RandomUuid,
-    /// Format the data folder: --cluster-id ID --config FILE. `format --help` has all options.
+    /// Format the log directory: --cluster-id ID --config FILE. `format --help` has all options.
     #[command(disable_help_flag = true)]
     Format(ForBroker),
-    /// Print the ids in the data folder: --config FILE.
+    /// Print the ids in the log directory: --config FILE.
     #[command(disable_help_flag = true)]
     Info(ForBroker),
     /// Print the levels of features that belong to a release of Kafka.

@@ -3,7 +3,7 @@
 //! A broker sends whole batches, and lists the offsets that it has locked for this consumer.
 //!
 //! **Invariant:** an acquired offset counts as a gap only if the response shows that the offset has
-//! no record. Offsets of a damaged or missing batch are released, so no record is lost silently.
+//! no record. Offsets of a corrupt or missing batch are released, so no record is lost silently.
 
 use std::ops::RangeInclusive;
 

@@ -77,7 +77,7 @@ const IDENTITY: &[Key] = &[
         "node.id",
         COUNT,
         Some("1"),
-        "The id of this node, for clients and other nodes. It is stored in the data folder, and \
+        "The id of this node, for clients and other nodes. It is stored in the log directory, and \
          the broker refuses the folder of another node. Kafka has no default.",
     ),
     key(
@@ -159,16 +159,17 @@ const LISTENERS: &[Key] = &[
         Kind::List,
         Some(""),
         "The nodes of the metadata quorum, as `host:port` of their controller listeners. With \
-         several nodes, format the data folder before the first start (`kafka-storage.sh format`). \
-         Formatting sets the voters. A broker that does not vote finds the controllers at these \
-         addresses, and at least one must answer.",
+         several nodes, format the log directory before the first start (`kafka-storage.sh \
+         format`). Formatting sets the voters. A broker that does not vote finds the controllers \
+         at these addresses, and at least one must answer.",
     ),
     key(
         "controller.quorum.voters",
         Kind::List,
         Some(""),
-        "The voters of a static quorum, as `id@host:port`. Their data folders are formatted with \
-         only the cluster id. The addresses also serve as `controller.quorum.bootstrap.servers`.",
+        "The voters of a static quorum, as `id@host:port`. Their log directories are formatted \
+         with only the cluster id. The addresses also serve as \
+         `controller.quorum.bootstrap.servers`.",
     ),
     key(
         "admin.listener",
@@ -209,7 +210,7 @@ const LISTENERS: &[Key] = &[
         "admin.bootstrap",
         Kind::Boolean,
         Some("false"),
-        "Odradek only: whether a node without a formatted data folder waits for `POST \
+        "Odradek only: whether a node without a formatted log directory waits for `POST \
          /v1/bootstrap` on the admin port. This request tells the node which cluster it belongs \
          to. The Kubernetes operator sends it.",
     ),

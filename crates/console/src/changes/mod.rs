@@ -254,7 +254,7 @@ impl Dialog {
         let users = Link::new("Users", "/access/users");
         let (title, back, fields) = match change {
             Change::Duty => (
-                "Change a broker's duty",
+                "Change a broker's state",
                 Link::new("Brokers", "/brokers"),
                 vec![],
             ),

@@ -18,7 +18,7 @@ use crate::{
 /// A request of a broker to join the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Registration {
-    /// The cluster id in the broker's data folder.
+    /// The cluster id in the broker's log directory.
     pub cluster_id: String,
     /// The record to write. The broker is always fenced at first.
     pub broker: RegisterBrokerRecord,

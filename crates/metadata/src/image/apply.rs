@@ -17,7 +17,7 @@ use crate::records::{
     RemoveTopicRecord, ScramCredentialRecord, ScramDecoyKeyRecord, TopicRecord,
 };
 
-/// A record that does not fit the image. This is a bug, or the log is damaged.
+/// A record that does not fit the image. This is a bug, or the log is corrupt.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ApplyError {
     /// The batch cannot be read.

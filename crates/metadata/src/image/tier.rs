@@ -32,7 +32,7 @@ pub enum Phase {
     Rehearsal = 3,
     /// A restored cluster has taken the bucket over.
     Superseded = 4,
-    /// A cluster with copies of the same data folders has written to the bucket.
+    /// A cluster with copies of the same log directories has written to the bucket.
     Twin = 5,
 }
 

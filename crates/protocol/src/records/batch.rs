@@ -278,7 +278,7 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// Reads the fields without validation, for tools that inspect damaged files. The guarantees of
+    /// Reads the fields without validation, for tools that inspect corrupt files. The guarantees of
     /// [`parse`](Self::parse) do not hold, and neither length nor magic is checked.
     ///
     /// # Errors

@@ -101,7 +101,7 @@ pub enum Unusable {
     #[error("this replica keeps its old records until it has seen their objects in the bucket")]
     MayHaveLastCopy,
     /// See [`health`](crate::health).
-    #[error("the damaged replica may still be elected")]
+    #[error("the corrupt replica may still be elected")]
     Suspect,
     /// See [`ReplicaState::found_intact`].
     #[error("this replica is corrupt, and the leader's records are not known to be intact")]

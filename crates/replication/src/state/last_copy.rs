@@ -11,7 +11,7 @@ use crate::log::LogFacts;
 /// The questions to the bucket.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct LastCopy {
-    /// The log is damaged at this offset, and no other replica has repaired it.
+    /// The log is corrupt at this offset, and no other replica has repaired it.
     wanted: Option<i64>,
     /// The offsets that the bucket has lost, as found since its last repair.
     lost: Vec<Range<i64>>,

@@ -13,7 +13,7 @@
 //! - `relay`: the leader of a topic with `replication.path=bucket`.
 //! - [`gate`]: whether the replica serves a purpose.
 //! - [`permits`]: the only way to remove records.
-//! - [`repair`]: the remedy for a damaged log.
+//! - [`repair`]: the remedy for a corrupt log.
 //! - `last_copy`: the records that only the bucket may still have.
 //! - `log_start`: the records that are deleted; `missed_purge`: a log that is copied again.
 //! - `loss`: the records that the last stop has cost.
@@ -179,7 +179,7 @@ pub enum Effect {
     Examine(i64),
     /// Patch the records at this offset, or find an [intact](ReplicaState::found_intact) copy.
     Repair(i64),
-    /// Tell the operator that the records from this offset on are damaged.
+    /// Tell the operator that the records from this offset on are corrupt.
     WarnOfDamage(i64),
     /// Tell the operator that a reassignment waits for this broker.
     WarnOfWait(BrokerId),
@@ -335,7 +335,7 @@ impl ReplicaState {
         self.failure = self.failure.max(Some(failure));
     }
 
-    /// A sync has failed before this start, so the records from `recovery_point` on may be damaged.
+    /// A sync has failed before this start, so the records from `recovery_point` on may be corrupt.
     pub fn doubt_from(&mut self, recovery_point: i64, log: &impl LogFacts) {
         let offset = recovery_point.max(log.local_start());
         if offset < log.end() {
@@ -444,7 +444,7 @@ impl ReplicaState {
         &self.in_bucket
     }
 
-    /// The end of the log without damaged records.
+    /// The end of the log without corrupt records.
     pub fn sound_end(&self, log: &impl LogFacts) -> i64 {
         log.end()
             .min(self.health.damaged_from().unwrap_or(i64::MAX))

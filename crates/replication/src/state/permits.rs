@@ -123,12 +123,12 @@ pub struct Eviction {
     pub is_disk_full: bool,
 }
 
-/// Allows a replica to give up damaged records that no other replica has.
+/// Allows a replica to give up corrupt records that no other replica has.
 #[derive(Debug)]
 pub struct WriteOffPermit(Range<i64>);
 
 impl WriteOffPermit {
-    /// The damaged records.
+    /// The corrupt records.
     pub const fn offsets(&self) -> &Range<i64> {
         &self.0
     }
@@ -226,7 +226,7 @@ impl ReplicaState {
         self.is_closed().then_some(DeletionPermit(()))
     }
 
-    /// Whether the records of the bucket may replace those of the log in `epoch`. A damaged log may
+    /// Whether the records of the bucket may replace those of the log in `epoch`. A corrupt log may
     /// only seem to contradict the bucket, so it leaves the partition to a substitute.
     pub fn may_restore(&self, epoch: LeaderEpoch) -> bool {
         matches!(&self.role, Role::Restoring(leader)

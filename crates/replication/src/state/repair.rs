@@ -4,7 +4,7 @@
 //! may happen between two reads.
 //!
 //! **Invariant:** a log gives its records up only for a copy that was read intact. If the leader is
-//! damaged too, the log keeps them, because each may have the last sound copy of a batch.
+//! corrupt too, the log keeps them, because each may have the last sound copy of a batch.
 
 use std::ops::ControlFlow;
 
@@ -23,7 +23,7 @@ pub struct Survey {
     must_ask_as_follower: bool,
 }
 
-/// The committed records of another replica, from the damaged offset on.
+/// The committed records of another replica, from the corrupt offset on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Surveyed {
     /// All are sound, and they end at this offset.

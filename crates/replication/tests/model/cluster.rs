@@ -61,10 +61,10 @@ pub(crate) enum Event {
     Reconnect(usize),
     /// The disk changes the record at this offset, and a reader notices that.
     Corrupt(usize, i64),
-    /// A damaged replica reads the other members of the ISR, or chooses its remedy from an earlier
+    /// A corrupt replica reads the other members of the ISR, or chooses its remedy from an earlier
     /// read.
     Survey(usize),
-    /// The damaged record is repaired in place, from any replica that runs.
+    /// The corrupt record is repaired in place, from any replica that runs.
     Patch(usize),
     Reassign(&'static [i32]),
     UncleanElection,
@@ -499,7 +499,7 @@ impl Broker {
         Some(data)
     }
 
-    /// The log for an election, or the resignation of a damaged replica.
+    /// The log for an election, or the resignation of a corrupt replica.
     fn report(&self, at: usize, metadata: &Metadata) -> Option<PartitionRequest> {
         let replica = self.replica.as_ref()?;
         let image = &metadata.image;

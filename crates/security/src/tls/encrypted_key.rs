@@ -13,14 +13,14 @@ use pkcs12::{
 };
 use sha1::Sha1;
 
-/// Java refuses more, too. A damaged count must not keep the start busy for hours.
+/// Java refuses more, too. A corrupt count must not keep the start busy for hours.
 const ITERATIONS_MAX: i32 = 5_000_000;
 
 /// Why a key stays encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Locked {
     Password,
-    /// The scheme is not supported, or its description is damaged.
+    /// The scheme is not supported, or its description is corrupt.
     Scheme,
 }
 

@@ -62,7 +62,7 @@ pub enum StoreError {
         path: String,
     },
     /// The checksum of a JKS file does not fit.
-    #[error("the password of the JKS file {path} is wrong, or the file is damaged")]
+    #[error("the password of the JKS file {path} is wrong, or the file is corrupt")]
     Jks {
         /// The file.
         path: String,

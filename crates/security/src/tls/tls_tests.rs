@@ -254,7 +254,7 @@ fn a_store_that_cannot_be_used_says_why() {
         )
     };
     for (path, expected) in [
-        (jks.as_str(), "the file is damaged"),
+        (jks.as_str(), "the file is corrupt"),
         (&jceks, "keytool -importkeystore"),
         (&rubbish, "cannot be opened as PKCS#12"),
         (&ca, "has no private key"),

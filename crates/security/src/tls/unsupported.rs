@@ -41,9 +41,9 @@ pub enum Unusable {
          certificate first, and its issuers after it"
     )]
     Mismatch,
-    /// The certificate is damaged, or has a critical extension that the TLS library does not know.
+    /// The certificate is corrupt, or has a critical extension that the TLS library does not know.
     #[error(
-        "has a certificate that is damaged or has an unknown critical extension; {NEW_CERTIFICATE}"
+        "has a certificate that is corrupt or has an unknown critical extension; {NEW_CERTIFICATE}"
     )]
     Certificate,
 }
@@ -80,7 +80,7 @@ fn kind_of_key(certificate: &CertificateInner<Raw>) -> &'static str {
         "1.2.840.10040.4.1" => "a DSA key",
         "1.2.840.113549.1.1.10" => "an RSA-PSS key",
         "1.2.840.113549.1.1.1" => "an RSA key of an unsupported size",
-        _ => "a damaged key or a key of an unsupported kind",
+        _ => "a corrupt key or a key of an unsupported kind",
     }
 }
 
@@ -101,13 +101,13 @@ fn explain_refusal(error: &Error) -> Option<String> {
     let (cause, remedy) = match error {
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => (
-            "or its authority uses an unsupported algorithm, such as P-521, DSA or SHA-1",
+            "or its CA uses an unsupported algorithm, such as P-521, DSA or SHA-1",
             NEW_KEY,
         ),
         // rustls passes these errors of webpki on, and does not export their type.
         CertificateError::Other(other) => match format!("{:?}", other.0).as_str() {
             "UnsupportedCertVersion" => ("has X.509 version 1, not 3", NEW_CERTIFICATE),
-            "CaUsedAsEndEntity" => ("is that of an authority (CA:TRUE)", NEW_CERTIFICATE),
+            "CaUsedAsEndEntity" => ("is that of a CA (CA:TRUE)", NEW_CERTIFICATE),
             _ => return None,
         },
         _ => return None,

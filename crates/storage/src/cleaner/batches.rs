@@ -1,6 +1,6 @@
 //! Reads a segment, batch by batch, and verifies each batch.
 //!
-//! A damaged batch is an error. So compaction never gives a new checksum to changed records, and
+//! A corrupt batch is an error. So compaction never gives a new checksum to changed records, and
 //! never drops a batch because of a wrong offset. So is a hole, which would become a gap.
 
 use odradek_protocol::records::RecordBatch;

@@ -40,7 +40,7 @@ pub enum SnapshotError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// The content is damaged.
+    /// The content is corrupt.
     #[error("{}: {problem}", path.display())]
     Corrupt {
         /// The file.

@@ -1,7 +1,7 @@
 //! Adds the leader epochs that began after the last flush to the leader epoch cache.
 //!
 //! No checksum covers the epoch of a batch. Below the recovery point the checkpoint file is
-//! complete, so a batch that contradicts the file is damaged. Above the recovery point only the
+//! complete, so a batch that contradicts the file is corrupt. Above the recovery point only the
 //! order is known: epochs never fall. An epoch that breaks these rules is not learned.
 //!
 //! Only several batches that agree can show that the file itself is wrong.
@@ -22,7 +22,7 @@ use crate::{
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Learned {
     pub(super) has_changed: bool,
-    /// The first batch whose epoch may be damaged.
+    /// The first batch whose epoch may be corrupt.
     pub(super) suspect_from: Option<i64>,
 }
 

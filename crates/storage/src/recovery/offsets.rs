@@ -14,13 +14,13 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placement {
     Right,
-    /// The last batch of the log follows a gap. It is damaged, or a copy of a compacted batch.
+    /// The last batch of the log follows a gap. It is corrupt, or a copy of a compacted batch.
     Unconfirmed,
     /// The batch has moved into a gap. The index gives it this base offset.
     Moved(i64),
     /// The last batch of the log follows its neighbour, but the index gives it a higher offset.
     Disputed,
-    /// The header is damaged, or the batch is from before a truncation.
+    /// The header is corrupt, or the batch is from before a truncation.
     Wrong,
 }
 

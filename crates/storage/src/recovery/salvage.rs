@@ -96,7 +96,7 @@ fn batch_after(
     walk.search(|it| offset < it.base_offset)
 }
 
-/// Reads a whole segment, and durably restores the heads that one flipped bit has damaged.
+/// Reads a whole segment, and durably restores the heads that one flipped bit has corrupted.
 pub(crate) fn restore_bits(
     context: &LogContext,
     options: &OpenOptions,

@@ -37,7 +37,7 @@ impl IdRange {
         }
     }
 
-    /// Reads the values of [`ZONES`] and [`ID_RANGE`]; `None` if one is damaged.
+    /// Reads the values of [`ZONES`] and [`ID_RANGE`]; `None` if one is corrupt.
     pub fn parse(zones: &str, rest: Option<&str>) -> Option<Self> {
         let zones = serde_json::from_str(zones).ok()?;
         let Some(rest) = rest else {

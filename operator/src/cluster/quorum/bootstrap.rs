@@ -1,4 +1,4 @@
-//! Tells brokers that start with an empty data folder which cluster they belong to.
+//! Tells brokers that start with an empty log directory which cluster they belong to.
 //!
 //! A voter that comes back with an empty folder has lost its disk. With its old identity it would
 //! vote without knowing its earlier votes. So the old voter is removed, and the broker joins as a

@@ -1,8 +1,8 @@
 //! Chooses the initial voters of a cluster's metadata quorum once, and stores them in the volume
 //! claims.
 //!
-//! New brokers wait. Once all of them answer, their data folders are known, and the operator writes
-//! cluster id and voters to the volume claims before it tells any broker. If the operator is
+//! New brokers wait. Once all of them answer, their log directories are known, and the operator
+//! writes cluster id and voters to the volume claims before it tells any broker. If the operator is
 //! killed, the next one reads this list and sends it to the remaining brokers. A cluster that is
 //! deleted and applied again finds both beside its records.
 //!

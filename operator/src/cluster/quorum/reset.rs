@@ -1,6 +1,6 @@
 //! Starts an ephemeral cluster anew after it has lost the majority of its voters for good.
 //!
-//! Invariant: no node has a PVC. At least half of the voters report new, empty data folders, and
+//! Invariant: no node has a PVC. At least half of the voters report new, empty log directories, and
 //! each other voter confirms that these nodes have votes. Silence proves nothing. Nor does the
 //! reported leader, because a leader without a majority goes on naming itself.
 

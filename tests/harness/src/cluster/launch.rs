@@ -18,7 +18,7 @@ pub struct Launch {
     pub host: Option<&'static str>,
     /// By node id: a command such as `env A=1`, which replaces itself with the broker.
     pub wrappers: BTreeMap<i32, Vec<String>>,
-    /// By node id: the parent of its data folder, for a node on another disk.
+    /// By node id: the parent of its log directory, for a node on another disk.
     pub folders: BTreeMap<i32, PathBuf>,
 }
 

@@ -134,7 +134,7 @@ impl Cluster {
         &self.plan.cluster_id
     }
 
-    /// Kills all nodes, and deletes their data folders. Their logs stay.
+    /// Kills all nodes, and deletes their log directories. Their logs stay.
     pub fn delete_data(mut self) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.process = None;
@@ -275,7 +275,7 @@ impl Cluster {
         self.nodes.iter().map(|node| node.id).collect()
     }
 
-    /// The data folder of a node.
+    /// The log directory of a node.
     pub fn data(&self, id: i32) -> anyhow::Result<PathBuf> {
         Ok(self.node(id)?.data.clone())
     }

@@ -76,8 +76,8 @@ impl Plan {
         voter.expect("the node is one of the voters").1
     }
 
-    /// Formats the data folder of a node as an initial voter, and starts its broker without waiting
-    /// for it.
+    /// Formats the log directory of a node as an initial voter, and starts its broker without
+    /// waiting for it.
     pub fn launch(&self, node: i32) -> Broker {
         self.launch_as(
             node,
@@ -134,7 +134,7 @@ impl Plan {
         of_node.fold(common, |setup, (_, key, value)| setup.set(key, value))
     }
 
-    /// Formats the data folder of a node. `controller` is the controller's entry in `listeners`,
+    /// Formats the log directory of a node. `controller` is the controller's entry in `listeners`,
     /// with its comma. It is empty for a broker that does not vote.
     pub fn format(&self, node: i32, controller: &str, log_dir: &Path, options: &[&str]) {
         // Nobody listens yet, so any port will do for clients.

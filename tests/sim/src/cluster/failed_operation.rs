@@ -1,6 +1,6 @@
 //! One disk operation of one broker fails, and the broker restarts some time later.
 //!
-//! A real broker restarts itself after a failure of its data folder. After a failure of the
+//! A real broker restarts itself after a failure of its log directory. After a failure of the
 //! metadata log, a person restarts it.
 
 use std::io::ErrorKind;

@@ -63,7 +63,7 @@ const PATIENCE_MS: u64 = 4_000;
 /// How often the simulated person looks for removed voters.
 const PERSON_INTERVAL_MS: u64 = 100;
 
-/// How often the disks are searched for the damaged batches.
+/// How often the disks are searched for the corrupt batches.
 const DAMAGE_INTERVAL_MS: u64 = 100;
 
 /// The largest error of a clock: in most seeds, and in the seeds whose clocks nobody sets.
@@ -320,7 +320,7 @@ impl Cluster {
         if now_ms.is_multiple_of(DAMAGE_INTERVAL_MS) {
             for _ in 0..self.world.damage.look(&self.hosts, &self.world.metadata) {
                 self.trace
-                    .note(now_ms, || "a damaged batch is gone".to_owned());
+                    .note(now_ms, || "a corrupt batch is gone".to_owned());
                 self.world.count(Event::Repair);
             }
         }
@@ -498,7 +498,7 @@ impl Cluster {
                     self.world.count(Event::Truncation);
                 }
             }
-            // The broker refuses its damaged metadata log, so a person wipes the folder.
+            // The broker refuses its corrupt metadata log, so a person wipes the folder.
             News::StartFailed(reason) if has_damaged_metadata && reason.contains("__quorum") => {
                 self.trace
                     .note(now_ms, || format!("{name} is wiped: {reason}"));

@@ -31,7 +31,7 @@ impl CommittedLogs {
     ) -> Result<(), String> {
         let id = PartitionId::of(replica);
         let to = replica.high_watermark;
-        // A replica that drops damaged records copies them again.
+        // A replica that drops corrupt records copies them again.
         let from = self.compared.insert((start, id), to).unwrap_or(0);
         let from = from.max(replica.local_start);
         if to <= from {
@@ -83,7 +83,7 @@ impl CommittedLogs {
         for batch in &log.batches {
             let header = batch.header();
             let first = original(batch.header().base_offset);
-            // A batch is unknown if it was committed while its only replicas were damaged.
+            // A batch is unknown if it was committed while its only replicas were corrupt.
             let is_other = first
                 .as_ref()
                 .is_some_and(|it| (it.header(), it.body()) != (header, batch.body()));

@@ -39,7 +39,7 @@ impl TierStore {
         Self::with(objects, faults)
     }
 
-    /// Lets a sound object seem missing or damaged in one read, as behind a faulty proxy.
+    /// Lets a sound object seem missing or corrupt in one read, as behind a faulty proxy.
     pub(crate) fn spoil_reads(&self) {
         self.0.lock().faults.misread = Some(BTreeSet::new());
     }

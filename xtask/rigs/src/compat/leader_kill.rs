@@ -215,7 +215,7 @@ impl Killer<'_> {
         Ok(all_stand)
     }
 
-    /// Name and path of everything in the data folders of all brokers.
+    /// Name and path of everything in the log directories of all brokers.
     fn partition_folders(&self) -> anyhow::Result<Vec<(String, PathBuf)>> {
         let mut folders = Vec::new();
         for id in self.cluster.ids() {

@@ -81,7 +81,7 @@ fn add_completions(root: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The example configuration, with the data folder of the service.
+/// The example configuration, with the log directory of the service.
 fn add_configuration(folder: &Path) -> anyhow::Result<()> {
     const KEY: &str = "log.dirs=/var/lib/odradek\n";
     let example = workspace::read("config/server.properties")?;

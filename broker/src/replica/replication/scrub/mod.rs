@@ -1,5 +1,5 @@
 //! Reads all committed records in the background, so that damage is found while other replicas
-//! still have sound copies. [`repair`] replaces them. Damaged indexes are rebuilt on the way.
+//! still have sound copies. [`repair`] replaces them. Corrupt indexes are rebuilt on the way.
 //!
 //! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
 //! loop looks for them every minute. Files that were lost before the start leave a hole between two

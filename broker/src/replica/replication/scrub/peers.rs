@@ -1,4 +1,4 @@
-//! Reads the other replicas of a damaged log.
+//! Reads the other replicas of a corrupt log.
 
 use std::ops::Range;
 

@@ -5,7 +5,7 @@
 //! 3. If the leader has the records intact from the damage on, this replica leaves the ISR, drops
 //!    them, and replicates them again. A leader first hands over to a follower that has them.
 //! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it. The broker
-//!    fetches the damaged records from the bucket, and nothing is written off that it has.
+//!    fetches the corrupt records from the bucket, and nothing is written off that it has.
 
 use std::{
     collections::BTreeMap,

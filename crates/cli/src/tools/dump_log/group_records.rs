@@ -154,7 +154,7 @@ pub(super) fn contents(
     let payload = match value {
         None => "<DELETE>".to_owned(),
         Some(value) => payload(&decoded, value)
-            .unwrap_or_else(|error| format!("Damaged value at offset {offset}: {error}")),
+            .unwrap_or_else(|error| format!("Corrupt value at offset {offset}: {error}")),
     };
     Ok(format!(
         "key: {} payload: {payload}",
@@ -315,7 +315,7 @@ mod tests {
         let damaged = Bytes::from_static(&[0, 3, 0, 9]);
         let text = printed(&StateKey::group("g"), Some(&damaged));
         assert!(
-            text.contains("payload: Damaged value at offset 5"),
+            text.contains("payload: Corrupt value at offset 5"),
             "{text}"
         );
         assert!(contents(5, &Bytes::from_static(&[0]), None).is_err());

@@ -64,7 +64,7 @@ pub(super) fn record(
             .with_json("data", data)
             .to_string(),
         Ok(None) => "<DELETE>".to_owned(),
-        Err(error) => format!("Damaged value at offset {offset}: {error}"),
+        Err(error) => format!("Corrupt value at offset {offset}: {error}"),
     };
     format!("key: {key} payload: {payload}")
 }

@@ -8,7 +8,7 @@ use odradek_storage::producer_state::{SnapshotRow, snapshot_rows};
 use super::{DumpError, optional};
 use crate::output;
 
-/// Prints each row, or reports a damaged file. A broker would then read more of the log instead.
+/// Prints each row, or reports a corrupt file. A broker would then read more of the log instead.
 pub(super) fn dump(path: &Path) -> Result<(), DumpError> {
     let bytes = fs::read(path).map_err(DumpError::unreadable(path))?;
     match snapshot_rows(&bytes) {

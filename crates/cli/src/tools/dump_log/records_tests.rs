@@ -37,7 +37,7 @@ fn members_and_assignments_are_printed_and_written_as_by_kafka() {
         let printed = |value: Option<&Bytes>| group_records::contents(5, &key, value).unwrap();
         assert_eq!(printed(Some(&value)), text);
         assert!(printed(None).ends_with("payload: <DELETE>"));
-        assert!(printed(Some(&value.slice(..4))).contains("Damaged value at offset 5"));
+        assert!(printed(Some(&value.slice(..4))).contains("Corrupt value at offset 5"));
         let (kind, group, record) = Record::decode(&key, Some(&value)).unwrap().unwrap();
         assert_eq!(record.encode(kind, &group).unwrap(), (key, Some(value)));
     }

@@ -1,5 +1,5 @@
 //! `.log` files, batch by batch. Every batch with a readable header is printed, even if it is
-//! damaged. An unreadable batch is reported, and skipped by its length field.
+//! corrupt. An unreadable batch is reported, and skipped by its length field.
 
 use std::{fs::File, os::unix::fs::FileExt, path::Path};
 
@@ -167,7 +167,7 @@ impl FoundBatch {
         BatchRecords::read(&batch).map_err(|error| self.bad_record(path, 1, error.to_string()))
     }
 
-    /// The error for a damaged record. `ordinal` counts from 1.
+    /// The error for a corrupt record. `ordinal` counts from 1.
     pub(super) fn bad_record(&self, path: &Path, ordinal: usize, reason: String) -> DumpError {
         DumpError::Record {
             path: path.to_owned(),
@@ -427,7 +427,7 @@ mod tests {
             let error = Segment::open(&path, u64::MAX).unwrap().batch_at(0);
             let text = error.unwrap_err().to_string();
             assert!(
-                text.contains("the batch at position 0 is damaged"),
+                text.contains("the batch at position 0 is corrupt"),
                 "{text}"
             );
         }

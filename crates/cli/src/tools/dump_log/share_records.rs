@@ -9,7 +9,7 @@ use odradek_protocol::{
 
 use super::json::{self, Object};
 
-/// A record as text. Only a damaged key is an error.
+/// A record as text. Only a corrupt key is an error.
 pub(super) fn contents(
     offset: i64,
     key: &Bytes,

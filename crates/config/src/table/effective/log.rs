@@ -1,4 +1,4 @@
-//! The log keys: data folder, retention, compaction and flushing.
+//! The log keys: log directory, retention, compaction and flushing.
 
 use super::super::{Key, Kind};
 use super::{COUNT, DURATION_MS, LONG, PERIOD_MS, POSITIVE, SEGMENT_BYTES, key};
@@ -8,10 +8,10 @@ pub(super) const KEYS: &[Key] = &[
         "log.dirs",
         Kind::List,
         None,
-        "The data folder. Exactly one is supported. If unset, `log.dir` is used. If that is unset \
-         too, the folder is `$XDG_DATA_HOME/odradek`, or `~/.local/share/odradek` without that \
-         variable. This default does not depend on the working directory, and survives a reboot. \
-         Kafka's default is `/tmp/kafka-logs`, which does not survive a reboot.",
+        "The log directory. Exactly one is supported. If unset, `log.dir` is used. If that is \
+         unset too, the folder is `$XDG_DATA_HOME/odradek`, or `~/.local/share/odradek` without \
+         that variable. This default does not depend on the working directory, and survives a \
+         reboot. Kafka's default is `/tmp/kafka-logs`, which does not survive a reboot.",
     ),
     key(
         "log.dir",
@@ -23,7 +23,7 @@ pub(super) const KEYS: &[Key] = &[
         "storage.min.free.bytes",
         Kind::Long(0, i64::MAX),
         None,
-        "Odradek only: the reserve of free bytes on the disk of the data folder. With less free \
+        "Odradek only: the reserve of free bytes on the disk of the log directory. With less free \
          space, the broker refuses produce requests with the retriable error \
          `NOT_ENOUGH_REPLICAS`. Fetches, deletes, retention and metadata changes continue. Writes \
          to internal topics, such as offset commits, continue until only a quarter of the reserve \

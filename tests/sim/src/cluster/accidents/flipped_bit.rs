@@ -72,7 +72,7 @@ impl Accident for FlippedBit {
 fn flip(scene: &mut Scene<'_>) -> Option<usize> {
     let world = &mut *scene.world;
     let mut topics: Vec<_> = world.metadata.topics.iter().collect();
-    // A damaged leader that commits alone would leave no replica with all records.
+    // A corrupt leader that commits alone would leave no replica with all records.
     topics.retain(|it| &*it.name != unclean_elections::TOPIC);
     let topic = world.random.choice(topics)?;
     let partition = world.random.i32(0..topic.partitions.len() as i32);

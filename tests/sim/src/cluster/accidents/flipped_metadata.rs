@@ -1,7 +1,7 @@
 //! One bit changes in the metadata log of a voter that is down.
 //!
 //! The metadata log does not repair itself. If the broker refuses to start, a person wipes its
-//! folder and replaces the voter. A damaged last entry may look like an unfinished append. Then the
+//! folder and replaces the voter. A corrupt last entry may look like an unfinished append. Then the
 //! broker starts, and gets the entry again.
 
 use odradek_disk::read_file;
@@ -15,7 +15,7 @@ pub(super) enum FlippedMetadata {
     /// The other brokers must have all records, and must be a majority of the voters.
     #[default]
     Waiting,
-    /// The broker on this host starts with the damaged log.
+    /// The broker on this host starts with the corrupt log.
     Starting(usize),
     Recovering,
 }

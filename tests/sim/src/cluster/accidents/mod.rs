@@ -125,7 +125,7 @@ fn begin(kind: AccidentKind, scene: &mut Scene<'_>) -> Option<Box<dyn Accident>>
     if scene.world.lost_disk.is_some() || scene.world.leaving.is_some() {
         return None;
     }
-    // While one copy of a batch is damaged, the other copy may be the only one.
+    // While one copy of a batch is corrupt, the other copy may be the only one.
     let may_lose_copy = !scene.world.damage.is_on_any_disk();
     Some(match kind {
         AccidentKind::ClockJump => Box::new(ClockJump::begin(scene)),

@@ -172,7 +172,7 @@ impl Stage<'_> {
     }
 
     /// Turns the words of the script into a command. `B` stands for the option that names the
-    /// broker, and `DATA` for the broker's data folder.
+    /// broker, and `DATA` for the broker's log directory.
     fn command(&self, words: &[String]) -> anyhow::Result<Command> {
         let (tool, rest) = words.split_first().context("name a tool")?;
         let mut command = self.tools.command(tool)?;

@@ -70,7 +70,7 @@ fn compile(pattern: &str) -> Regex {
 pub(super) struct Surroundings<'a> {
     /// The broker's port.
     pub(super) port: u16,
-    /// The broker's data folder.
+    /// The broker's log directory.
     pub(super) data: &'a Path,
 }
 
