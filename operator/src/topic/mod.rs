@@ -295,10 +295,22 @@ impl<B: Brokers> Sync<'_, B> {
         deletion::delete(self, is_valid).await
     }
 
+    fn limits_storage(&self) -> bool {
+        self.cluster.budgets().iter().any(|it| it.storage.is_some())
+    }
+
     /// Reads the topics, and announces the records that have gone since the last time.
     async fn read(&self) -> Result<Existing, SyncError> {
         let topics = self.state.lock().inventory.watched(self.resources);
-        let existing = self.brokers.read(self.bootstrap, &topics).await?;
+        let mut existing = self.brokers.read(self.bootstrap, &topics).await?;
+        // A topic whose configs are unknown would seem to reserve no storage.
+        let unread = existing.topics.iter();
+        let unread = unread.filter(|it| !it.1.internal && !existing.configs.contains_key(it.0));
+        let unread: Vec<_> = unread.map(|(name, _)| name.clone()).collect();
+        if self.limits_storage() && !unread.is_empty() {
+            let topics = [topics, unread].concat();
+            existing = self.brokers.read(self.bootstrap, &topics).await?;
+        }
         let losses = self
             .state
             .lock()
@@ -369,7 +381,7 @@ impl<B: Brokers> Sync<'_, B> {
             record.owners.add_own(&home, own);
             record.owners.keep_ids_of(&earlier, self.publisher.now);
         }
-        if self.cluster.budgets().iter().any(|it| it.storage.is_some()) {
+        if self.limits_storage() {
             for (at, bytes) in self.brokers.sizes(self.bootstrap).await? {
                 *existing.sizes.entry(at.topic.to_string()).or_default() += bytes;
             }

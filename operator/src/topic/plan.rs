@@ -165,7 +165,8 @@ impl Planner<'_> {
         let partitions =
             topic.map_or(0, |it| it.partitions.len()) + self.missing_partitions(declared);
         let factor = declared.resource.spec.replication_factor.map(count);
-        let factor = factor.or_else(|| topic.map(replicas));
+        // New configs apply before surplus replicas are gone.
+        let factor = factor.max(topic.map(replicas));
         let wanted = Shape {
             partitions,
             replicas: partitions * factor.unwrap_or(self.defaults.replication_factor),

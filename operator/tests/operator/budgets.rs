@@ -96,6 +96,23 @@ async fn a_lower_budget_deletes_nothing_and_lets_topics_change_but_not_grow() {
 }
 
 #[tokio::test]
+async fn a_retained_topic_keeps_its_reservation_for_a_new_operator() {
+    let mut world = topic_world::World::new();
+    allow(
+        &world,
+        "budgets",
+        json!([{ "namespace": "*", "storage": "100Mi" }]),
+    );
+    let mut retained = bounded(1, 27);
+    retained["deletionPolicy"] = "Retain".into();
+    world.apply("shop/a", retained).await;
+    world.delete("shop/a");
+    world.settle().await;
+    world.restart();
+    assert_stalled(&world.apply("shop/b", bounded(1, 27)).await, "OverBudget");
+}
+
+#[tokio::test]
 async fn the_topics_that_a_teams_clients_create_count() {
     let mut world = topic_world::World::new();
     let acl = json!({ "resource": "topic", "prefix": "{namespace}_", "operations": ["All"] });
