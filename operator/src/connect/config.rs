@@ -71,6 +71,8 @@ pub fn why_reserved(key: &str) -> Option<&'static str> {
         Some("it follows from spec.groupId and spec.offsetsTopic")
     } else if key == "consumer.group.id" || key == "producer.transactional.id" {
         Some("all connectors would share it")
+    } else if key == "connector.client.config.override.policy" {
+        Some("each sink gets its consumer group through an override")
     } else if rest_api.iter().any(|it| key.starts_with(it)) {
         Some("the operator sets up the REST API")
     } else if key.contains("config.providers") {
@@ -136,12 +138,7 @@ pub(super) fn properties(connect: &KafkaConnect, client: &str) -> Result<String,
     );
     for (name, class, limit, allowed) in [
         ("odradek-env", "EnvVar", "allowlist.pattern", HOST_VARIABLE),
-        (
-            SECRETS_PROVIDER,
-            "Directory",
-            "allowed.paths",
-            SECRETS_FOLDER,
-        ),
+        (SECRETS_PROVIDER, "File", "allowed.paths", SECRETS_FOLDER),
     ] {
         let class = format!("org.apache.kafka.common.config.provider.{class}ConfigProvider");
         set(&format!("config.providers.{name}.class"), &class);

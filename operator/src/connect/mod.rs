@@ -17,6 +17,7 @@
 //! - Progress is in Kafka, and the operator deletes no topic and no offset.
 
 mod access;
+mod canary;
 pub mod config;
 pub mod error;
 mod identity;

@@ -7,7 +7,7 @@ use kube::Resource;
 use serde_json::{Value, json};
 
 use super::{
-    access, config,
+    access, canary, config,
     error::Hindrance,
     identity,
     objects::{self, LOGGING_FILE, PROPERTIES_FILE},
@@ -79,14 +79,19 @@ impl<B: Brokers> Pass<'_, B> {
         let kind = Kind::StatefulSet.resource();
         let mut set = store.own(&kind, &store.names.stateful_set()).await?;
         let written = Box::pin(self.write(store, &mut set)).await;
+        let mut proven = Ok(());
         if let Some(set) = &set {
             let now = (self.context.now)();
             *workers = Box::pin(Workers::observe(store, set, self.transport, health, now)).await?;
             let delay = config::rebalance_delay(self.connect);
+            if is_observed(set) {
+                proven = Box::pin(canary::check(workers, &mut health.failed)).await;
+            }
             // After a failure, the template may not match the Secret that a new pod would read.
             if written.is_ok()
                 && is_observed(set)
                 && let Some(worker) = roll::next(workers, delay, now)
+                && (proven.is_ok() || worker.rest.is_none())
             {
                 store.delete_pod(&worker.pod, &worker.uid).await?;
                 let note = format!("the worker {} restarts for a change", worker.pod);
@@ -94,7 +99,7 @@ impl<B: Brokers> Pass<'_, B> {
                 tell(&self.context.recorder, &resource, "WorkerRestarted", &note).await;
             }
         }
-        written?.map_or(Ok(()), Err)
+        written?.map_or(proven, Err)
     }
 
     /// Writes all objects, the StatefulSet last. Returns a fault that did not stop this.

@@ -2,7 +2,11 @@
 //!
 //! Its answers can have the values of Secrets, so callers must redact them.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
 use http::{
@@ -131,6 +135,16 @@ impl Rest {
             status: None,
             message: "the list of connectors has an unknown form".to_owned(),
         })
+    }
+
+    /// The classes of all its plugins.
+    pub(super) async fn plugins(&self) -> Result<BTreeSet<String>, RestError> {
+        let path = "/connector-plugins?connectorsOnly=false";
+        let answer = self.call(Method::GET, path, Value::Null, READ_MAX).await?;
+        let all = answer.as_array().into_iter().flatten();
+        Ok(all
+            .filter_map(|it| Some(it["class"].as_str()?.to_owned()))
+            .collect())
     }
 
     /// Whether the worker resolves a reference of a config provider to `expected`, which must be

@@ -34,8 +34,7 @@ pub(super) fn next(workers: &Workers, delay: SignedDuration, now: Timestamp) -> 
     }
     let (connectors, _) = workers.listed.as_ref()?;
     let mut states = connectors.values().flat_map(Connector::instances);
-    let is_settled =
-        states.all(|it| !matches!(it.state(), RunState::Unassigned | RunState::Restarting));
+    let is_settled = states.all(|it| it.state() != RunState::Unassigned);
     let last_start = all().filter_map(|it| it.started).max()?;
     let is_due = is_settled || delay + SETTLING_MAX < now.duration_since(last_start);
     outdated()

@@ -1,6 +1,9 @@
 //! The pods of a KafkaConnect, and whether their workers serve.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use futures_util::future::{join_all, try_join_all};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -31,9 +34,14 @@ const STUCK: [&str; 6] = [
     "RunContainerError",
 ];
 
-/// When each process of a worker last passed its health check.
+/// What earlier reconciliations have seen of the workers.
 #[derive(Debug, Default)]
-pub struct Health(BTreeMap<String, Instant>);
+pub struct Health {
+    /// When each process of a worker last passed its health check.
+    passed: BTreeMap<String, Instant>,
+    /// The connectors that had failed before the present roll.
+    pub(super) failed: BTreeSet<String>,
+}
 
 /// One pod.
 #[derive(Clone)]
@@ -116,13 +124,13 @@ impl Workers {
                 (worker, pod, rest, checked)
             });
         }
-        health.0.retain(|_, at| at.elapsed() < SILENCE_MAX);
+        health.passed.retain(|_, at| at.elapsed() < SILENCE_MAX);
         for (mut worker, pod, rest, checked) in join_all(checks).await {
             worker.is_healthy = checked.is_ok();
             if worker.is_healthy {
-                health.0.insert(worker.process(), Instant::now());
+                health.passed.insert(worker.process(), Instant::now());
             }
-            worker.rest = rest.filter(|_| health.0.contains_key(&worker.process()));
+            worker.rest = rest.filter(|_| health.passed.contains_key(&worker.process()));
             let failure = checked.err().filter(|_| worker.rest.is_none());
             worker.hindrance = failure.map(|it| diagnose(&worker, &pod, &it, now));
             workers.present.push(worker);

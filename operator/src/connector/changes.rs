@@ -204,17 +204,6 @@ impl Changes {
         !self.under_way.is_empty()
     }
 
-    /// The configs that the workers may have, although they do not list them yet.
-    pub(super) fn sent(&self) -> Vec<&Config> {
-        let recent = self.attempts.values().filter(|it| {
-            let is_unknown = it.failure.is_some() && !it.is_invalid();
-            it.ended.elapsed() < if is_unknown { PAUSE_MAX } else { SPREAD }
-        });
-        let under_way = self.under_way.values().map(|it| &it.change);
-        let all = under_way.chain(recent.map(|it| &it.change));
-        all.filter_map(Change::config).collect()
-    }
-
     /// Ends the pauses after failures. A new worker may have the plugin that was missing.
     pub(super) fn forget_failures(&mut self) {
         self.attempts.retain(|_, it| it.failure.is_none());

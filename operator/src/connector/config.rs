@@ -15,9 +15,10 @@ pub(super) const OWNER: &str = "odradek.owner";
 /// The config with the consumer group of a sink.
 pub const GROUP: &str = "consumer.override.group.id";
 
-/// The usual names of Kafka's and Strimzi's other config providers. The workers would pass a
+/// The usual names of other config providers, and a typo of ours. The workers would pass a
 /// reference to them on as a literal text.
-const FOREIGN_PROVIDERS: [&str; 5] = ["configmaps", "dir", "directory", "env", "file"];
+const FOREIGN_PROVIDERS: &str = "configmap configmaps dir directory env file k8s secret strimzidir \
+    strimzienv strimzifile strimzisecrets vault";
 
 pub(super) type Config = BTreeMap<String, String>;
 
@@ -38,7 +39,7 @@ pub enum Piece<'a> {
 /// Splits a value at its references. They may name their own `namespace`, as Strimzi's do.
 pub fn pieces<'a>(value: &'a str, namespace: &str) -> Result<Vec<Piece<'a>>, String> {
     let is_used = |provider: &&str| value.contains(&format!("${{{provider}:"));
-    if let Some(provider) = FOREIGN_PROVIDERS.into_iter().find(is_used) {
+    if let Some(provider) = FOREIGN_PROVIDERS.split(' ').find(is_used) {
         return Err(format!(
             "the workers have no config provider {provider}: write ${{secrets:NAME:KEY}}"
         ));

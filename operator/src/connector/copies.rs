@@ -3,12 +3,20 @@
 //! A config names a file, and a file never changes. So a new value is a new config: the workers
 //! validate it, and restart the connector's tasks for it, but no worker restarts.
 //!
-//! Invariant: a file stays while a config on the workers names it.
+//! Invariants:
+//! - A file stays while a config on the workers names it.
+//! - A task whose file is missing fails. Kafka's FileConfigProvider ensures that, whereas its
+//!   DirectoryConfigProvider would give the task the reference as its value.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use futures_util::{StreamExt, stream};
+use odradek_text::properties;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::config::{Config, Piece, check_resolved, mistake, pieces};
 use crate::{
@@ -25,6 +33,11 @@ use crate::{
 
 /// The file with a digest of the names of all others. The kubelet replaces all files at once.
 const VERSION: &str = "version";
+
+/// The only key of each file.
+const KEY: &str = "value";
+/// A file outlasts its last config by this time, because tasks get a new config later.
+const LINGER: Duration = Duration::from_mins(10);
 
 const VALUE_BYTES_MAX: usize = 64 << 10;
 /// A Secret holds 1 MiB.
@@ -83,7 +96,10 @@ async fn read_source(
     }
 }
 
-/// The files, by name.
+/// When a config last named each file.
+pub(super) type LastNamed = BTreeMap<String, Instant>;
+
+/// The values in the files, by name.
 pub(super) struct Copies {
     files: BTreeMap<String, String>,
     /// Those that the configs of this reconciliation name.
@@ -94,7 +110,10 @@ impl Copies {
     pub(super) fn read(secret: Option<&Value>) -> Self {
         let keys = secret.and_then(|it| it["data"].as_object()).into_iter();
         let names = keys.flat_map(|it| it.keys()).filter(|it| *it != VERSION);
-        let files = names.filter_map(|it| Some((it.clone(), entry(secret?, it)?)));
+        let files = names.filter_map(|it| {
+            let only = properties::parse(&entry(secret?, it)?).ok()?.pop()?;
+            Some((it.clone(), only.value))
+        });
         Self {
             files: files.collect(),
             wanted: BTreeSet::new(),
@@ -137,8 +156,10 @@ impl Copies {
         let source = json!([metadata["uid"], metadata["resourceVersion"], key]);
         let name = found.map_or_else(|| fingerprint(&source.to_string()), |it| it.0.clone());
         let others = self.files.iter().filter(|(other, _)| **other != name);
-        let bytes: usize = others.map(|(name, it)| name.len() + it.len()).sum();
-        if BYTES_MAX < bytes + text.len() {
+        let bytes: usize = others
+            .map(|(name, it)| name.len() + content(it).len())
+            .sum();
+        if BYTES_MAX < bytes + content(text).len() {
             let message = "the values of all connectors' Secrets together would exceed 1 MB: use \
                            another KafkaConnect";
             return Err(Hindrance::permanent("NoSecret", message));
@@ -158,20 +179,25 @@ impl Copies {
         lines.iter().fold(text.to_owned(), hide)
     }
 
-    /// The Secret with the files that are wanted, `sent` to the workers or `running` there, and its
-    /// version.
-    pub(super) fn document(&self, running: &Connectors, sent: &[&Config]) -> (Value, String) {
-        let running = running.values().flat_map(|it| it.info.config.values());
-        let values = running
-            .flatten()
-            .chain(sent.iter().flat_map(|it| it.values()));
-        let referring: Vec<_> = values.filter(|it| refers(it)).collect();
-        let is_named = |name: &str| referring.iter().any(|it| it.contains(name));
-        let kept = (self.files.iter()).filter(|it| self.wanted.contains(it.0) || is_named(it.0));
+    /// The Secret with the files that are wanted or `running` on the workers, or lately were, and
+    /// its version.
+    pub(super) fn document(&self, running: &Connectors, last: &mut LastNamed) -> (Value, String) {
+        let values = running.values().flat_map(|it| it.info.config.values());
+        let referring: Vec<_> = values.flatten().filter(|it| refers(it)).collect();
+        last.retain(|it, _| self.files.contains_key(it));
+        for name in self.files.keys() {
+            let is_named =
+                self.wanted.contains(name) || referring.iter().any(|it| it.contains(name));
+            if is_named || !last.contains_key(name) {
+                last.insert(name.clone(), Instant::now());
+            }
+        }
+        let kept = (self.files.iter()).filter(|it| last[it.0].elapsed() < LINGER);
         let names: Vec<_> = kept.clone().map(|(name, _)| name).collect();
         let version = fingerprint(&json!(names).to_string());
-        let files = kept.map(|(name, text)| (name.as_str(), encode(text)));
-        let data = Value::from_iter(files.chain([(VERSION, encode(&version))]));
+        let files = kept.map(|(name, text)| (name.as_str(), text));
+        let files = files.chain([(VERSION, &version)]);
+        let data = Value::from_iter(files.map(|(name, it)| (name, encode(&content(it)))));
         (json!({ "data": data }), version)
     }
 }
@@ -192,8 +218,22 @@ fn text(secret: &Value, name: &str, key: &str) -> Result<String, Hindrance> {
     Err(Hindrance::permanent("NoSecret", message))
 }
 
+/// A properties file in UTF-8 that keeps every character of the value.
+fn content(value: &str) -> String {
+    let escaped = value
+        .replace('\\', "\\\\")
+        .replace('\n', "\\n")
+        .replace('\r', "\\r");
+    let guard = if value.starts_with([' ', '\t', '\x0c']) {
+        "\\"
+    } else {
+        ""
+    };
+    format!("{KEY}={guard}{escaped}")
+}
+
 fn reference(file: &str) -> String {
-    format!("${{{SECRETS_PROVIDER}:{SECRETS_FOLDER}:{file}}}")
+    format!("${{{SECRETS_PROVIDER}:{SECRETS_FOLDER}/{file}:{KEY}}}")
 }
 
 /// The reference that a worker resolves to the version of its files.
@@ -204,4 +244,19 @@ pub(super) fn version_reference() -> String {
 /// Whether a value names a file.
 pub(super) fn refers(value: &str) -> bool {
     value.contains(SECRETS_FOLDER)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_file_keeps_every_character_of_its_value(value in "[ \t\x0c\r\n\\\\#=:uné]{1,6}") {
+            let secret = json!({ "data": { "a": encode(&content(&value)) } });
+            prop_assert_eq!(&Copies::read(Some(&secret)).files["a"], &value);
+        }
+    }
 }

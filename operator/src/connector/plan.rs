@@ -32,7 +32,7 @@ pub(super) fn is_owned(connector: &Connector, owner: &str) -> bool {
     connector.info.config.get(OWNER) == Some(&Some(owner.to_owned()))
 }
 
-pub(super) fn has_config(connector: &Connector, config: &Config) -> bool {
+fn has_config(connector: &Connector, config: &Config) -> bool {
     let present = connector.info.config.iter();
     (present.map(|(key, it)| (key, it.as_ref()))).eq(config.iter().map(|(key, it)| (key, Some(it))))
 }

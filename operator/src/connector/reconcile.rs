@@ -14,7 +14,7 @@ use serde::Deserialize;
 use super::{
     changes::{Attempt, Changes},
     config::{self, Config},
-    copies::{self, Copies, Sources},
+    copies::{self, Copies, LastNamed, Sources},
     plan::{self, Change},
     status::{self, Observed},
 };
@@ -46,6 +46,7 @@ type Resource = Arc<Stored<KafkaConnector>>;
 #[derive(Debug, Default)]
 pub struct Memory {
     changes: Changes,
+    files: LastNamed,
     /// The serving processes of workers, each with the last version of the files that it had.
     versions: BTreeMap<String, Option<String>>,
 }
@@ -102,20 +103,15 @@ impl<'a, B> Pass<'a, B> {
         // The older connectors get the room for their Secrets.
         works.sort_by_key(|it| (it.resource.creation_timestamp(), it.name.clone()));
         let (copies, version) = Box::pin(self.copy(&store, &mut works, listed, memory)).await?;
-        self.meet_workers(memory);
-        let awaits_files = |work: &Work<'_>| {
-            work.config.as_ref().is_ok_and(|config| {
-                needs_files(config) && work.present.is_none_or(|it| !plan::has_config(it, config))
-            })
-        };
-        let has_files = !works.iter().any(awaits_files)
+        let has_new_worker = self.meet_workers(memory);
+        let has_files = !(works.iter()).any(|it| it.config.as_ref().is_ok_and(needs_files))
             || Box::pin(self.spread(&store, &version, memory)).await;
 
         let mut statuses = Vec::new();
         let mut is_busy = false;
         for work in &works {
             let mut status = earlier(work.resource);
-            if configured.contains(&work.name) {
+            if has_new_worker || configured.contains(&work.name) {
                 status::end_restarts(&mut status);
             }
             let hindrance = self.advance(work, &mut status, has_files, (rest, &copies), memory);
@@ -165,7 +161,7 @@ impl<'a, B> Pass<'a, B> {
         store: &Store<'_>,
         works: &mut [Work<'_>],
         listed: &Connectors,
-        memory: &Memory,
+        memory: &mut Memory,
     ) -> Result<(Copies, String), Hindrance> {
         let (kind, name) = (Kind::Secret.resource(), store.names.copies());
         let existing = store.own(&kind, &name).await?;
@@ -178,21 +174,25 @@ impl<'a, B> Pass<'a, B> {
                 work.config = copies.bind(config, &sources, &store.names.namespace);
             }
         }
-        let (document, version) = copies.document(listed, &memory.changes.sent());
+        let (document, version) = copies.document(listed, &mut memory.files);
         store.write(&kind, &name, document, existing).await?;
         Ok((copies, version))
     }
 
-    fn meet_workers(&self, memory: &mut Memory) {
+    /// Returns whether a worker has joined, which may have what a failed connector lacked.
+    fn meet_workers(&self, memory: &mut Memory) -> bool {
+        let knows_any = !memory.versions.is_empty();
         let serving = self.workers.serving().map(|(it, _)| it.process());
         let serving: BTreeSet<_> = serving.collect();
         memory.versions.retain(|it, _| serving.contains(it));
-        if memory.versions.len() < serving.len() {
+        let has_new = memory.versions.len() < serving.len();
+        if has_new {
             memory.changes.forget_failures();
         }
         for process in serving {
             memory.versions.entry(process).or_default();
         }
+        knows_any && has_new
     }
 
     /// Whether all serving workers have this version of the files. The kubelet looks for new files

@@ -40,6 +40,16 @@ async fn an_unchanged_connector_gets_no_request() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_task_that_starts_without_its_files_fails_and_gets_them() {
+    let mut pipes = with_orders().await;
+    pipes.kill_operator();
+    pipes.world.server.delete(COPIES);
+    pipes.workers.kill("pipes-worker-1");
+    pipes.until("orders", "TaskFailed").await;
+    pipes.until("orders", "Running").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_changed_secret_reaches_the_task_and_restarts_no_worker() {
     let mut pipes = with_orders().await;
     let pods = pipes.pod_uids();
@@ -52,6 +62,7 @@ async fn a_changed_secret_reaches_the_task_and_restarts_no_worker() {
         ["PUT /connectors/orders/config"]
     );
     assert_eq!(pipes.pod_uids(), pods);
+    pipes.run(600).await;
     let files = pipes.world.server.get(COPIES).unwrap()["data"].take();
     assert_eq!(
         files.as_object().unwrap().len(),

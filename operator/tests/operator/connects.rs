@@ -145,6 +145,32 @@ async fn a_bad_image_stops_one_worker_and_its_correction_restarts_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_roll_stops_at_a_worker_that_cannot_run_a_connector() {
+    for (image, cause) in [
+        ("bare", "lacks a.SourceConnector"),
+        ("kafka:2", "has failed"),
+    ] {
+        let mut pipes = Pipes::new().await;
+        pipes.put_connector("orders", json!({ "fails": "after a restart too" }));
+        pipes.until("orders", "Running").await;
+        let first = pipes.pod_uids().remove(0);
+        pipes.change("pipes", json!({ "image": image }));
+        pipes.until("pipes", "WorkersStarting").await;
+        pipes.run(10).await;
+        if image != "bare" {
+            pipes
+                .workers
+                .edit("orders", |it| it.failure = Some("Error".to_owned()));
+        }
+        pipes.run(200).await;
+        assert!(pipes.until("pipes", "WorkerFailing").await.contains(cause));
+        pipes.change("pipes", json!({ "image": "kafka:1" }));
+        pipes.until("pipes", "WorkersReady").await;
+        assert_eq!(pipes.pod_uids()[0], first);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn new_credentials_restart_every_worker() {
     let mut pipes = Pipes::new().await;
     for secret in ["pipes-workers", "pipes-workers-ca"] {

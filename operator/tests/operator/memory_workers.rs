@@ -60,7 +60,8 @@ impl Connector {
 struct Process {
     uid: Value,
     started: Instant,
-    is_broken: bool,
+    /// `broken` never serves, and `bare` has no plugin.
+    image: Value,
     /// The mounted Secret, and the pod's annotations when the kubelet last read it.
     files: (Value, Value),
 }
@@ -121,7 +122,7 @@ impl MemoryWorkers {
                 Process {
                     uid: metadata["uid"].clone(),
                     started: Instant::now(),
-                    is_broken: pod["spec"]["containers"][0]["image"] == "broken",
+                    image: pod["spec"]["containers"][0]["image"].clone(),
                     files: Default::default(),
                 }
             });
@@ -164,15 +165,16 @@ impl MemoryWorkers {
 
 impl Process {
     fn serves(&self) -> bool {
-        !self.is_broken && START <= self.started.elapsed()
+        self.image != "broken" && START <= self.started.elapsed()
     }
 
-    /// As in Connect, a reference to a missing file stays as it is.
+    /// A reference to a missing file stays as it is, and fails a task.
     fn resolve(&self, text: &str) -> String {
         let files = self.files.0["data"].as_object().into_iter().flatten();
         files.fold(text.to_owned(), |text, (name, _)| {
-            let reference = format!("${{odradek-secrets:/odradek.private/secrets:{name}}}");
-            text.replace(&reference, &entry(&self.files.0, name).unwrap())
+            let reference = format!("${{odradek-secrets:/odradek.private/secrets/{name}:value}}");
+            let content = entry(&self.files.0, name).unwrap();
+            text.replace(&reference, content.strip_prefix("value=").unwrap())
         })
     }
 }
@@ -193,6 +195,11 @@ impl State {
         match (call.method.as_str(), &parts[..]) {
             ("GET", ["health"]) => return Ok((200, Value::Null)),
             ("GET", ["connectors", _]) => return Ok((200, self.list())),
+            ("GET", ["connector-plugins", _]) => {
+                let plugin =
+                    (process.image != "bare").then(|| json!({ "class": "a.SourceConnector" }));
+                return Ok((200, Value::from_iter(plugin)));
+            }
             ("PUT", ["connector-plugins", ..]) => {
                 return refusal(
                     500,
@@ -252,6 +259,11 @@ impl State {
                 .filter(|it| it.0.elapsed() < DELAY);
             if left.is_none() && !serving.contains(&it.worker) {
                 it.worker.clone_from(&serving[0]);
+            }
+            let process = self.processes.get(&it.worker).filter(|it| it.serves());
+            if process.is_some_and(|own| own.resolve(&it.config.to_string()).contains("${odradek"))
+            {
+                it.failure = Some("ConfigException: Could not read properties".to_owned());
             }
             let instance = |failure: Option<&str>| {
                 let state = match (left, failure) {
