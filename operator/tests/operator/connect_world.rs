@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
 use super::{
-    api_server::merge,
+    api_server::{ApiServer, merge},
     memory_workers::{MemoryWorkers, now},
     operator,
     topic_world::{message, reason},
@@ -30,6 +30,22 @@ pub(crate) fn path(name: &str) -> String {
         "kafkaconnectors"
     };
     format!("{GROUP}/{plural}/{name}")
+}
+
+pub(crate) fn put(server: &ApiServer, name: &str, spec: &Value) {
+    let path = path(name);
+    let kind = if name == "pipes" {
+        "KafkaConnect"
+    } else {
+        "KafkaConnector"
+    };
+    let resource = json!({
+        "apiVersion": "kafka.odradek.io/v1alpha1",
+        "kind": kind,
+        "metadata": { "name": name },
+        "spec": spec,
+    });
+    server.put(path.rsplit_once('/').unwrap().0, resource);
 }
 
 pub(crate) struct Pipes {
@@ -55,33 +71,15 @@ impl Pipes {
         };
         let mut spec = json!({ "cluster": "demo", "image": "kafka:1", "secrets": ["database"] });
         merge(&mut spec, changes);
-        pipes.put("pipes", &spec);
+        put(&pipes.world.server, "pipes", &spec);
         pipes.set_password("hunter-1");
         pipes
-    }
-
-    fn put(&self, name: &str, spec: &Value) {
-        let path = path(name);
-        let kind = if name == "pipes" {
-            "KafkaConnect"
-        } else {
-            "KafkaConnector"
-        };
-        let resource = json!({
-            "apiVersion": "kafka.odradek.io/v1alpha1",
-            "kind": kind,
-            "metadata": { "name": name },
-            "spec": spec,
-        });
-        self.world
-            .server
-            .put(path.rsplit_once('/').unwrap().0, resource);
     }
 
     pub(crate) fn put_connector(&self, name: &str, config: Value) {
         let mut spec = json!({ "connect": "pipes", "class": "Source" });
         spec["config"] = config;
-        self.put(name, &spec);
+        put(&self.world.server, name, &spec);
     }
 
     pub(crate) fn change(&self, name: &str, spec: Value) {

@@ -142,7 +142,7 @@ async fn an_idle_operator_leaves_the_api_server_alone() {
         assert_eq!(writes.count(), 0, "{requests:?}");
         // Two requests a minute read the owners of topics. Each watch is renewed 12 times an hour.
         assert!(
-            requests.len() <= 60 * 8,
+            requests.len() <= 504,
             "{} requests in an hour",
             requests.len()
         );

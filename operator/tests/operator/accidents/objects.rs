@@ -10,7 +10,7 @@ use crate::{
     brokers::MemoryBrokers,
     buckets::bucket,
     cert_manager::issue,
-    definitions,
+    connect_world, definitions,
     handshakes::{Company, secret},
     routes::listener,
     topic_world,
@@ -27,6 +27,8 @@ KafkaCluster: [kafkaclusters/demo, {spec: {config: {listeners: x}}}]
 KafkaTopic: [kafkatopics/orders, {spec: {partitions: 1}}]
 KafkaUser: [kafkausers/alice, {spec: {authentication: tls}}]
 KafkaMirror: [kafkamirrors/move, {spec: {paused: true}}]
+KafkaConnect: [kafkaconnects/pipes, {spec: {config: {group.id: x}}}]
+KafkaConnector: [kafkaconnectors/copy, {spec: {connect: other}}]
 CRD of topics: [customresourcedefinitions/kafkatopics.kafka.odradek.io, {spec: {names: {}}}]
 StatefulSet: [statefulsets/demo-broker, {spec: {updateStrategy: {type: RollingUpdate}}}]
 Pod: [pods/demo-broker-1, {metadata: {labels: {kafka.odradek.io/cluster: null}}}]
@@ -98,6 +100,14 @@ pub(super) fn rows_of_pool(pool: &str) -> BTreeMap<String, (String, Value)> {
 pub(super) fn provoke(world: &World, object: &str) -> bool {
     match object {
         "kafkamirrors/move" => crate::mirrors::put(&world.server, "move", &json!({})),
+        // It has no workers: `transitions::connect` has their accidents.
+        "kafkaconnects/pipes" | "kafkaconnectors/copy" => {
+            let kafka = json!({ "bootstrapServers": "other:9092" });
+            let connect = json!({ "externalKafka": kafka, "image": "kafka:1", "replicas": 0 });
+            connect_world::put(&world.server, "pipes", &connect);
+            let connector = json!({ "connect": "pipes", "class": "Source" });
+            connect_world::put(&world.server, "copy", &connector);
+        }
         "secrets/demo-kafka-ca-previous" => {
             world.server.delete(&format!("{SECRETS}/demo-kafka-ca"));
         }

@@ -211,7 +211,7 @@ impl Judge {
                     "{user_name} is sent to {servers}"
                 );
                 let secret = secret_of(&self.start, user);
-                let is_same = secret["data"] == secret_of(objects, user)["data"];
+                let is_same = fixed_entries(secret) == fixed_entries(secret_of(objects, user));
                 ensure!(
                     is_same || !keeps_roots,
                     "the Secret of {user_name} has changed"
@@ -431,4 +431,14 @@ pub(super) fn budget(objects: &Objects) -> (i64, i64) {
             .or_else(|| it["spec"]["minAvailable"].as_i64())
     });
     ((ready - needed.unwrap_or(0).max(0)).max(0), ready)
+}
+
+/// The entries of a user's Secret, with only the fixed part of its address.
+fn fixed_entries(secret: &Value) -> Vec<(&String, String)> {
+    let read = |key: &str| entry(secret, key).unwrap_or_default();
+    let servers = read("bootstrap.servers");
+    let fixed = fixed_part(&servers);
+    let keys = secret["data"].as_object().into_iter().flatten();
+    keys.map(|(key, _)| (key, read(key).replace(&servers, fixed)))
+        .collect()
 }
