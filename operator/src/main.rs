@@ -158,7 +158,9 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
         election.win().await;
         tracing::info!("leading");
         tokio::select! {
-            () = run::reconcile_all(&scope, context, metrics, workers) => bail!("the watches ended"),
+            () = run::reconcile_all(&scope, context, metrics, workers) => {
+                bail!("the watches ended")
+            }
             lost = election.keep() => Err(lost.into()),
         }
     };

@@ -34,7 +34,7 @@ const STUCK: [&str; 6] = [
     "RunContainerError",
 ];
 
-/// What earlier reconciliations have seen of the workers.
+/// The observations of earlier reconciliations.
 #[derive(Debug, Default)]
 pub struct Health {
     /// When each process of a worker last passed its health check.

@@ -102,7 +102,7 @@ pub(super) type LastNamed = BTreeMap<String, Instant>;
 /// The values in the files, by name.
 pub(super) struct Copies {
     files: BTreeMap<String, String>,
-    /// Those that the configs of this reconciliation name.
+    /// The files that the configs of this reconciliation name.
     wanted: BTreeSet<String>,
 }
 

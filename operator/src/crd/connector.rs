@@ -84,7 +84,7 @@ pub struct KafkaConnectorSpec {
     pub config: BTreeMap<String, Scalar>,
 }
 
-/// What a connector should do.
+/// The wanted state of a connector.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub enum TargetState {

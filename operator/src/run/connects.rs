@@ -85,7 +85,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
     }
 }
 
-/// What one reconciliation of a KafkaConnect leaves for the next.
+/// The state that one reconciliation of a KafkaConnect leaves for the next.
 #[derive(Default)]
 struct Memory {
     health: Health,
@@ -105,7 +105,7 @@ struct Group {
 /// The generation of each resource, by its UID.
 type Version = BTreeMap<Option<String>, Option<i64>>;
 
-/// Groups the resources by KafkaConnect. Those that are being deleted count as deleted.
+/// Groups the resources by KafkaConnect. A resource that is being deleted counts as deleted.
 fn groups(
     clusters: &Cache<KafkaCluster>,
     connects: &Cache<Stored<KafkaConnect>>,

@@ -168,7 +168,8 @@ impl<'a> Budgets<'a> {
             return Err(format!(
                 "this namespace would use {}: ask for fewer partitions or a lower retention.bytes \
                  and segment.bytes, delete other topics, or ask the cluster's owner to raise \
-                 spec.allowedNamespaces.budgets. A deleted topic counts until its grace period ends",
+                 spec.allowedNamespaces.budgets. A deleted topic counts until its grace period \
+                 ends",
                 excesses.join(" and ")
             ));
         }
@@ -216,7 +217,7 @@ impl<'a> Budgets<'a> {
         self.cluster.budget(namespace)
     }
 
-    /// What a topic uses now, and its bound if it exists.
+    /// The present usage of a topic, and its bound if it exists.
     fn present(&self, name: &str) -> (Usage, Option<Bound>) {
         (self.shape(name)).map_or_default(|it| (self.usage(name, it), Some(self.bound(it))))
     }

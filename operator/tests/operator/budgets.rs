@@ -161,7 +161,8 @@ proptest! {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let mut world = topic_world::World::new();
-            let budget = json!({ "namespace": "shop", "topics": 3, "partitions": 8, "storage": "200Mi" });
+            let budget =
+                json!({ "namespace": "shop", "topics": 3, "partitions": 8, "storage": "200Mi" });
             allow(&world, "budgets", json!([budget]));
             for batch in batches {
                 for (topic, partitions, size, replicas) in batch {
@@ -172,7 +173,8 @@ proptest! {
                 world.settle().await;
                 let existing = world.brokers.existing.lock();
                 let reserved = existing.partitions().map(|(at, it)| {
-                    let kept: u64 = existing.configs[&*at.topic]["retention.bytes"].parse().unwrap();
+                    let kept = &existing.configs[&*at.topic]["retention.bytes"];
+                    let kept: u64 = kept.parse().unwrap();
                     (kept + MIB) * it.replicas.len() as u64
                 });
                 assert!(reserved.sum::<u64>() <= 200 * MIB);

@@ -71,7 +71,7 @@ pub(crate) struct State {
     pub(crate) connectors: BTreeMap<String, Connector>,
     /// All changes, as method and path.
     pub(crate) changes: Vec<String>,
-    /// So many changes get the status 409.
+    /// The number of changes that get the status 409.
     pub(crate) rebalances: usize,
     /// When each worker last left, and whether it could write the states of its tasks.
     pub(crate) left: BTreeMap<String, (Instant, bool)>,

@@ -3,12 +3,13 @@
 //! The new workers take over only the topic with the offsets. With the old group and config topic
 //! they would join Strimzi's workers, and find connectors that the operator must leave alone.
 
+use std::collections::BTreeSet;
+
 use odradek_operator::connect::{CONTAINER, config::why_reserved};
 use serde_json::{Value, json};
 
 use super::{
     config,
-    connector::Needs,
     metadata::{self, Target},
     source::{Field, Source, copy, put},
     user,
@@ -22,6 +23,14 @@ const EXACTLY_ONCE: &str = "exactly.once.source.support";
 pub(super) struct Old<'a> {
     pub(super) cluster: &'a str,
     pub(super) sources: &'a [Source],
+}
+
+/// The needs that connectors have of their KafkaConnect.
+#[derive(Debug, Default)]
+pub(super) struct Needs {
+    pub(super) secrets: BTreeSet<String>,
+    /// The consumer groups of sinks.
+    pub(super) groups: Vec<String>,
 }
 
 pub(super) fn convert(source: &Source, old: Old<'_>, target: Target<'_>, needs: Needs) -> Value {

@@ -3,25 +3,17 @@
 //! The result is stopped. Beside Strimzi's connector, or before the offsets have arrived, it would
 //! copy records a second time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use odradek_operator::connector::config::{GROUP, Piece, check_clients, is_sink, pieces};
 use serde_json::{Value, json};
 
 use super::{
     config,
-    connect::{self, Old},
+    connect::{self, Needs, Old},
     metadata::{CLUSTER_LABEL, Target},
     source::{Source, put},
 };
-
-/// What connectors need of their KafkaConnect.
-#[derive(Debug, Default)]
-pub(super) struct Needs {
-    pub(super) secrets: BTreeSet<String>,
-    /// The consumer groups of sinks.
-    pub(super) groups: Vec<String>,
-}
 
 /// `needs` is by the name of the KafkaConnect.
 pub(super) fn convert(

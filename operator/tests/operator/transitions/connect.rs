@@ -25,8 +25,11 @@ const EDITS: &str = r"
 - [pipes, {secrets: [database, other], acls: [{resource: topic, name: a, operations: [Read]}]}]
 - [pipes, {acls: [{resource: topic, prefix: b, operations: [All], deny: true, host: '*'}]}]
 - [pipes, {plugins: [{name: a, image: 'a:1', path: /a}], config: {plugin.path: /b}}]
-- [pipes, {jvmOptions: [-Xss1m], podTemplate: {spec: {containers: [{name: worker, env: [{name: A, value: 1}]}]}}}]
-- [pipes, {resources: {requests: &some {cpu: 1, memory: 1Gi, ephemeral-storage: 1Gi}, limits: *some}}]
+- - pipes
+  - jvmOptions: [-Xss1m]
+    podTemplate: {spec: {containers: [{name: worker, env: [{name: A, value: 1}]}]}}
+- - pipes
+  - resources: {requests: &some {cpu: 1, memory: 1Gi, ephemeral-storage: 1Gi}, limits: *some}
 - [orders, {state: paused}]
 - [orders, {state: stopped}]
 - [orders, {state: running, tasksMax: 2, class: Other}]

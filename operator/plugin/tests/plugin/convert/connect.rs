@@ -10,7 +10,10 @@ spec:
   replicas: 2
   bootstrapServers: old-kafka-bootstrap:9093
   tls: {trustedCertificates: [{secretName: ca, certificate: ca.crt}]}
-  authentication: {type: scram-sha-512, username: worker, passwordSecret: {secretName: worker, password: password}}
+  authentication:
+    type: scram-sha-512
+    username: worker
+    passwordSecret: {secretName: worker, password: password}
   build: {output: {type: docker, image: 'pipes:1'}, plugins: []}
   jvmOptions: {-Xmx: 2g, -XX: {UseG1GC: true}}
   config: {group.id: pipes, offset.storage.topic: progress, config.providers: 'secrets,vault'}
@@ -83,7 +86,10 @@ fn workers_of_another_kafka_keep_it() {
         "
         bootstrapServers: 'old-kafka-bootstrap:9093'
         tls: {authority: {secret: ca, key: ca.crt}}
-        sasl: {mechanism: SCRAM-SHA-512, userName: worker, passwordSecret: {name: worker, key: password}}",
+        sasl:
+          mechanism: SCRAM-SHA-512
+          userName: worker
+          passwordSecret: {name: worker, key: password}",
     );
 }
 
