@@ -178,6 +178,7 @@ async fn a_damaged_compacted_log_does_not_replace_its_backup() {
     }
     bucket.repair();
     broker.set("log.cleaner.enable", "false");
+    broker.allow_error("records are damaged");
     broker.allow_error("corrupt");
     broker.start_again();
     tier_when(&broker, "the upload is refused", |it| {
