@@ -134,7 +134,7 @@ fn type_of<'a>(variable: &str, source: &'a str) -> Option<&'a str> {
 }
 
 /// Labels are the fields of a struct, or an array of pairs in a variable `labels`: the first one
-/// `after` the declaration, or else the first one of the file.
+/// `after` the declaration, or else the first one of the file, with the length of the type.
 fn labels(rust_type: &str, source: &str, after: &str) -> Option<Vec<String>> {
     const PAIR: &str = r#"\("(\w+)", "#;
     let has_labels = rust_type.contains("Family") || rust_type.starts_with("MetricType::");
@@ -144,7 +144,9 @@ fn labels(rust_type: &str, source: &str, after: &str) -> Option<Vec<String>> {
         Some(fields) => all(r"(?m)^ +(\w+): ", fields),
         None if has_labels => {
             let arrays = [after, source].map(|text| all(r"let labels = \[([^;]*)", text));
-            all(PAIR, arrays.concat().first()?)
+            let length = all(r"; (\d+)\]", rust_type).pop();
+            let mut sets = arrays.into_iter().flatten().map(|it| all(PAIR, it));
+            sets.find(|set| length.is_none_or(|it| it.parse() == Ok(set.len())))?
         }
         None if rust_type.contains("Info") => all(PAIR, rust_type),
         None => Vec::new(),
