@@ -301,6 +301,8 @@ async fn a_truncation_lowers_the_end_of_the_compacted_part_also_in_its_file() {
         partition.leader = 2;
         partition.leader_epoch += 1;
     });
+    // Until then broker 2 could still copy the log that it is to replace.
+    until(|| !old.is_leader()).await;
     come_back(&cluster, 2);
     until(|| old.view().log_end_offset() == 1 && old.cleaned_to() <= 1).await;
     assert!(!stored().contains("t 0 5\n"), "{}", stored());
