@@ -1,5 +1,6 @@
 //! Lets the followers get all acknowledged records, before a leader that still runs gives up its
-//! role. With `acks=1`, an in-sync follower may lack some, because its disk or link is slow.
+//! role. With `acks=1` and write caching, an in-sync follower may lack some, because its disk or
+//! link is slow.
 //!
 //! The leader stops acknowledging such records, and waits for its followers. A follower that needs
 //! too long leaves the ISR, so that the election chooses another one.

@@ -385,7 +385,7 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> RunOutcome {
             } else if arguments.sick_disk {
                 sick_disk::run(cluster)
             } else if arguments.elections {
-                elections::run(cluster, seed % 2 == 1)
+                elections::run(cluster, seed)
             } else if arguments.blackouts {
                 blackouts::run(cluster)
             } else {

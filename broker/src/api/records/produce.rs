@@ -614,7 +614,8 @@ mod tests {
                 bytes: 0,
                 is_confirmed: true,
             };
-            let answer = enqueued.finish(&[], Ok(RequiredAcks::Leader), deadline);
+            // The other replica never fetches, so there is no acknowledgement to wait for.
+            let answer = enqueued.finish(&[], Ok(RequiredAcks::None), deadline);
             assert_eq!(respond(0, answer.await).error_code, expected);
         }
     }

@@ -1,4 +1,4 @@
-//! Changes that people plan lose no record: an election, and a reassignment.
+//! A change of the leader loses no record with `acks=1`: a failover, an election, a reassignment.
 
 use tokio::time::timeout;
 
@@ -9,9 +9,34 @@ use super::{
 };
 use crate::replica::test_support::{enqueue, records, until};
 
+/// Lets `acks=1` be answered before the followers have the records.
+const WRITE_CACHING: &str = "log.write.caching=true";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn acks_1_waits_for_the_isr_unless_the_topic_has_write_caching() {
+    let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+    let caching = ("write.caching", "true");
+    let topics: [(_, &[_], _); 3] = [
+        ("default", &[], false),
+        ("caching", &[caching], true),
+        ("flushed", &[caching, ("flush.messages", "1")], false),
+    ];
+    for (topic, configs, is_early) in topics {
+        cluster.create(topic, &ALL, configs).await;
+        let leader = cluster.replica(1, topic);
+        produce_soon(&leader, "a").await;
+        cluster.network.isolate(2, true);
+        let in_log = enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
+        until(|| cluster.replica(3, topic).view().log_end_offset() == 2).await;
+        assert_eq!(leader.acknowledge_early(&in_log), is_early, "{topic}");
+        cluster.network.isolate(2, false);
+        until(|| leader.acknowledge_early(&in_log)).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_without_acknowledged_records_leaves_the_isr_before_an_election() {
-    let cluster = Cluster::start("").await;
+    let cluster = Cluster::start(WRITE_CACHING).await;
     cluster
         .create("t", &ALL, &[("min.insync.replicas", "2")])
         .await;
@@ -65,7 +90,8 @@ async fn a_new_replica_has_the_old_records_on_its_disk_before_it_joins_the_isr()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_change_that_ends_a_move_cannot_elect_a_follower_without_acknowledged_records() {
-    let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+    let config = format!("{WRITE_CACHING}\nreplica.lag.time.max.ms=3600000");
+    let cluster = Cluster::start(&config).await;
     cluster.create("t", &[1, 2], &[]).await;
     let leader = cluster.replica(1, "t");
     produce_soon(&leader, "a").await;

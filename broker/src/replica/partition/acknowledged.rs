@@ -1,8 +1,8 @@
 //! The records that a leader acknowledges before their commit, with `acks=1`.
 //!
 //! **Invariants:**
-//! - On a relayed topic and during a hand-over, each in-sync replica has a record before it is
-//!   acknowledged.
+//! - Each in-sync replica has a record before it is acknowledged. Only a direct topic with write
+//!   caching gives that up, and not during a hand-over.
 //! - An acknowledgement notes its offset and then looks for a hand-over. A hand-over begins and
 //!   then reads the offsets. So at least one of the two sees the other.
 
@@ -24,13 +24,14 @@ impl PartitionServices {
 
 impl Partition {
     /// Call this before `records` are acknowledged without a commit. `false` means that the
-    /// acknowledgement must wait for the ISR: the leader may be about to be replaced, or its
-    /// followers are always behind, because the topic is relayed.
+    /// acknowledgement must wait for the ISR.
     pub(crate) fn acknowledge_early(&self, records: &InLog) -> bool {
         let end = records.appended.last_offset + 1;
         // Below `min.insync.replicas` there is no commit to wait for.
         let isr_has = || self.state(|it| it.leading().is_some_and(|it| it.isr_has_reached(end)));
-        let may = || !(self.is_relayed() || self.services.is_handing_over()) || isr_has();
+        // The followers of a relayed topic are always behind, so each failover would lose records.
+        let takes_risk = !self.config().syncs_each_append() && !self.is_relayed();
+        let may = || (takes_risk && !self.services.is_handing_over()) || isr_has();
         if !may() {
             return false;
         }

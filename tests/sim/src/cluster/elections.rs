@@ -1,7 +1,7 @@
 //! A producer with `acks=1` writes to a partition whose leader is replaced again and again, with
 //! `--elections`. The link between the leader and its successor is cut meanwhile, so that the
 //! successor is in sync and lacks records. The controllers are nodes of their own, so the cut
-//! fences nobody. In every second seed the topic is relayed, and its leaders also lose power.
+//! fences nobody. The seed chooses the [`Topic`].
 //!
 //! **Invariant:** no acknowledged record is lost.
 
@@ -41,18 +41,34 @@ enum Election {
     PowerLoss,
 }
 
+/// When the topic acknowledges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Topic {
+    /// Only a planned election must keep its records, so its leaders do not lose power.
+    Caching,
+    CachingAndRelayed,
+    Default,
+}
+
 /// Runs the seed to its end, or until a check fails.
-pub(crate) fn run(mut cluster: Cluster, is_relayed: bool) -> RunOutcome {
+pub(crate) fn run(mut cluster: Cluster, seed: u64) -> RunOutcome {
     use Election::{Drain, Move, PowerLoss, Preferred, Shrink, Shutdown};
     let mut elections = [Shutdown, Drain, Preferred, Shrink, Move].repeat(2);
-    cluster.settings = cluster.settings.for_elections();
+    let topic = match seed % 4 {
+        1 => Topic::CachingAndRelayed,
+        3 => Topic::Default,
+        _ => Topic::Caching,
+    };
+    cluster.settings = cluster.settings.for_elections(topic == Topic::Default);
     cluster.configure_hosts();
-    if is_relayed {
+    if topic == Topic::CachingAndRelayed {
         let settings = RelaySettings::DEFAULT_TIMES;
         let random = &mut cluster.world.random;
         let latency_ms = random.u64(..400);
         let store = RelayStore::new(random.fork(), latency_ms, settings.effective_wait_ms());
         cluster.connect_relay(settings, store);
+    }
+    if topic != Topic::Caching {
         elections.extend([PowerLoss; 3]);
     }
     for host in &mut cluster.hosts {
@@ -106,7 +122,8 @@ fn replace_leader(
     let now_ms = cluster.world.now_ms;
     let note = || format!("{election:?} of the hosts {hosts:?}");
     cluster.trace.note(now_ms, note);
-    if election != Election::PowerLoss {
+    // The followers of a relayed topic are behind without a cut.
+    if election != Election::PowerLoss || cluster.settings.relay.is_none() {
         cluster.network.cut(leader, successor);
         cluster.network.cut(successor, leader);
     }

@@ -150,11 +150,11 @@ impl Settings {
         }
     }
 
-    /// The same for brokers that sync, and controllers that can tell them of an election.
-    pub(super) fn for_elections(self) -> Self {
+    /// The same, with controllers that can tell the brokers of an election.
+    pub(super) fn for_elections(self, is_synced: bool) -> Self {
         Self {
             can_probe: true,
-            ..self.for_slow_disk(true)
+            ..self.for_slow_disk(is_synced)
         }
     }
 

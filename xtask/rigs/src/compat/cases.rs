@@ -26,7 +26,7 @@ pub(super) const CASES: &[Case] = &[
     case("produce-lz4", "the same with lz4"),
     case("produce-zstd", "the same with zstd"),
     case("acks-0", "records sent without acknowledgement arrive"),
-    case("acks-1", "records acknowledged by the leader alone arrive"),
+    case("acks-1", "records sent with acks=1 arrive"),
     case(
         "idempotent",
         "an idempotent producer's records arrive once and in order",

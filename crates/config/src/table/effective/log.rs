@@ -255,8 +255,9 @@ pub(super) const KEYS: &[Key] = &[
         "log.write.caching",
         Kind::Boolean,
         Some("false"),
-        "Odradek only: whether the broker acknowledges records before they are on its disk. That \
-         is faster, but a power loss of all replicas then loses acknowledged records. Internal \
+        "Odradek only: whether the broker acknowledges records before they are on its disk, and \
+         with `acks=1` before the followers have them. That is faster, but a power loss of all \
+         replicas then loses acknowledged records, as does a failover with `acks=1`. Internal \
          topics and dead-letter topics always sync. Topic key: `write.caching`.",
     )
     .while_running(),
