@@ -19,9 +19,9 @@ use crate::{
     replica::{partition::Partition, replicas::Replicas},
 };
 
-/// The first check comes at most this long after the start, so that records that expired while the
-/// broker was down are deleted soon.
-const FIRST_CHECK_AFTER_MAX: Duration = Duration::from_secs(30);
+/// The first check comes at most this long after the start. A machine may boot with a wrong clock,
+/// and NTP gets as long to correct that as to correct a jump.
+const FIRST_CHECK_AFTER_MAX: Duration = Duration::from_mins(5);
 
 /// Checks retention and removes files until `shutdown`.
 pub(super) async fn run(retention: &Retention<'_>, shutdown: &CancellationToken) {
