@@ -99,6 +99,7 @@ fn describe(
     };
     Ok(effective_config::of_topic(
         &in_force,
+        name,
         &own,
         topic.replication_factor(),
     ))

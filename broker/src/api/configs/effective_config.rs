@@ -13,7 +13,7 @@ use odradek_config::{
     security::ListenerKey,
     settings::Setting,
     table::{Key, Kind, Status, Update, accepted},
-    topic::{TOPIC_KEYS, TopicKey},
+    topic::{TOPIC_KEYS, TopicKey, WRITE_CACHING},
 };
 use odradek_metadata::{ConfigMap, redundancy::MinInSync};
 
@@ -75,13 +75,21 @@ impl EffectiveConfig {
 /// Every key of a topic that has these overrides and this replication factor, sorted by name.
 pub(in crate::api) fn of_topic(
     config: &Config,
+    name: &str,
     overrides: &ConfigMap,
     replicas: usize,
 ) -> Vec<EffectiveConfig> {
-    TOPIC_KEYS
-        .iter()
-        .map(|key| of_topic_key(config, overrides, key).with_replicas(replicas))
-        .collect()
+    let describe = |key: &'static TopicKey| {
+        let mut described = of_topic_key(config, overrides, key).with_replicas(replicas);
+        // Internal and dead-letter topics do not inherit it. Tools compare an override with their
+        // own, so that stays as it was set.
+        if key.name == WRITE_CACHING && described.source != SOURCE_TOPIC {
+            let log = config.topic_defaults.log_config_of(name, overrides);
+            described.value = Some(log.write_caching.to_string());
+        }
+        described
+    };
+    TOPIC_KEYS.iter().map(describe).collect()
 }
 
 fn of_topic_key(config: &Config, overrides: &ConfigMap, key: &'static TopicKey) -> EffectiveConfig {
@@ -313,7 +321,7 @@ mod tests {
             .iter()
             .map(|(key, value)| (Arc::from(*key), Arc::from(*value)))
             .collect();
-        of_topic(&config, &overrides, 1)
+        of_topic(&config, "t", &overrides, 1)
             .into_iter()
             .find(|found| found.name == name)
             .unwrap()
@@ -327,6 +335,16 @@ mod tests {
             .iter()
             .map(|place| (&*place.name, value(place), place.source))
             .collect()
+    }
+
+    #[test]
+    fn an_internal_topic_does_not_describe_the_write_caching_that_it_ignores() {
+        let config = Config::for_test(Path::new("/data"), "log.write.caching=true");
+        for (topic, expected) in [("t", "true"), ("__consumer_offsets", "false")] {
+            let all = of_topic(&config, topic, &ConfigMap::default(), 1);
+            let found = all.iter().find(|it| it.name == WRITE_CACHING).unwrap();
+            assert_eq!(found.value.as_deref(), Some(expected), "{topic}");
+        }
     }
 
     #[test]

@@ -134,7 +134,7 @@ fn new_topic(topic: CreatableTopic) -> NewTopic {
 
 fn succeeded(config: &Config, created: CreatedTopic, validate_only: bool) -> CreatableTopicResult {
     let replicas = created.replication_factor.unsigned_abs().into();
-    let configs = effective_config::of_topic(config, &created.configs, replicas)
+    let configs = effective_config::of_topic(config, &created.name, &created.configs, replicas)
         .into_iter()
         .map(described);
     CreatableTopicResult {
