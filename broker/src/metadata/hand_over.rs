@@ -35,7 +35,8 @@ impl Announcer {
         if timeout(NOTICE_TIME_MAX, join_all(each)).await.is_err() {
             tracing::warn!(
                 ?leaders,
-                "a leader has not confirmed an election, so records with acks=1 may be lost"
+                "a leader has not confirmed an election, so topics with write caching may lose \
+                 records with acks=1"
             );
         }
     }
@@ -59,8 +60,9 @@ impl Announcer {
                 tracing::warn!(
                     broker = %broker.id,
                     error = %ErrorChain(&error),
-                    "cannot announce an election, so records with acks=1 may be lost: \
-                     check inter.broker.listener.name and its security on this controller"
+                    "cannot announce an election, so topics with write caching may lose records \
+                     with acks=1: check inter.broker.listener.name and its security on this \
+                     controller"
                 );
             }
         }
