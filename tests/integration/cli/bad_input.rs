@@ -458,6 +458,9 @@ fn a_broker_that_is_not_there_is_told_by_every_tool_within_its_time() {
             let said = format!("{out}{error}");
             assert!(said.contains(&address), "{}: {said}", tool.name);
             assert_eq!(error.matches("Trying again.").count(), 1, "{said}");
+            if tool.name == "topics" {
+                assert!(out.contains("connect to 127.0.0.1"), "{out}");
+            }
         }
     });
 }

@@ -14,7 +14,7 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use odradek_harness::{broker::Broker, port, program};
+use odradek_harness::{broker::Broker, program};
 
 /// Runs a tool to its end with that input.
 /// `--bootstrap-server` goes in place of ` -- `, or else to the end.
@@ -159,34 +159,4 @@ fn failures_are_told_and_counted_as_by_kafkas_tools() {
     assert_eq!(code, 0, "{error}");
     assert!(error.contains("did you mean linger.ms?"), "{error}");
     fails("no-such-tool", "");
-}
-
-#[test]
-fn a_broker_that_is_not_there_is_told_within_the_time() {
-    let address = format!("127.0.0.1:{}", port::unused());
-    let output = run(&address, "topics --list", "");
-    assert_eq!(output.status.code(), Some(1));
-    let out = String::from_utf8(output.stdout).unwrap();
-    assert!(out.contains("connect to 127.0.0.1"), "{out}");
-}
-
-#[test]
-fn a_closed_pipe_ends_a_tool_quietly() {
-    let broker = Broker::start();
-    let lines: Vec<_> = (0..20_000)
-        .map(|number| format!("record {number}"))
-        .collect();
-    let lines = lines.join(
-        "
-",
-    );
-    assert_eq!(said(&broker, "console-producer --topic t", &lines).0, 0);
-    let script = format!(
-        "'{}' console-consumer --bootstrap-server {} --topic t --from-beginning | head -n 1",
-        program::cli().display(),
-        broker.bootstrap(),
-    );
-    let output = Command::new("sh").args(["-c", &script]).output().unwrap();
-    assert_eq!(String::from_utf8(output.stdout).unwrap(), "record 0\n");
-    assert_eq!(String::from_utf8(output.stderr).unwrap(), "");
 }

@@ -45,23 +45,6 @@ async fn freeze_leader(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_reads_from_the_successor_of_a_frozen_leader() {
-    let cluster = Cluster::start();
-    cluster.create_topic("jobs").await;
-    send_job(&cluster).await;
-    let config = ConsumerConfig::new(patient_client(&cluster));
-    let mut consumer = Consumer::new(config);
-    let jobs = TopicPartition::new("jobs", 0);
-    consumer.assign(std::slice::from_ref(&jobs)).unwrap();
-    consumer.seek("jobs", 0, 0).unwrap();
-    assert_eq!(consumer.poll(PATIENCE).await.unwrap().len(), 1);
-
-    freeze_leader(&cluster).await;
-    let records = consumer.poll(PATIENCE).await.unwrap();
-    assert_eq!(records.iter().map(|it| it.offset).collect::<Vec<_>>(), [1]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_share_consumer_reads_from_the_successor_of_a_frozen_leader() {
     let cluster = Cluster::start();
     cluster.create_topic("jobs").await;

@@ -120,22 +120,6 @@ async fn configure(cluster: &Cluster, broker: i32, key: &str, change: ConfigChan
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_drained_broker_leads_nothing_until_that_is_taken_back() {
-    let cluster = Cluster::start();
-    cluster.create_topic("led").await;
-    let leader = cluster.leader("led").await;
-    let key = "broker.drained";
-    configure(&cluster, leader, key, ConfigChange::Set("true".to_owned())).await;
-    let led = cluster.topic_on(leader, "led").await;
-    assert_ne!(led.partitions[&0].leader, Some(leader));
-    assert_eq!(led.partitions[&0].isr.len(), 3);
-    configure(&cluster, leader, key, ConfigChange::Delete).await;
-    cluster
-        .wait_for("led", |partition| partition.leader == Some(leader))
-        .await;
-}
-
 /// The log knows producer 1, and does not know producer 3. With any other answer to the second
 /// batch, librdkafka would store records twice, or report the first batch as delivered.
 #[tokio::test(flavor = "multi_thread")]
@@ -161,10 +145,16 @@ async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_b
 
     let key = "broker.drained";
     configure(&cluster, leader, key, ConfigChange::Set("true".to_owned())).await;
+    let drained = cluster.topic_on(leader, "back").await;
+    assert_ne!(drained.partitions[&0].leader, Some(leader));
+    assert_eq!(drained.partitions[&0].isr.len(), 3);
     wait_for_role(false);
     assert_eq!(send(wire, 1, 1), moved);
     assert_eq!(send(wire, 3, 0), moved);
     configure(&cluster, leader, key, ConfigChange::Delete).await;
+    cluster
+        .wait_for("back", |it| it.leader == Some(leader))
+        .await;
     wait_for_role(true);
     assert_eq!(send(wire, 1, 2), moved);
     assert_eq!(send(wire, 3, 1), moved);

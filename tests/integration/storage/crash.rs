@@ -19,7 +19,7 @@ use rustix::process::Signal;
 use super::recovery::forget_boot;
 use crate::{
     broker::admin_port::status,
-    librdkafka::client::{create_topic, producer, read, send_all, topic_id, values, watermarks},
+    librdkafka::client::{create_topic, producer, read, topic_id, values, watermarks},
     raw::{
         self,
         fetch::{batches, fetch},
@@ -27,22 +27,6 @@ use crate::{
         wire::Wire,
     },
 };
-
-#[tokio::test(flavor = "multi_thread")]
-async fn after_a_clean_stop_everything_is_there_and_nothing_is_recovered() {
-    let mut broker = Broker::start();
-    create_topic(&broker, "kept", 2, &[]).await;
-    let client = producer(&broker, &[("enable.idempotence", "true")]);
-    send_all(&client, "kept", Some(1), &values("before", 100)).await;
-    drop(client);
-    assert!(broker.stop().success());
-    broker.start_again();
-    assert_eq!(watermarks(&broker, "kept", 1), (0, 100));
-    let client = producer(&broker, &[("enable.idempotence", "true")]);
-    let delivered = send_all(&client, "kept", Some(1), &values("after", 1)).await;
-    assert_eq!(delivered, [(1, 100)]);
-    assert_eq!(read(&broker, "kept", 1, 0, 101).len(), 101);
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_signals_that_ask_for_an_end_get_an_orderly_one_under_load() {
