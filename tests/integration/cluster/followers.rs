@@ -62,9 +62,28 @@ pub(super) fn lag(asked: &Broker, node: i32) -> Option<i64> {
     row[3].parse().ok()
 }
 
+async fn check_is_observer(cluster: &Cluster, follower: &Broker) {
+    for asked in [cluster.broker(1), follower] {
+        wait::until("the broker has all metadata", || {
+            (lag(asked, FOLLOWER) == Some(0)).then_some(())
+        });
+    }
+    let described = admin_of(follower).describe_quorum().await.unwrap();
+    let ids = |replicas: &[odradek_client::admin::quorum::QuorumReplica]| {
+        let mut ids: Vec<_> = replicas.iter().map(|it| it.node_id).collect();
+        ids.sort_unstable();
+        ids
+    };
+    assert_eq!(ids(&described.voters), NODES);
+    assert_eq!(ids(&described.observers), [FOLLOWER]);
+    let brokers = cluster.admin().describe_cluster().await.unwrap().brokers;
+    assert_eq!(brokers.len(), 4);
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_without_a_vote_leads_on_when_its_controller_is_killed() {
+async fn a_broker_without_a_vote_is_an_observer_and_leads_on_when_its_controller_is_killed() {
     let (mut cluster, mut follower) = start();
+    check_is_observer(&cluster, &follower).await;
     create_on(&follower, "led", &[FOLLOWER, 1, 2, 3]).await;
     cluster
         .wait_for("led", |partition| partition.isr.len() == 4)
@@ -99,24 +118,4 @@ async fn a_broker_without_a_vote_leads_on_when_its_controller_is_killed() {
         .await;
     let (count, _) = load.end().await;
     check_all_are_there(&follower, "led", count);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_broker_without_a_vote_is_an_observer_of_the_quorum() {
-    let (cluster, follower) = start();
-    for asked in [cluster.broker(1), &follower] {
-        wait::until("the broker has all metadata", || {
-            (lag(asked, FOLLOWER) == Some(0)).then_some(())
-        });
-    }
-    let described = admin_of(&follower).describe_quorum().await.unwrap();
-    let ids = |replicas: &[odradek_client::admin::quorum::QuorumReplica]| {
-        let mut ids: Vec<_> = replicas.iter().map(|it| it.node_id).collect();
-        ids.sort_unstable();
-        ids
-    };
-    assert_eq!(ids(&described.voters), NODES);
-    assert_eq!(ids(&described.observers), [FOLLOWER]);
-    let brokers = cluster.admin().describe_cluster().await.unwrap().brokers;
-    assert_eq!(brokers.len(), 4);
 }

@@ -16,9 +16,25 @@ use crate::{
     },
 };
 
+/// The spelling of the id in the request makes no difference.
+fn check_only_the_named_broker_takes_a_change(cluster: &Cluster) {
+    let bad = [("advertised.listeners", SET, Some("PLAINTEXT://elsewhere:1"))];
+    for node in NODES {
+        for (name, expected) in [
+            (format!("0{node}"), "need a restart"),
+            ((node % 3 + 1).to_string(), "Send the request to it"),
+        ] {
+            let change = raw::config::changes(BROKER, &name, &bad);
+            let (_, message) = &raw::config::alter(cluster.broker(node), vec![change], false)[0];
+            assert!(message.contains(expected), "{name} at {node}: {message}");
+        }
+    }
+}
+
 #[test]
 fn every_broker_advertises_a_new_listener_and_keeps_the_one_between_brokers() {
     let cluster = Cluster::start();
+    check_only_the_named_broker_takes_a_change(&cluster);
     let ports = NODES.map(|_| port::unused());
     let mut old = Wire::connect(cluster.broker(1));
     for (node, port) in NODES.into_iter().zip(ports) {
@@ -53,20 +69,4 @@ fn every_broker_advertises_a_new_listener_and_keeps_the_one_between_brokers() {
         });
     }
     assert!(brokers(&mut old).all(|it| it.host == "127.0.0.1"));
-}
-
-#[test]
-fn only_the_named_broker_takes_a_listener_change_however_its_id_is_written() {
-    let cluster = Cluster::start();
-    let bad = [("advertised.listeners", SET, Some("PLAINTEXT://elsewhere:1"))];
-    for node in NODES {
-        for (name, expected) in [
-            (format!("0{node}"), "need a restart"),
-            ((node % 3 + 1).to_string(), "Send the request to it"),
-        ] {
-            let change = raw::config::changes(BROKER, &name, &bad);
-            let (_, message) = &raw::config::alter(cluster.broker(node), vec![change], false)[0];
-            assert!(message.contains(expected), "{name} at {node}: {message}");
-        }
-    }
 }

@@ -25,21 +25,6 @@ fn with_another_first_node(plan: &Plan, directory_id: Uuid) -> Plan {
     plan
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn every_broker_tells_who_votes_and_where_they_listen() {
-    let cluster = Cluster::start();
-    let expected = cluster.plan.voters.iter().map(|(node, port, _)| {
-        let listener = ("CONTROLLER".to_owned(), Address::new("127.0.0.1", *port));
-        (*node, vec![listener])
-    });
-    for broker in &cluster.brokers {
-        let servers = Address::parse_list(&broker.bootstrap()).unwrap();
-        let admin = Admin::new(ClientConfig::new(servers));
-        let quorum = admin.describe_quorum().await.unwrap();
-        assert!(quorum.listeners.into_iter().eq(expected.clone()));
-    }
-}
-
 /// The quorum keeps names and not IP addresses, because a voter may come back at another address.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_starts_with_controller_quorum_voters_and_keeps_their_host_names() {
@@ -90,7 +75,7 @@ async fn check_nobody_is_disturbed(cluster: &Cluster) {
 
 /// The second broker has a new directory id in one case, and that of the first broker in the other.
 #[tokio::test(flavor = "multi_thread")]
-async fn more_brokers_with_the_same_node_id_disturb_nobody() {
+async fn brokers_with_the_same_node_id_or_of_another_cluster_are_refused_and_disturb_nobody() {
     let cluster = Cluster::start();
     cluster.create_topic("calm").await;
     let (_, _, same_directory) = cluster.plan.voters[0];
@@ -100,12 +85,7 @@ async fn more_brokers_with_the_same_node_id_disturb_nobody() {
         check_nobody_is_disturbed(&cluster).await;
         other.kill();
     }
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_broker_of_another_cluster_is_refused() {
-    let cluster = Cluster::start();
-    cluster.create_topic("calm").await;
     let mut plan = with_another_first_node(&cluster.plan, Uuid::new_v4());
     plan.cluster_id = Plan::new().cluster_id;
     let mut stranger = plan.launch(1);
@@ -134,10 +114,21 @@ async fn a_client_that_poses_as_a_replica_is_refused() {
     assert_eq!(partition.error_code, ErrorCode::NotLeaderOrFollower);
 }
 
-/// So clients need not ask for the metadata after an election (KIP-951).
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_asks_the_wrong_broker_is_told_the_leader() {
+async fn every_broker_tells_who_votes_and_a_follower_tells_who_leads() {
     let cluster = Cluster::start();
+    let expected = cluster.plan.voters.iter().map(|(node, port, _)| {
+        let listener = ("CONTROLLER".to_owned(), Address::new("127.0.0.1", *port));
+        (*node, vec![listener])
+    });
+    for broker in &cluster.brokers {
+        let servers = Address::parse_list(&broker.bootstrap()).unwrap();
+        let admin = Admin::new(ClientConfig::new(servers));
+        let quorum = admin.describe_quorum().await.unwrap();
+        assert!(quorum.listeners.into_iter().eq(expected.clone()));
+    }
+
+    // Clients need not ask for the metadata after an election (KIP-951).
     let topic = cluster.create_topic("calm").await;
     let leader = cluster.leader("calm").await;
     let follower = NODES.into_iter().find(|node| *node != leader).unwrap();

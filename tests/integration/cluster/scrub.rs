@@ -69,8 +69,8 @@ async fn wait_for_repair(cluster: &Cluster, sound: &[u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_that_are_all_corrupt_repair_each_other_without_an_election() {
-    let (cluster, sound) = start().await;
+async fn corrupt_replicas_repair_each_other_without_an_election_and_lost_files_come_back() {
+    let (mut cluster, sound) = start().await;
     // A value, a base offset, a leader epoch, a length, and the border of two batches.
     for (node, base_offset, position, bytes) in [
         (1, 0, 999, 1),
@@ -88,11 +88,7 @@ async fn replicas_that_are_all_corrupt_repair_each_other_without_an_election() {
         broker.wait_for_line("repaired from another replica");
         assert!(!broker.printed().contains("another replica takes over"));
     }
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn lost_segment_files_come_back() {
-    let (mut cluster, sound) = start().await;
     for (node, base_offset) in [(1, 3), (2, 0), (3, 9)] {
         fs::remove_file(segment(&cluster, node, base_offset)).unwrap();
         wait_for_repair(&cluster, &sound).await;

@@ -130,12 +130,8 @@ fn a_topic_is_tiered_and_relayed_at_one_url_and_a_backfill_delays_no_producer() 
     });
     assert_eq!(committed(&zones, "t"), numbers(0..20));
     wait_for_backup(zones.broker(1));
-}
 
-#[test]
-fn a_follower_names_its_leader_for_the_records_that_only_the_bucket_has() {
-    let settings = [QUICK, &[("tier.url", URL), ("tier.relay.url", "")]].concat();
-    let zones = with_topic(&settings, TIERED);
+    // A follower names its leader for the records that only the bucket has.
     let mut wire = Wire::connect(zones.broker(2));
     let mut request = fetch::request(topic_id(&mut wire, "t"), vec![fetch::asked(0, 0)]);
     request.rack_id = "rack-2".to_owned();
@@ -147,7 +143,7 @@ fn a_follower_names_its_leader_for_the_records_that_only_the_bucket_has() {
 }
 
 #[test]
-fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
+fn a_share_group_and_the_largest_timestamp_see_a_relayed_record_only_after_its_commit() {
     let zones = Zones::relaying(&[("share.coordinator.state.topic.num.partitions", "1")]);
     let leader = zones.broker(1);
     let id = topic_id(&mut Wire::connect(leader), "t");
@@ -158,31 +154,23 @@ fn a_share_group_gets_a_relayed_record_only_after_its_commit() {
     let end = first + 2;
     assert_eq!(ann.take(), [(first..second, 1)]);
     ann.tell(first..second, ACCEPT);
+    let mut wire = Wire::connect(leader);
+    let largest = offset_at(&mut wire, "t", MAX_TIMESTAMP);
+    assert_eq!(largest.0, first);
     zones.assert_all_relayed(|| {
         zones.store.inject(&[WriteRelay], Fault::Hang);
         zones.append("t", "second");
         assert_eq!(ann.take_within(300), []);
+        assert_eq!(offset_at(&mut wire, "t", MAX_TIMESTAMP), largest);
         zones.store.repair();
         assert_eq!(ann.take(), [(second..end, 1)]);
+    });
+    eventually("the largest timestamp is that of the new record", || {
+        offset_at(&mut wire, "t", MAX_TIMESTAMP).0 == second
     });
     ann.tell(second..end, RELEASE);
     assert_eq!(ann.take(), [(second..end, 2)]);
     zones.assert_replicated("t");
-}
-
-#[test]
-fn the_largest_timestamp_is_found_while_newer_records_wait_for_the_bucket() {
-    let zones = Zones::relaying(&[]);
-    let mut wire = Wire::connect(zones.broker(1));
-    let before = offset_at(&mut wire, "t", MAX_TIMESTAMP);
-    assert!(0 <= before.0);
-    zones.store.inject(&[WriteRelay], Fault::Hang);
-    zones.append("t", "waits");
-    assert_eq!(offset_at(&mut wire, "t", MAX_TIMESTAMP), before);
-    zones.store.repair();
-    eventually("the commit", || {
-        offset_at(&mut wire, "t", MAX_TIMESTAMP).0 == before.0 + 1
-    });
 }
 
 #[test]
