@@ -232,8 +232,12 @@ async fn groups_of_a_new_cluster_wait_until_their_topic_can_have_all_replicas() 
     assert_eq!(found.error_code, ErrorCode::CoordinatorNotAvailable);
     let mut third = plan.launch(3);
     third.wait_until_ready();
-    let found: FindCoordinatorResponse = wire.call(3, &request);
-    assert_eq!(found.error_code, ErrorCode::None);
+    // Broker 1 may learn of the third broker after that broker is ready.
+    let error = wait::until("the group has a coordinator", || {
+        let found: FindCoordinatorResponse = wire.call(3, &request);
+        Some(found.error_code).filter(|it| *it != ErrorCode::CoordinatorNotAvailable)
+    });
+    assert_eq!(error, ErrorCode::None);
     brokers.push(third);
     let cluster = Cluster { plan, brokers };
     let topic = cluster.topic("__consumer_offsets").await;

@@ -26,8 +26,8 @@ async fn topics_get_three_replicas_of_which_two_must_have_each_record() {
     for (_, created) in cluster.admin().create_topics(topics).await.unwrap() {
         created.unwrap();
     }
-    cluster.wait_for("plain", |it| it.isr.len() == 3).await;
-    cluster.wait_for("pair", |it| it.isr.len() == 2).await;
+    cluster.wait_for_new_topic("plain", 3).await;
+    cluster.wait_for_new_topic("pair", 2).await;
     for (what, expected) in [
         ("--topic plain", " min.insync.replicas=2 "),
         ("--topic pair", " min.insync.replicas=1 "),

@@ -74,7 +74,10 @@ async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself(
             .find(|it| of(*it, "activecontrollercount") == 1)?;
         (of(active, "offlinepartitionscount") == 1).then_some(())
     });
-    let troubled = &document(leader, "/v1/cluster")["troubled_partitions"];
+    let troubled = wait::until("the document has both partitions", || {
+        let troubled = document(leader, "/v1/cluster")["troubled_partitions"].clone();
+        (2 <= troubled.as_array()?.len()).then_some(troubled)
+    });
     assert_eq!(troubled[0]["topic"], "alone", "{troubled}");
     assert_eq!(troubled[0]["trouble"], "offline");
     assert_eq!(troubled[1]["trouble"], "under-min-isr");

@@ -180,14 +180,24 @@ impl Cluster {
         for (_, created) in self.admin().create_topics(vec![topic]).await.unwrap() {
             created.unwrap();
         }
-        self.wait_for(name, |partition| partition.isr.len() == 3)
-            .await
+        self.wait_for_new_topic(name, 3).await
     }
 
+    /// Waits until the ISR has this size, and the replicas among [`NODES`] know the topic. A test
+    /// can then send a request about the topic directly to one of them.
+    async fn wait_for_new_topic(&self, name: &str, replicas: usize) -> Topic {
+        let topic = self.wait_for(name, |it| it.isr.len() == replicas).await;
+        let isr = &topic.partitions[&0].isr;
+        for node in NODES.into_iter().filter(|node| isr.contains(node)) {
+            let admin = || followers::admin_of(self.broker(node));
+            wait_for_topic(admin, name, |_| true).await;
+        }
+        topic
+    }
+
+    /// The topic as any broker knows it. That broker may learn of a new topic late.
     async fn topic(&self, name: &str) -> Topic {
-        describe(&self.admin(), name)
-            .await
-            .expect("the topic exists")
+        self.wait_for(name, |_| true).await
     }
 
     /// The topic as this broker knows it. Other brokers may learn of a change later than the broker
@@ -206,20 +216,28 @@ impl Cluster {
 
     /// Waits until every partition of the topic is as wanted.
     async fn wait_for(&self, topic: &str, is_as_wanted: impl Fn(&Partition) -> bool) -> Topic {
-        let wanted = async {
-            loop {
-                // The broker that answers may not know a new topic yet.
-                if let Some(topic) = describe(&self.admin(), topic).await
-                    && topic.partitions.values().all(&is_as_wanted)
-                {
-                    return topic;
-                }
-                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-            }
-        };
-        let found = tokio::time::timeout(wait::PATIENCE, wanted).await;
-        found.expect("the partitions become what is wanted")
+        wait_for_topic(|| self.admin(), topic, is_as_wanted).await
     }
+}
+
+async fn wait_for_topic(
+    admin: impl Fn() -> Admin,
+    topic: &str,
+    is_as_wanted: impl Fn(&Partition) -> bool,
+) -> Topic {
+    let wanted = async {
+        loop {
+            // The broker that answers may not know a new topic yet.
+            if let Some(topic) = describe(&admin(), topic).await
+                && topic.partitions.values().all(&is_as_wanted)
+            {
+                return topic;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    };
+    let found = tokio::time::timeout(wait::PATIENCE, wanted).await;
+    found.expect("the partitions become what is wanted")
 }
 
 async fn describe(admin: &Admin, topic: &str) -> Option<Topic> {

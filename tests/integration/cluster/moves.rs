@@ -186,7 +186,7 @@ async fn a_move_neither_deletes_replayed_records_nor_renews_their_age() {
     for (_, created) in cluster.admin().create_topics(topics).await.unwrap() {
         created.unwrap();
     }
-    cluster.leader("replayed").await;
+    cluster.wait_for_new_topic("replayed", 1).await;
     replay(cluster.broker(1), "replayed");
     let produced = arrivals(cluster.broker(1), "replayed");
     for topic in ["replayed", "short"] {

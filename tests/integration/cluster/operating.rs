@@ -58,10 +58,7 @@ pub(super) async fn create(cluster: &Cluster, name: &str, replicas: &[i32]) {
     for (_, created) in cluster.admin().create_topics(vec![topic]).await.unwrap() {
         created.unwrap();
     }
-    let is_complete = |partition: &odradek_client::cluster::image::Partition| {
-        partition.isr.len() == replicas.len()
-    };
-    cluster.wait_for(name, is_complete).await;
+    cluster.wait_for_new_topic(name, replicas.len()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -246,8 +243,7 @@ async fn people_drain_and_remove_brokers_from_the_command_line() {
     let (code, out, error) = tool("broker remove 3");
     assert_eq!(code, 0, "{error}");
     assert!(out.contains("stop its process"), "{out}");
-    let pair = cluster.topic("pair").await.partitions[&0].replicas.clone();
-    assert_eq!(pair, [1, 2]);
+    cluster.wait_for("pair", |it| it.replicas == [1, 2]).await;
     let (code, _, error) = tool("broker status 9");
     assert!(code == 1 && error.contains("no broker 9"), "{error}");
 }

@@ -269,7 +269,8 @@ fn brokers_with_different_default_paths_warn() {
     const KEY: &str = "default.replication.path";
     let zones = Zones::start(&[], &[(KEY, "direct")]);
     zones.broker(1).wait_for_line("and direct on broker 3");
-    assert_eq!(problems(&zones)[0]["reason"], "default_path");
+    let problem = wait::until("a problem", || problems(&zones).into_iter().next());
+    assert_eq!(problem["reason"], "default_path");
     config::set(zones.broker(1), config::BROKER, "", KEY, "bucket");
     eventually("the problem ends", || problems(&zones).is_empty());
 }
